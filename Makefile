@@ -39,8 +39,9 @@ prerequisites:
 chaos: prerequisites $(VENV)/made
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m chaos
 
-# Whole control planes, one after another, as root.
+# Whole control planes, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
 real: prerequisites $(VENV)/made
+	@bash tests/prerequisites.sh real $(BIN)/python
 	$(BIN)/pytest -m "real or sample"
 
 # Figures, side by side in one run: more than an hour. One table: .venv/bin/python -m bench TABLE

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # What the tests need of this machine beside make. Exit 2: something is missing, and one message names all of it.
-# Usage: prerequisites.sh environment|bed|all [PYTHON]
+# Usage: prerequisites.sh environment|bed|all|real [PYTHON]
 #   environment  what `make demo` and `make test` cannot do without
 #   bed          that, and what a change on real etcd in namespaces needs; installs nothing
 #   all          that, and what `make test-all` needs
+#   real         that, and Docker for `make real`
 # As root, where there is apt-get, the packages are installed and none of their services is started.
 set -o errexit -o nounset -o pipefail
 
@@ -60,6 +61,8 @@ SERVICES="
 openssh-server ssh
 containerd containerd
 haproxy haproxy
+docker.io docker.service
+docker.io docker.socket
 "
 
 missing=() packages=() too_old=''
@@ -103,12 +106,13 @@ look() {
   if [[ $1 != environment ]]; then
     look_for_tools "$BED_TOOLS"
   fi
-  if [[ $1 == all ]]; then
+  if [[ $1 == all || $1 == real ]]; then
     look_for_tools "$TOOLS"
     if ((EUID == 0)) || [[ -n ${CI-} ]]; then
       look_for_tools "$ROOTS_TOOLS"
     fi
   fi
+  [[ $1 != real ]] || look_for_tools 'dockerd docker.io'
 }
 
 # invoke-rc.d asks this program, as in an image of a container: 101 is "do not". An existing one is somebody's own.

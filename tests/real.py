@@ -20,16 +20,17 @@ from tests.kills import killed_at_every_command
 from tests.on_the_page import strange
 from tests.rig import BROKEN
 from tests.scenario import Host, rendered
+from tests.versions import NOW, OLD
 
 STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
 
 
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """Three masters of 1.34.3 behind a load balancer; `SPEC` in the test file, or its parameter, asks for another one."""
+    """Three masters behind a load balancer; `SPEC` in the test file, or its parameter, asks for another one."""
     if os.geteuid():
         pytest.skip("a real control plane needs root: cgroups, containers and their mounts")
-    with Cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", Spec())) as made:
+    with Cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", Spec(NOW))) as made:
         yield made
 
 
@@ -41,7 +42,7 @@ def named(spec: Spec) -> str:
 
 
 # For `pytestmark`: every test of a file on one cluster of today, then on one of the old version.
-ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [Spec(), Spec(version="1.24.3")], indirect=True, ids=named)
+ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD)], indirect=True, ids=named)
 
 
 class Real(Replica):

@@ -13,16 +13,17 @@ from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
 from etcd_renumber_rehearsal.replica import FOLDER
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 SHAPES = [
-    pytest.param(Spec(), marks=pytest.mark.sample),
-    pytest.param(Spec(version="1.24.3"), marks=pytest.mark.real),
+    pytest.param(Spec(NOW, workers=(worker(1),)), marks=pytest.mark.sample),
+    pytest.param(Spec(OLD, workers=(worker(1),)), marks=pytest.mark.real),
 ]
 SUMS = "find /etc /var/lib/kubelet/*.yaml /var/lib/kubelet/*.env -xdev -type f -exec sha256sum {} + | sort -k 2"
 
 
 def files(cluster: Cluster) -> dict[str, str]:  # noqa: F811
-    return {node.name: cluster[node.name].must(["bash", "-c", SUMS]) for node in cluster.spec.nodes}
+    return {node.name: cluster[node.name].must(["bash", "-c", SUMS]) for node in cluster.spec.machines}
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
@@ -50,13 +51,14 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tm
     assert {name: m[0] for name, m in real.members("master1").items()} == {name: m[0] for name, m in before.items()}
     state.the_change_is_whole(cluster, real)
     state.old_addresses_are_off(cluster, real, seconds=60)
+    cluster.wait_ready(["worker1"])
     state.a_deployment_gets_its_pods(cluster)
     state.kubeadm_works(cluster, "master1")
 
 
 @pytest.mark.real
 @pytest.mark.parametrize(
-    "cluster", [Spec(nodes=usual(1, 1), workers=(worker(1),), endpoint="none")], indirect=True, ids=named
+    "cluster", [Spec(NOW, nodes=usual(1, 1), workers=(worker(1),), endpoint="none")], indirect=True, ids=named
 )
 def test_a_worker_that_calls_the_old_address_of_its_master_comes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     """By `on`, the line of the page for its kubelet.conf, and `off` once nothing there names the old address."""

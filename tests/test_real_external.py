@@ -14,13 +14,11 @@ from etcd_renumber_rehearsal.replica import commands
 from tests import real_state as state
 from tests.pki import openssl
 from tests.real import START, STOP, Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
 CA, CA_KEY = "/etc/kubernetes/pki/etcd/ca.crt", "/etc/kubernetes/pki/etcd/ca.key"
-SHAPES = [
-    Spec(version, nodes=staying(1, 2), joining=staying(3, 3), etcd_hosts=etcd_hosts())
-    for version in ("1.34.3", "1.24.3")
-]
+SHAPES = [Spec(version, nodes=staying(1, 2), joining=staying(3, 3), etcd_hosts=etcd_hosts()) for version in (NOW, OLD)]
 
 
 def servers(cluster: Cluster, host: str) -> set[str]:  # noqa: F811
@@ -35,7 +33,7 @@ def addresses(cluster: Cluster, *which: str) -> set[str]:  # noqa: F811
 
 def killed_and_carried_on(real: Real, host: str, phase: str) -> None:
     """It dies at the rename, kubelet stopped; the same line goes on."""
-    ran = real.killed(host, "apply", phase, before="mv -f /etc/kubernetes/")
+    ran = real.killed(host, "apply", phase, before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in commands(ran) and START not in commands(ran), ran.text
     real.apply(host, phase)
 

@@ -11,12 +11,13 @@ from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
-SHAPES = [Spec(), Spec(version="1.24.3")]
+SHAPES = [Spec(NOW), Spec(OLD)]
 KILLED = {
     "bridge": ("reconnect", "prepare", "move", "release", "finish"),
-    "restore": ("prepare", "stop", "restore", "start", "reopen"),
+    "restore": ("prepare", "quiesce", "restore", "reopen"),
 }
 MAY_ONLY_LOOK = (" release", " finish")  # they change something where somebody still calls from an old address
 A_MINUTE = 60
@@ -60,7 +61,7 @@ def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_pa
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_restore_goes_on_after_each_and_start_goes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
+def test_restore_goes_on_after_each_and_goes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, method="restore")
     state.a_deployment_gets_its_pods(cluster)
     with Load(cluster) as load:
@@ -68,9 +69,8 @@ def test_restore_goes_on_after_each_and_start_goes_back(cluster: Cluster, tmp_pa
         real.follow_the_order(until="master1 quiesce")
         load.tell("pause")
         met = everything_is_killed(real, "restore", start="master1 quiesce", until="master1 reopen")
-        assert real.killed_at_every_command("master3", "undo", "start") > 1
-        assert real.killed_at_every_command("master3", "apply", "start") > 1
-        real.apply("master3", "finish")  # what it had compared was of data that the undo has taken out of use
+        assert real.killed_at_every_command("master3", "undo", "restore") > 1
+        assert real.killed_at_every_command("master3", "apply", "restore") > 1
         met |= everything_is_killed(real, "restore", start="master1 reopen")
         load.tell("resume")
         load.wait_for(100, A_MINUTE)

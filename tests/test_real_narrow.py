@@ -13,10 +13,11 @@ from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from etcd_renumber_rehearsal.replica import commands
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 # Alone, a host is what kube-proxy of every node calls.
 ALONE = {"nodes": usual(1, 1), "endpoint": "none"}
-SHAPES = [Spec(**ALONE), Spec(version="1.24.3", **ALONE), Spec()]
+SHAPES = [Spec(NOW, **ALONE), Spec(OLD, **ALONE), Spec(NOW)]
 pytestmark = [pytest.mark.real, pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)]
 PEER, ADDRESS = "/etc/kubernetes/pki/etcd/peer", r"192\.168\.1[01]0\.[0-9]+"
 

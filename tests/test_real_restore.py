@@ -12,9 +12,10 @@ from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
-SHAPES = [Spec(), Spec(version="1.24.3")]
+SHAPES = [Spec(NOW), Spec(OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
@@ -43,3 +44,31 @@ def test_nothing_of_before_the_snapshot_is_lost(cluster: Cluster, tmp_path: Path
     assert scaled.exit == 0, scaled.text
     state.pods_are_ready(cluster, 5)
     state.kubeadm_works(cluster, "master1")
+
+
+@pytest.mark.parametrize("version", [NOW, OLD])
+def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path: Path) -> None:
+    """Two of three disks are lost under load. What that host did not yet know to be committed may be missing."""
+    with Cluster(Spec(version)) as made:
+        real = Real(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
+        with Load(made) as load:
+            load.wait_for(200, 120)
+            lost = [made["master2"], made["master3"]]
+            for host in lost:
+                host.down()
+            load.tell("pause")
+            for host in lost:
+                host.must(["mkdir", f"{state.MANIFESTS}.stopped"])  # as RUNBOOK.md says
+                host.must(["mv", f"{state.MANIFESTS}/etcd.yaml", f"{state.MANIFESTS}.stopped/"])
+                host.must(["rm", "-r", "/var/lib/etcd/member"])
+                host.copy_in(made.programs.etcd, "/opt/etcd")
+                host.up()
+            last = {name for name, _ in load.acked[-4:]}  # one of each writer
+            real.follow_the_order()
+            assert list(real.held) == ["master1"]
+            load.tell("resume")
+            load.wait_for(100, 120)
+        print(load.summary(), real.seconds(), sep="\n")
+        assert set(load.lost()) <= last
+        state.the_change_is_whole(made, real)
+        state.its_owner_works(made)

@@ -12,9 +12,10 @@ from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from etcd_renumber_rehearsal.replica import commands
 from tests import real_state as state
 from tests.real import START, STOP, Real, cluster  # noqa: F401 -- the fixture
+from tests.versions import NOW
 
 pytestmark = pytest.mark.sample
-SPEC = Spec(joining=usual(4, 4))
+SPEC = Spec(NOW, joining=usual(4, 4))
 GAP = 5.0  # seconds; what it is on a quiet machine `make real` and `make bench` say
 
 

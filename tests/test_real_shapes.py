@@ -11,20 +11,20 @@ from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
-OLD, NOW = "1.24.3", "1.34.3"
 SHAPES = [
-    Spec(version=NOW, joining=usual(4, 4)),
-    Spec(version=OLD, joining=usual(4, 4)),
-    Spec(version=NOW, endpoint="dns"),
-    Spec(version=OLD, endpoint="dns"),
-    Spec(version=NOW, endpoint="first"),
-    Spec(version=OLD, endpoint="first"),
-    Spec(version=NOW, node_ip=False),
-    Spec(version=OLD, node_ip=False),
-    Spec(version=NOW, nodes=usual(1, 1), endpoint="none"),
-    Spec(version=OLD, nodes=usual(1, 1), endpoint="none"),
+    Spec(NOW, joining=usual(4, 4)),
+    Spec(OLD, joining=usual(4, 4)),
+    Spec(NOW, endpoint="dns"),
+    Spec(OLD, endpoint="dns"),
+    Spec(NOW, endpoint="first"),
+    Spec(OLD, endpoint="first"),
+    Spec(NOW, node_ip=False),
+    Spec(OLD, node_ip=False),
+    Spec(NOW, nodes=usual(1, 1), endpoint="none"),
+    Spec(OLD, nodes=usual(1, 1), endpoint="none"),
 ]
 
 

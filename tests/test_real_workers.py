@@ -12,15 +12,14 @@ from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
 from etcd_renumber_rehearsal.testbed.process import Running
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
 # Before, a kubelet said NotReady in its first report after each start (kubernetes/kubernetes, pull request 124430).
 SAYS_READY_AT_ONCE = (1, 31)
 CONF, WORKER = "/etc/kubernetes/kubelet.conf", "worker1"
-SHAPES = [
-    Spec(version=version, nodes=usual(1, 1), workers=(worker(1),), endpoint="none") for version in ("1.34.3", "1.24.3")
-]
-BALANCED = Spec(nodes=usual(1, 1), workers=(worker(1),))
+SHAPES = [Spec(version, nodes=usual(1, 1), workers=(worker(1),), endpoint="none") for version in (NOW, OLD)]
+BALANCED = Spec(NOW, nodes=usual(1, 1), workers=(worker(1),))
 POD = """apiVersion: v1
 kind: Pod
 metadata: {{name: stays}}
@@ -91,7 +90,7 @@ listen api
 """
 
 
-@pytest.mark.parametrize("cluster", SHAPES[:1], indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
 def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
     worker1, (master,) = cluster[WORKER], cluster.spec.nodes
