@@ -178,7 +178,7 @@ def test_the_example_changes_in_its_address_tokens_only() -> None:
     assert [m.file for m in made if m.changes] == ["etcd.yaml", "kube-apiserver.yaml"]
     for m in made:
         assert m.new == m.old.replace("192.168.100.1", "192.168.110.1")
-        assert m.new_process.argv == tuple(a.replace("192.168.100.1", "192.168.110.1") for a in m.old_process.argv)
+        assert process(m.new).argv == tuple(a.replace("192.168.100.1", "192.168.110.1") for a in process(m.old).argv)
 
 
 def test_a_member_that_stays_keeps_every_byte() -> None:

@@ -41,7 +41,7 @@ def manifests(text: str, moves: Mapping[Address, Address]) -> ApiManifests:
     pairs = [(server, moved(server, moves)) for server in servers]
     widened = with_servers(text, [*servers, *(new for old, new in pairs if new != old)])
     switched = with_servers(text, [new for _, new in pairs])
-    return ApiManifests(text, widened, switched, (process(text), process(widened), process(switched)))
+    return ApiManifests(text, widened, switched)
 
 
 def moved(server: str, moves: Mapping[Address, Address]) -> str:

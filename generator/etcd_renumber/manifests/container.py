@@ -1,9 +1,10 @@
-"""What a manifest makes: its process as /proc will show it, its pod in the API, where its health is asked."""
+"""What a manifest makes: its process as /proc will show it."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -17,6 +18,7 @@ from etcd_renumber.model.etcd_on_host import Process
 RENAMED = re.compile(r"(ba|da|a|z|k)?sh|.*\.sh|.*entrypoint|nginx.*|openresty|env")
 
 
+@lru_cache(maxsize=64)
 def process(text: str) -> Process:
     """The container that counts as /proc will show it: command and args together, `$(NAME)` filled in from its `env`.
 
@@ -39,24 +41,6 @@ def process(text: str) -> Process:
     return Process(name, known_argv if len(known_argv) == len(argv) else ())
 
 
-def pod(text: str) -> str:
-    """ "kube-system/pods/etcd": namespace and name as the API's path has them, without the Node's name; empty where none is."""
-    metadata = child(first_document(text), "metadata")
-    name = text_of(child(metadata, "name"))
-    return f"{text_of(child(metadata, 'namespace')) or 'default'}/pods/{name}" if name else ""
-
-
-def health(text: str) -> str:
-    """ "127.0.0.1 10257 /healthz": where its liveness probe asks over TLS; empty where it does not. A port may be a name."""
-    container = _container(text)
-    ask = child(child(container, "livenessProbe"), "httpGet")
-    port = text_of(child(ask, "port"))
-    named = {text_of(child(p, "name")): text_of(child(p, "containerPort")) for p in items(child(container, "ports"))}
-    if text_of(child(ask, "scheme")) != "HTTPS" or not text_of(child(ask, "host")):
-        return ""
-    return f"{text_of(child(ask, 'host'))} {named.get(port, port)} {text_of(child(ask, 'path')) or '/'}"
-
-
 def _container(text: str) -> Any:
     """Its node: the one that `main_of` chooses."""
     containers = child(child(first_document(text), "spec"), "containers")
@@ -65,6 +49,8 @@ def _container(text: str) -> Any:
 
 def _filled(text: str, env: Mapping[str, str | None]) -> str | None:
     """Kubernetes' own expansion: `$$` is `$`, an unknown `$(NAME)` stays as it is. None: the file does not say it."""
+    if "$" not in text:
+        return text
     names = re.findall(r"\$\$|\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)", text)
     if any(env.get(n, "") is None for n in names):
         return None

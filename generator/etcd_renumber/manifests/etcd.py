@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from itertools import pairwise
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -51,7 +53,8 @@ def is_etcd(text: str) -> bool:
     return main_of(text).program == "etcd"
 
 
-def program_flags(text: str) -> dict[str, str]:
+@lru_cache(maxsize=64)
+def program_flags(text: str) -> Mapping[str, str]:
     """The flags of the program that a manifest runs, of the command line alone, in whatever way it is started."""
     return flags_in(main_of(text).arguments)
 
@@ -64,15 +67,10 @@ def flags_of(container: Mapping[str, Any]) -> dict[str, str]:
 def flags_in(arguments: Sequence[str]) -> dict[str, str]:
     """The same of the arguments alone."""
     found: dict[str, str] = {}
-    words = list(arguments)
-    while words:
-        word = words.pop(0)
-        if not word.startswith("-"):
-            continue
-        name, has_value, value = word.lstrip("-").partition("=")
-        if not has_value:
-            value = words.pop(0) if words and not words[0].startswith("-") else "true"
-        found[name] = value
+    for word, after in pairwise([*arguments, "-"]):
+        if word.startswith("-"):
+            name, has_value, value = word.lstrip("-").partition("=")
+            found[name] = value if has_value else "true" if after.startswith("-") else after
     return found
 
 
@@ -128,7 +126,7 @@ def etcd_of(text: str, place: str) -> tuple[Etcd | None, list[Problem]]:
     if problems:
         return None, problems
     problems += [Problem(f"there is no --{f}", place, f, STARTED_WITHOUT) for f in NEEDED if f not in flags]
-    paths = host_paths(text) if not problems else {}
+    paths = tuple(host_paths(text).items()) if not problems else ()
     return member_of(flags, place, problems, lambda path: _on_host(path, paths), str(container.get("image", "")))
 
 
@@ -212,9 +210,10 @@ def host_paths(text: str) -> dict[str, str]:
     }
 
 
-def _on_host(path: str, paths: dict[str, str]) -> str:
+@lru_cache(maxsize=64)
+def _on_host(path: str, paths: tuple[tuple[str, str], ...]) -> str:
     """The longest mount that holds the path decides; a path in no mount is the same on the host."""
-    for mount in sorted(paths, key=len, reverse=True):
+    for mount, there in sorted(paths, key=lambda pair: -len(pair[0])):
         if PurePosixPath(path).is_relative_to(mount):
-            return str(PurePosixPath(paths[mount]) / PurePosixPath(path).relative_to(mount))
+            return str(there / PurePosixPath(path).relative_to(mount))
     return path

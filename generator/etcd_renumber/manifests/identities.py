@@ -13,6 +13,7 @@ from typing import Any
 
 import yaml
 
+from etcd_renumber.manifests.nodes import child, text_of
 from etcd_renumber.model.addresses import addresses_in, may_hold_an_address, renumber
 from etcd_renumber.model.change import Address
 
@@ -82,8 +83,8 @@ class Kept:
 
 @dataclass(frozen=True)
 class Reading:
-    """A manifest that was read: its scalars, each once, in the order of the text; and those that stay as a whole, by the id of
-    their node, with (name, why)."""
+    """The scalars of a manifest that may hold an address, each once, in the order of the text; and those that stay as a whole, by
+    the id of their node, with (name, why)."""
 
     scalars: list[Any]
     whole: Mapping[int, tuple[str, str]]
@@ -92,42 +93,30 @@ class Reading:
 def reading(documents: list[Any], lists: Mapping[Address, Address]) -> Reading:
     """Of these YAML documents. `lists` are the moves in a pod of another program than the control plane's: a text of it that
     holds both addresses of a member is a list that was prepared."""
-    collections = list(_collections(documents))
-    scalars = _scalars(collections)
-    return Reading(scalars, _kept_as_a_whole(collections, scalars, lists))
+    scalars, whole = {}, {}
+    for node, parent, before in _scalars(documents):
+        scalars[id(node)] = node
+        if stays := _as_a_whole(node, parent, before, lists):
+            whole[id(node)] = stays
+    return Reading(sorted(scalars.values(), key=lambda n: n.start_mark.index), whole)
 
 
-def _kept_as_a_whole(
-    collections: list[Any], scalars: list[Any], lists: Mapping[Address, Address]
-) -> dict[int, tuple[str, str]]:
-    found: dict[int, tuple[str, str]] = {
-        id(n): ("list", BOTH) for n in (scalars if lists else ()) if _has_both(n.value, lists)
-    }
-    for node in collections:
-        if isinstance(node, yaml.MappingNode):
-            pairs = {str(k.value): v for k, v in node.value if isinstance(k, yaml.ScalarNode)}
-            found |= {
-                id(pairs[key]): (key, why) for key, why in KEYS.items() if isinstance(pairs.get(key), yaml.ScalarNode)
-            }
-            name = pairs.get("name")
-            if (
-                isinstance(name, yaml.ScalarNode)
-                and name.value in VARIABLES
-                and isinstance(pairs.get("value"), yaml.ScalarNode)
-            ):
-                found[id(pairs["value"])] = (name.value, VARIABLES[name.value])
-            values = [v for v in pairs.values() if isinstance(v, yaml.ScalarNode)]
-        else:
-            values = [v for v in node.value if isinstance(v, yaml.ScalarNode)]
-            for word, after in pairwise(values):
-                if flag := ALONE.fullmatch(word.value):
-                    found[id(after)] = (f"--{flag['name']}", FLAGS[flag["name"]])
-        found |= {id(v): ("path", PATH) for v in values if A_PATH.fullmatch(v.value) and id(v) not in found}
-    return found
+def _as_a_whole(node: Any, parent: Any, before: Any, lists: Mapping[Address, Address]) -> tuple[str, str] | None:
+    """(name, why) where this scalar stays. `before` is its key, or the word before it in a list."""
+    word, is_in_a_list = text_of(before), isinstance(parent, yaml.SequenceNode)
+    if is_in_a_list and (flag := ALONE.fullmatch(word)):
+        return f"--{flag['name']}", FLAGS[flag["name"]]
+    if not is_in_a_list and word in KEYS:
+        return word, KEYS[word]
+    if word == "value" and (name := text_of(child(parent, "name"))) in VARIABLES:
+        return name, VARIABLES[name]
+    if lists and _has_both(node.value, lists):
+        return "list", BOTH
+    return ("path", PATH) if (is_in_a_list or before) and A_PATH.fullmatch(node.value) else None
 
 
 def _has_both(value: str, moves: Mapping[Address, Address]) -> bool:
-    there = {address for address, _ in addresses_in(value)} if may_hold_an_address(value) else set()
+    there = {address for address, _ in addresses_in(value)}
     return any(old in there and new in there for old, new in moves.items())
 
 
@@ -142,8 +131,6 @@ def exchange(text: str, read: Reading, moves: Mapping[Address, Address]) -> str:
 
 def exchanged_value(value: str, moves: Mapping[Address, Address]) -> str:
     """What becomes of a scalar that does not stay as a whole."""
-    if not may_hold_an_address(value):
-        return value
     parts, done = [], 0
     for match in WITH_VALUE.finditer(value):
         parts += [renumber(value[done : match.start()], moves), match[0]]
@@ -154,12 +141,11 @@ def exchanged_value(value: str, moves: Mapping[Address, Address]) -> str:
 def kept(read: Reading, moves: Mapping[Address, Address]) -> Iterator[Kept]:
     """Every text that holds a moving address and stays."""
     for node in read.scalars:
-        if may_hold_an_address(node.value):
-            whole = read.whole.get(id(node))
-            stays = [(*whole, node.value)] if whole else [_named(m) for m in WITH_VALUE.finditer(node.value)]
-            for name, why, value in stays:
-                if any(address in moves for address, _ in addresses_in(value)):
-                    yield Kept(name, value.strip("\"'"), node.start_mark.line + 1, why)
+        whole = read.whole.get(id(node))
+        stays = [(*whole, node.value)] if whole else [_named(m) for m in WITH_VALUE.finditer(node.value)]
+        for name, why, value in stays:
+            if any(address in moves for address, _ in addresses_in(value)):
+                yield Kept(name, value.strip("\"'"), node.start_mark.line + 1, why)
 
 
 def _named(match: re.Match[str]) -> tuple[str, str, str]:
@@ -181,23 +167,20 @@ def _spans(text: str, read: Reading) -> list[tuple[int, int]]:
     return sorted(found)
 
 
-def _collections(documents: list[Any]) -> Iterator[Any]:
-    """Every mapping and list once, so that an anchor that holds itself comes to an end."""
-    todo, seen = list(documents), set()
-    while todo:
-        node = todo.pop()
-        if not isinstance(node, yaml.CollectionNode) or id(node) in seen:
-            continue
-        seen.add(id(node))
-        yield node
-        todo += list(node.value) if isinstance(node, yaml.SequenceNode) else [n for pair in node.value for n in pair]
-
-
-def _scalars(collections: list[Any]) -> list[Any]:
-    every = {
-        id(n): n
-        for c in collections
-        for n in (c.value if isinstance(c, yaml.SequenceNode) else [n for pair in c.value for n in pair])
-        if isinstance(n, yaml.ScalarNode)
-    }
-    return sorted(every.values(), key=lambda n: n.start_mark.index)
+def _scalars(documents: list[Any]) -> Iterator[tuple[Any, Any, Any]]:
+    """(scalar, its mapping or list, its key or the item before it) of each that may hold an address. Every mapping and list is
+    entered once, so that an anchor that holds itself comes to an end."""
+    todo = [node for node in documents if isinstance(node, yaml.CollectionNode)]
+    seen = set(todo)
+    for parent in todo:
+        if isinstance(parent, yaml.MappingNode):
+            pairs = parent.value + [(None, key) for key, _ in parent.value]
+        else:
+            pairs = pairwise([None, *parent.value])
+        for before, node in pairs:
+            if isinstance(node.value, str):
+                if may_hold_an_address(node.value):
+                    yield node, parent, before
+            elif node not in seen:
+                seen.add(node)
+                todo.append(node)

@@ -10,11 +10,8 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any, Literal
 
-import yaml
+from etcd_renumber.manifests.nodes import parsed
 
-from etcd_renumber.manifests.nodes import UNFIT
-
-LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 # What ends the arguments of a command in a shell: the next command, or where its output goes.
 END = re.compile(r"[|&;()]+|\d*[<>].*")
@@ -35,14 +32,9 @@ class Started:
     number: int = 0
 
 
-@lru_cache(maxsize=256)  # every rule asks for it again, and parsing YAML is nearly all of a rendering's time
 def document_of(text: str) -> Mapping[str, Any]:
-    """The first document, the only one that kubelet reads; empty where it is no mapping. One answer for all who ask."""
-    try:
-        found = next(iter(yaml.load_all(text, Loader=LOADER)), None)
-        return found if isinstance(found, dict) else {}
-    except (yaml.YAMLError, RecursionError, *UNFIT):
-        return {}
+    """The first document, the only one that kubelet reads; empty where it is no mapping."""
+    return parsed(text).values
 
 
 def containers_of(text: str) -> list[Mapping[str, Any]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Any
 
 import yaml
@@ -22,17 +23,24 @@ def not_a_pod(text: str, place: str) -> list[Problem]:
         return [Problem(f"this is not YAML: {error.problem or error.context}", where, hint=hint)]
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         return [Problem(f"this is not YAML: {str(error).splitlines()[0]}", place, hint="fetch the file again")]
-    wrong = _wrong(node, SHAPE, "") if node is not None else ("the file is empty", "", None)
-    if wrong is None and not document_of(text):
-        wrong = "a value does not fit its tag (!!) or its form (a date)", "", None
-    if wrong is None and (name := _without_volume(text)):
-        wrong = f"a container mounts {name}, and the pod has no volume of that name", "spec.volumes", None
+    wrong = _first_fault(text) if node is not None else ("the file is empty", "", None)
     if wrong is None:
         return []
     fact, key, at = wrong
     where = f"{place}:{at.start_mark.line + 1}" if at is not None else place
     hint = "fetch it again; if it is the same on the host, correct it there, or move it out of that folder"
     return [Problem(f"kubelet cannot read this file as a pod: {fact}", where, key, hint)]
+
+
+@lru_cache(maxsize=64)
+def _first_fault(text: str) -> tuple[str, str, Any] | None:
+    if wrong := _wrong(first_document(text), SHAPE, ""):
+        return wrong
+    if not document_of(text):
+        return "a value does not fit its tag (!!) or its form (a date)", "", None
+    if name := _without_volume(text):
+        return f"a container mounts {name}, and the pod has no volume of that name", "spec.volumes", None
+    return None
 
 
 def _without_volume(text: str) -> str:

@@ -8,19 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
+from itertools import chain
 from typing import Any
 
 import yaml
 
 from etcd_renumber.manifests.container import process
 from etcd_renumber.manifests.identities import Kept, Reading, exchange, exchanged_value, kept, reading
-from etcd_renumber.manifests.nodes import documents, line_of, text_of
+from etcd_renumber.manifests.nodes import Parsed, documents, line_of, parsed
 from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.unit import unit_manifests
 from etcd_renumber.model.addresses import addresses_in, renumber
 from etcd_renumber.model.change import Address, Facts, Manifest, Member, Problem
 from etcd_renumber.model.errors import Refused
-from etcd_renumber.model.etcd_on_host import Process
 
 __all__ = ["addresses_in", "manifests_of", "prove", "renumber"]
 
@@ -48,7 +48,7 @@ def manifests_of(facts: Facts, member: Member, moves: dict[Address, Address]) ->
         raise Refused(*problems)
     return (
         *of_unit,
-        *sorted(made, key=lambda m: (m.old_process.name != "etcd", m.file != "etcd.yaml", m.file)),
+        *sorted(made, key=lambda m: (process(m.old).name != "etcd", m.file != "etcd.yaml", m.file)),
     )
 
 
@@ -58,10 +58,7 @@ def _proved(
 ) -> tuple[Manifest, tuple[Problem, ...]]:
     """One manifest before and after, with all that `prove` finds in it."""
     new = with_new_addresses(old, dict(moves))
-    found = tuple(prove(old, new, dict(moves), place))
-    before = Process("", ()) if found else process(old)
-    after = before if found or new == old else process(new)
-    return Manifest(file, old, new, before, after), found
+    return Manifest(file, old, new), tuple(prove(old, new, dict(moves), place))
 
 
 def with_new_addresses(text: str, moves: Mapping[Address, Address]) -> str:
@@ -81,12 +78,12 @@ def kept_in(text: str, moves: Mapping[Address, Address]) -> list[Kept]:
 
 
 def _read(text: str, moves: Mapping[Address, Address]) -> Reading:
-    return _reading(text, () if main_of(text).program in PROGRAMS else tuple(moves.items()))
+    return _reading(parsed(text), () if main_of(text).program in PROGRAMS else tuple(moves.items()))
 
 
-@lru_cache(maxsize=256)
-def _reading(text: str, lists: tuple[tuple[Address, Address], ...]) -> Reading:
-    return reading(documents(text), dict(lists))
+@lru_cache(maxsize=64)  # by the value, not its text: a Reading knows the very nodes of one parse
+def _reading(read: Parsed, lists: tuple[tuple[Address, Address], ...]) -> Reading:
+    return reading(documents(read.text), dict(lists))
 
 
 def prove(old: str, new: str, moves: Mapping[Address, Address], place: str) -> list[Problem]:
@@ -107,37 +104,37 @@ def prove(old: str, new: str, moves: Mapping[Address, Address], place: str) -> l
     hint = "write the address out in full on one line, without escapes, in the manifest on the host; then fetch the facts again"
     if len(before) != len(after):
         return [Problem("the new manifest has a different number of YAML documents", place, hint=hint)]
-    stays = _read(old, moves).whole
-    lines = sorted({line_of(b) for a, b in _pairs(before, after) if not _fits(a, b, moves, id(a) in stays)})
+    read = _read(old, moves)
+    scalars = [*read.scalars, *(node for node in before if isinstance(node, yaml.ScalarNode))]
+    values = {id(node): exchanged_value(node.value, moves) for node in scalars if id(node) not in read.whole}
+    if new == old and all(values.get(id(node), node.value) == node.value for node in scalars):
+        return []
+    lines = sorted({line_of(node) for node in _misfits(before, after, values)})
     return [
         Problem("this line changed by more or less than its addresses", f"{place}:{line}", hint=hint) for line in lines
     ]
 
 
-def _pairs(before: list[yaml.Node], after: list[yaml.Node]) -> Iterator[tuple[Any, Any]]:
-    """Both trees side by side; each pair once, so that an anchor that holds itself comes to an end."""
-    todo: list[tuple[Any, Any]] = list(zip(before, after, strict=True))
-    seen: set[tuple[int, int]] = set()
-    while todo:
-        a, b = todo.pop()
-        if (id(a), id(b)) in seen:
-            continue
-        seen.add((id(a), id(b)))
-        yield a, b
-        if isinstance(a, yaml.CollectionNode) and type(a) is type(b):
-            flat_a, flat_b = ([*n.value] if isinstance(n, yaml.SequenceNode) else sum(n.value, ()) for n in (a, b))
-            todo += zip(flat_a, flat_b, strict=False)
+def _misfits(before: list[Any], after: list[Any], values: Mapping[int, str]) -> Iterator[Any]:
+    """The nodes of `after` that are not those of `before`, with `values` for the scalars of these ids. Both trees side by side;
+    each pair of mappings or lists once, so that an anchor that holds itself comes to an end."""
+    todo, seen = list(zip(before, after, strict=True)), set()
+    for a, b in todo:
+        if type(a) is not type(b) or a.tag != b.tag:
+            yield b
+        elif isinstance(a.value, str):
+            if values.get(id(a), a.value) != b.value:
+                yield b
+        elif (a, b) not in seen:
+            seen.add((a, b))
+            is_list = isinstance(a, yaml.SequenceNode)
+            if len(a.value) != len(b.value) or (not is_list and _keys(a) != _keys(b)):
+                yield b
+            todo += (
+                zip(a.value, b.value, strict=False) if is_list else zip(chain(*a.value), chain(*b.value), strict=False)
+            )
 
 
-def _fits(a: Any, b: Any, moves: Mapping[Address, Address], stays: bool) -> bool:
-    if type(a) is not type(b) or a.tag != b.tag:
-        return False
-    if isinstance(a, yaml.ScalarNode):
-        return bool((a.value if stays else exchanged_value(a.value, moves)) == b.value)
-    return len(a.value) == len(b.value) and _doubles(a) == _doubles(b)
-
-
-def _doubles(node: Any) -> int:
-    """How many keys of a mapping stand there more than once: two keys that become one address would lose a value."""
-    keys = [text_of(k) for k, _ in node.value] if isinstance(node, yaml.MappingNode) else []
-    return len(keys) - len(set(keys))
+def _keys(node: Any) -> int:
+    """How many different ones a mapping has: two keys that become one address would lose a value."""
+    return len({key.value for key, _ in node.value if isinstance(key.value, str)})

@@ -183,10 +183,7 @@ def unit_manifests(facts: Facts, moves: Mapping[Address, Address]) -> tuple[list
                 hint=hint,
             )
         ]
-    made = []
-    for number, (name, path) in enumerate(unit.paths.items()):
-        pair = (before, after) if number == 0 else (Process("", ()), Process("", ()))
-        made.append(Manifest(PurePosixPath(path).name, old[name], new[name], *pair, path))
+    made = [Manifest(PurePosixPath(path).name, old[name], new[name], path) for name, path in unit.paths.items()]
     return made, problems
 
 

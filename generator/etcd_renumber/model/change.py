@@ -14,7 +14,7 @@ from etcd_renumber.methods.beside import APISERVERS, WORKERS
 from etcd_renumber.methods.method import Method, Phase, Script
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.etcd_on_host import Address as Address
-from etcd_renumber.model.etcd_on_host import Etcd, Process
+from etcd_renumber.model.etcd_on_host import Etcd
 
 Severity = Literal["error", "warning", "note"]
 
@@ -116,7 +116,7 @@ class Mapping:
         return self.is_worker(host) or self.is_apiserver(host)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)  # known by identity, so that what follows from it can be kept
 class Facts:
     """What was read from one host before: manifests by name, etcd's public CA where given, and the files of etcd's unit."""
 
@@ -157,8 +157,6 @@ class Manifest:
     file: str
     old: str
     new: str
-    old_process: Process
-    new_process: Process
     path: str = ""
 
     @property
@@ -174,7 +172,6 @@ class ApiManifests:
     old: str
     widened: str
     switched: str
-    processes: tuple[Process, Process, Process]
 
 
 @dataclass(frozen=True)

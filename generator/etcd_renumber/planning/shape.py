@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property, lru_cache
 from pathlib import PurePosixPath
 
 from etcd_renumber.manifests.container import process
@@ -40,7 +42,7 @@ class Shape:
     peer: tuple[str, str, str]
     client: tuple[str, str, str]
 
-    @property
+    @cached_property
     def is_kubeadms(self) -> bool:
         """Whether all of them are where kubeadm puts them: then the runbook can name them by its rule."""
         own = [Signed(f"{self.pki}/{n}.crt", f"{self.pki}/{n}.key", *_ca(f"{self.pki}/{n}")) for n in NAMES]
@@ -50,11 +52,13 @@ class Shape:
 NAMES = ("apiserver", "etcd/server", "etcd/peer")
 
 
+@lru_cache(maxsize=16)
 def _ca(name: str) -> tuple[str, str]:
     folder = PurePosixPath(name).parent
     return f"{folder}/ca.crt", f"{folder}/ca.key"
 
 
+@lru_cache(maxsize=16)
 def shape_of(facts: Facts) -> Shape:
     """Of one host. Its facts must have an etcd."""
     etcd = facts.etcd
@@ -82,12 +86,12 @@ def shape_of(facts: Facts) -> Shape:
     )
 
 
-def api_flags(facts: Facts) -> dict[str, str]:
+def api_flags(facts: Facts) -> Mapping[str, str]:
     """Of the kube-apiserver on this host; empty where it has none."""
     return next((program_flags(t) for t in facts.manifests.values() if process(t).name == "kube-apiserver"), {})
 
 
-def port_of(api: dict[str, str]) -> int:
+def port_of(api: Mapping[str, str]) -> int:
     """On which a kube-apiserver with these flags listens."""
     port = api.get("secure-port", "")
     return int(port) if port.isdecimal() else 6443
@@ -99,6 +103,7 @@ def answers_here(etcd: Etcd, version: int) -> bool:
     return any(u.scheme == "https" and u.port == etcd.client_port and u.host in HERE[version] for u in urls)
 
 
+@lru_cache(maxsize=16)
 def key_of_ca(path: str) -> str:
     """Beside it, as kubeadm names it; for a ca.pem as cfssl, Kubespray, KubeKey and kubeasz do."""
     ca = PurePosixPath(path)

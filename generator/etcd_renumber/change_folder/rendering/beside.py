@@ -70,6 +70,6 @@ def _script(change: Change, script: Script, about: str, part: str, rows: dict[st
             change=mapping.change,
             digest=change.digest,
             values=block(values),
-            parts=reached(texts, phases),
+            parts=reached(tuple(texts), tuple(phases)),
         )
     )

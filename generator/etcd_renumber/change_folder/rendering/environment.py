@@ -19,14 +19,15 @@ def environment(html: bool = False) -> jinja2.Environment:
         lstrip_blocks=True,
         keep_trailing_newline=True,
         autoescape=html,
+        auto_reload=False,
     )
 
 
 @cache
-def inlined(names: tuple[str, ...], asked: frozenset[str] = frozenset()) -> list[str]:
+def inlined(names: tuple[str, ...], asked: frozenset[str] = frozenset()) -> tuple[str, ...]:
     """The texts of these files of templates/. A line below `#: KEY` is for those who have asked for that alone, one below
     `#: !KEY` for all others; with `{` behind KEY every line up to `#: }`."""
-    return [_of(template(name), asked).rstrip("\n") for name in names]
+    return tuple(_of(template(name), asked).rstrip("\n") for name in names)
 
 
 def _of(text: str, asked: frozenset[str]) -> str:

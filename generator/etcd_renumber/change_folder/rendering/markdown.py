@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from functools import cache
 
-from markdown_it import MarkdownIt
-from markdown_it.rules_inline import StateInline
+import cmarkgfm  # type: ignore[import-untyped]
 
 from etcd_renumber.change_folder.rendering.environment import environment
 
 BREAK = "<br>"  # the only tag that our pages have: a cell of a table has one line
+LESS = "\x01"  # stands for < while cmark reads: it would leave out what looks like a tag
+CODE = re.compile(r"<code[^<]*")
 MARKS = re.compile(
     r"([\\`*_{}\[\]~$])|&(?=#?[A-Za-z0-9]+;)|<|>"
 )  # what Markdown, GitHub's too, takes for more than text
@@ -29,21 +29,8 @@ def _shown(match: re.Match[str]) -> str:
 
 def html(markdown: str) -> str:
     """The page in one file, for ticket systems: no script, nothing that is fetched. Tags in the Markdown stay text."""
-    body, title = _parser().render(markdown), markdown.partition("\n")[0].removeprefix("# ")
+    body = cmarkgfm.markdown_to_html_with_extensions(markdown.replace("<", LESS), extensions=["table"])
+    body = CODE.sub(lambda code: code[0].replace(LESS, "&lt;"), body) if LESS in body else body
+    body = body.replace(f"{LESS}br&gt;", "<br />\n").replace(LESS, "&lt;")
+    title = markdown.partition("\n")[0].removeprefix("# ")
     return environment(html=True).get_template("pages/RUNBOOK.html.j2").render(title=title, body=body)
-
-
-@cache
-def _parser() -> MarkdownIt:
-    parser = MarkdownIt("commonmark", {"html": False}).enable("table")
-    parser.inline.ruler.before("escape", "break", _break)
-    return parser
-
-
-def _break(state: StateInline, silent: bool) -> bool:
-    if not state.src.startswith(BREAK, state.pos):
-        return False
-    if not silent:
-        state.push("hardbreak", "br", 0)
-    state.pos += len(BREAK)
-    return True

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from functools import cache
 
 # A function with the comment right above it; a line of `====` begins a part of the script, and stays.
 FUNCTION = re.compile(r"(?m)^(?:#(?! ====).*\n)*([a-z_]+)\(\) \{(?:.*\}(?: #.*)?\n|[^\n]*\n(?:.*\n)*?\}\n)")
@@ -11,9 +11,10 @@ WORDS = re.compile(r"[a-z_]+")
 NO_CODE = re.compile(r"(?m)(?:^|\s)#\s.*$|'[^'\n]*'")  # comments, and texts that name phases for people
 
 
-def reached(texts: Iterable[str], phases: Iterable[str]) -> list[str]:
+@cache
+def reached(parts: tuple[str, ...], phases: tuple[str, ...]) -> list[str]:
     """The same texts without the functions that neither `main` nor these phases come to."""
-    texts = [text.rstrip("\n") + "\n" for text in texts]
+    texts = [text.rstrip("\n") + "\n" for text in parts]
     bodies: dict[str, str] = {}
     for match in (m for text in texts for m in FUNCTION.finditer(text)):
         bodies.setdefault(match[1], match[0])

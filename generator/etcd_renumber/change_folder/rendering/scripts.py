@@ -93,7 +93,7 @@ def scripts(change: Change, member: Member, values: dict[str, Value]) -> dict[st
         "asked": asked,
         "tls": "CLIENT" if "paths" in asked else "PEER",
     }
-    parts = reached(inlined(change.method.parts, asked), [phase.name for phase in change.method.phases])
+    parts = reached(inlined(change.method.parts, asked), tuple(phase.name for phase in change.method.phases))
     read = {name: value for name, value in values.items() if name != "API_PORT" or any(name in part for part in parts)}
     return {
         name: environment().get_template(f"plain/{name}.j2").render(**words, values=block(its), parts=texts)
