@@ -27,7 +27,7 @@ test: $(VENV)/made
 
 # Two real control planes, one after another and alone: nothing beside them makes them slow. Then everything else that is not in
 # `make test`, and at its end how much of the package the processes of both have run, and how many commands of the runbooks not.
-test-all: prerequisites $(VENV)/made
+test-all: prerequisites $(VENV)/ansible
 	$(BIN)/pytest -m sample
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m full --cov --cov-append
 
@@ -36,16 +36,16 @@ prerequisites:
 	@bash tests/prerequisites.sh all $(if $(wildcard $(VENV)/made),$(BIN)/python,$(PYTHON))
 
 # Every kill point, and shapes that make test-all leaves out: some hours on two cores.
-chaos: prerequisites $(VENV)/made
+chaos: prerequisites $(VENV)/ansible
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m chaos
 
 # Whole control planes, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
-real: prerequisites $(VENV)/made
+real: prerequisites $(VENV)/ansible
 	@bash tests/prerequisites.sh real $(BIN)/python
 	$(BIN)/pytest -m "real or sample"
 
 # Figures, side by side in one run: more than an hour. One table: .venv/bin/python -m bench TABLE
-bench: prerequisites $(VENV)/made
+bench: prerequisites $(VENV)/ansible
 	$(BIN)/python -m bench
 
 # A real control plane in namespaces of this machine, as root: kept until cluster-down. ENDPOINT is lb, dns or none.
@@ -61,4 +61,8 @@ $(VENV)/made: pyproject.toml
 	@bash tests/prerequisites.sh environment $(PYTHON)
 	$(PYTHON) -m venv $(VENV)
 	$(BIN)/pip install --quiet --editable '.[dev,rehearsal]'
+	touch $@
+
+$(VENV)/ansible: $(VENV)/made
+	$(BIN)/pip install --quiet --editable '.[ansible]'
 	touch $@

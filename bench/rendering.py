@@ -1,86 +1,93 @@
-"""A thousand clusters of three, read, checked, planned, rendered and linted; and without the linting, beside an earlier commit."""
+"""A thousand clusters of three by one `etcd-renumber render`, beside ansible-core that templates two files a host."""
 
 from __future__ import annotations
 
+import contextlib
 import os
-import resource
+import re
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
-from bench.earlier import ROOT, unpacked
-from etcd_renumber.change_folder.lint import lint
-from etcd_renumber.change_folder.rendering.render import render
-from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.assets import folder
-from etcd_renumber.planning.checks.cluster import check
-from etcd_renumber.planning.plan import plan
 
-CLUSTERS = 1000
-BEFORE = "910ed458875065c12500f54b431e98115ea050fe"  # each document parsed by Python, and again for each question
+CLUSTERS, BY_ANSIBLE = 1000, 30  # a thousand would take it half an hour
+EXAMPLE = folder("examples") / "three-masters"
+BIN = Path(sys.executable).parent
+PLAYBOOK = """- hosts: all
+  gather_facts: false
+  connection: local
+  tasks:
+    - ansible.builtin.template: {src: "{{ item }}.j2", dest: "{{ playbook_dir }}/{{ inventory_hostname }}-{{ item }}"}
+      loop: [etcd.yaml, kube-apiserver.yaml]
+"""
 
 
 def example(tmp: Path, number: int) -> Path:
-    """The example's three masters in a network of their own, below `tmp`."""
-    source = Path(folder("examples")) / "three-masters"
+    """The example's three masters below `tmp`, with a name and a network of their own."""
     there = f"{number // 250}.{number % 250}"
-    for path in filter(Path.is_file, source.rglob("*")):
-        target = tmp / path.relative_to(source)
+    for path in filter(Path.is_file, EXAMPLE.rglob("*")):
+        target = tmp / path.relative_to(EXAMPLE)
         target.parent.mkdir(parents=True, exist_ok=True)
-        text = path.read_text(encoding="utf-8").replace("192.168.100.", f"10.{there}.")
-        target.write_text(text.replace("192.168.110.", f"11.{there}."), encoding="utf-8")
+        text = path.read_text(encoding="utf-8").replace("three-masters", f"c{number}")
+        target.write_text(
+            text.replace("192.168.100.", f"10.{there}.").replace("192.168.110.", f"11.{there}."), encoding="utf-8"
+        )
     return tmp / "mapping.yaml"
 
 
-def table() -> list[str]:
-    """Markdown: seconds and peak memory of this process. Every cluster has addresses, so manifests, of its own."""
-    seen: set[str] = set()
-    size = 0
-    seconds = 0.0
-    for number in range(CLUSTERS):
-        with tempfile.TemporaryDirectory() as tmp:
-            mapping = example(Path(tmp), number)
-            began = time.monotonic()
-            cluster = load(mapping)
-            assert not check(cluster)
-            files = render(plan(cluster))
-            assert not lint(files, seen)
-            seconds += time.monotonic() - began
-            size += sum(len(text) for text in files.values())
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
-    return [
-        "| clusters | seconds | milliseconds a cluster | peak memory | rendered |",
-        "|---|---|---|---|---|",
-        f"| {CLUSTERS} | {seconds:.1f} | {seconds / CLUSTERS * 1000:.0f} | {peak:.0f} MiB | {size / 2**20:.0f} MiB |",
-        "",
-        *beside(),
-    ]
+def table() -> Iterator[str]:
+    """Markdown. Whole processes, from their start until everything is written."""
+    yield "| | clusters | seconds | milliseconds a cluster | peak memory |"
+    yield "|---|---|---|---|---|"
+    with tempfile.TemporaryDirectory() as name:
+        tmp = Path(name)
+        render = [
+            BIN / "etcd-renumber",
+            "render",
+            *(example(tmp / f"c{n}", n).relative_to(tmp) for n in range(CLUSTERS)),
+        ]
+        yield row("`render`, the first time on a machine", CLUSTERS, tmp, *render, "-o", "first")
+        yield row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")
+        yield row("the same with `-j 1`", CLUSTERS, tmp, *render, "-o", "third", "-j", "1")
+        for file in ("etcd.yaml", "kube-apiserver.yaml"):
+            text = (EXAMPLE / "facts/master1/manifests" / file).read_text(encoding="utf-8")
+            (tmp / f"{file}.j2").write_text(text.replace("192.168.100.10", "{{ new }}"), encoding="utf-8")
+        (tmp / "hosts").write_text("".join(f"h{n} new=192.0.2.{n}\n" for n in range(3 * BY_ANSIBLE)))
+        (tmp / "play.yml").write_text(PLAYBOOK)
+        yield row(
+            "ansible-core, two templates a host", BY_ANSIBLE, tmp, BIN / "ansible-playbook", "-i", "hosts", "play.yml"
+        )
 
 
-def beside() -> list[str]:
-    """Markdown: the same clusters, one process each, without lint: this checkout, an earlier commit of it, and what is left of this
-    one without any work of its own."""
-    with tempfile.TemporaryDirectory() as tmp:
-        earlier = unpacked(BEFORE, Path(tmp))
-        if earlier is None:
-            return [f"Not compared: this checkout has no commit {BEFORE[:7]}."]
-        folders = [str(example(Path(tmp) / str(n), n).parent) for n in range(CLUSTERS + 1)]
-        now = alone(ROOT / "generator", "render_alone.py", "etcd_renumber", *folders)
-        before = alone(earlier, "render_alone.py", "generator", *folders)
-        floor = alone(ROOT / "generator", "render_floor.py", *folders)
-    return [
-        "| without lint | milliseconds a cluster | ratio |",
-        "|---|---|---|",
-        f"| commit {BEFORE[:7]} | {before / CLUSTERS * 1000:.1f} | 1 |",
-        f"| this checkout | {now / CLUSTERS * 1000:.1f} | {now / before:.2f} |",
-        f"| libyaml and one sha256 alone | {floor / CLUSTERS * 1000:.1f} | {floor / before:.2f} |",
-    ]
+def row(title: str, clusters: int, tmp: Path, *words: str | Path) -> str:
+    """One command, run in `tmp`."""
+    env = {
+        "XDG_CACHE_HOME": str(tmp / "cache"),
+        "ANSIBLE_PIPELINING": "true",
+        "ANSIBLE_PYTHON_INTERPRETER": sys.executable,
+    }
+    os.sync()
+    began, peak = time.monotonic(), 0
+    with subprocess.Popen(
+        words, cwd=tmp, env=os.environ | env, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL
+    ) as process:
+        while process.poll() is None:
+            peak = max(peak, memory(str(process.pid)))
+            time.sleep(0.1)
+    assert process.returncode == 0, title
+    seconds = time.monotonic() - began
+    return f"| {title} | {clusters} | {seconds:.1f} | {seconds / clusters * 1000:.0f} | {peak // 1024} MiB |"
 
 
-def alone(path: Path, script: str, *words: str) -> float:
-    """What this script of bench/ prints, by a process of its own that finds its packages at `path`: seconds."""
-    env = {**os.environ, "PYTHONPATH": str(path)}
-    ran = [sys.executable, str(ROOT / "bench" / script), *words]
-    return float(subprocess.run(ran, env=env, capture_output=True, text=True, check=True).stdout)
+def memory(pid: str) -> int:
+    """KiB of a process and all below it; pages that they share count once."""
+    with contextlib.suppress(OSError, IndexError):  # it has just ended
+        own = int(re.findall(r"Pss: +(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text())[0])
+        return own + sum(
+            memory(child) for p in Path(f"/proc/{pid}/task").glob("*/children") for child in p.read_text().split()
+        )
+    return 0

@@ -12,14 +12,17 @@ from pathlib import Path
 
 import pytest
 
-# Around the page, which itself has no script: a frame, since a window of chromium's is never narrower than 500 pixels.
+# Around the page: a frame, since a window of chromium's is never narrower than 500 pixels.
 FRAME = """<!doctype html><meta name="color-scheme" content="light dark">
 <iframe style="border: 0; height: 800px; width: {width}px" srcdoc="{page}"></iframe>
 <script>
 document.querySelector("iframe").onload = ({{target}}) => {{
   const page = target.contentDocument, view = target.contentWindow;
   const shown = [...page.querySelectorAll("svg")].filter((svg) => svg.getBoundingClientRect().height > 50);
+  const firsts = () => [...page.querySelectorAll("tbody tr")].map((row) => row.cells[0].textContent);
+  const titles = [...page.querySelectorAll("th button")];
   const seen = {{
+    sorted: Object.fromEntries(titles.map((title) => [title.textContent, [1, 2].map(() => (title.click(), firsts()))])),
     width: view.innerWidth, wide: page.documentElement.scrollWidth,
     blocks: shown.map((svg) => svg.querySelectorAll(".block").length),
     text: view.getComputedStyle(page.body).color, page: view.getComputedStyle(page.body).backgroundColor,
@@ -39,6 +42,7 @@ class Seen:
     blocks: list[int]
     text: str
     page: str
+    sorted: dict[str, list[list[str]]]  # a title that sorts: the first column after one click on it, and after two
 
 
 def look(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[Seen, list[str]]:
@@ -49,6 +53,7 @@ def look(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[See
     frame = scratch / f"frame-{width}-{dark}.html"
     frame.write_text(FRAME.format(width=width, page=escape(page.read_text(encoding="utf-8"))), encoding="utf-8")
     words = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--enable-logging=stderr"]
+    words += ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
     words += [f"--user-data-dir={scratch / 'browser'}", "--window-size=1280,900", "--dump-dom"]
     words += ["--blink-settings=preferredColorScheme=0"] if dark else []
     ran = subprocess.run([browser, *words, frame.as_uri()], capture_output=True, text=True, timeout=120, check=False)

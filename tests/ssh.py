@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
+import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping
@@ -32,8 +35,22 @@ AuthorizedKeysFile /etc/ssh/keys/%u
 PidFile none
 UsePAM no
 UseDNS no
+Subsystem sftp internal-sftp
 PasswordAuthentication no
 KbdInteractiveAuthentication no
+"""
+HOOK = "/root/hook.sh"
+# What a team may have: a script that changes addresses, by ssh again. The last one pulls the address from under itself.
+HOOK_TEXT = """#!/bin/bash
+echo "$*" >>/root/hook.calls
+case $2 in
+  add) ssh "$3" "sudo -n ip addr add $4/BITS dev eth0" ;;
+  remove) ssh -o "HostKeyAlias=$3" "$4" "sudo -n ip addr del $3/BITS dev eth0" ;;
+  replace)
+    change="sleep 0.5; ip addr del $3/BITS dev eth0; ip addr add $4/BITS dev eth0"
+    ssh "$3" "sudo -n setsid bash -c '$change' >/dev/null 2>&1 &"
+    ;;
+esac
 """
 PAM = "".join(f"{kind} sufficient pam_permit.so\n" for kind in ("auth", "account", "session"))
 
@@ -45,6 +62,56 @@ def key(folder: Path, name: str) -> tuple[str, str]:
         words = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", str(path)]
         subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
     return path.read_text(), path.with_name(f"{name}.pub").read_text()
+
+
+def serve(host: Host, keys: Path) -> Running:
+    """Start the host's sshd, with what it needs of a root folder."""
+    host.write_text("/etc/ssh/host_key", key(keys, host.name)[0], 0o600)
+    host.write_text("/etc/ssh/sshd_config", SSHD)
+    people = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
+    if ADMIN not in host.read_text("/etc/passwd"):
+        host.write_text("/etc/passwd", host.read_text("/etc/passwd") + people)
+        host.write_text("/etc/group", host.read_text("/etc/group") + f"{ADMIN}:x:1000:\n")
+    for user in ("root", ADMIN):
+        host.write_text(f"/etc/ssh/keys/{user}", key(keys, "operator")[1])
+    host.must(["install", "-d", "-m", "0755", "/run/sshd"])
+    host.must(["install", "-d", "-o", ADMIN, f"/home/{ADMIN}"])
+    host.write_text("/etc/sudoers", f"root ALL=(ALL) ALL\n{ADMIN} ALL=(ALL) NOPASSWD: ALL\n", 0o440)
+    host.write_text("/etc/pam.d/sudo", PAM)
+    server = host.start(["/usr/sbin/sshd", "-D", "-e", "-f", "/etc/ssh/sshd_config"])
+    host.wait_for(lambda: ":22 " in host.must(["ss", "-Htln"]), 10, f"sshd: {server.text}")
+    return server
+
+
+def ssh_config(keys: Path, known: Mapping[str, str], ways: str = "") -> Path:
+    """For an ssh that has this machine's files: the operator's key, and `known`: address to the name of the host with its key."""
+    (keys / "known_hosts").write_text("".join(f"{address} {key(keys, name)[1]}" for address, name in known.items()))
+    (keys / "config").write_text(f"IdentityFile {keys}/operator\nUserKnownHostsFile {keys}/known_hosts\n{ways}")
+    return keys / "config"
+
+
+def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
+    """What a program of this machine says, run above the folder of that ssh configuration, in the network of that host."""
+    desk = config.parents[1]
+    for program in ("ssh", "sftp", "scp"):
+        (config.parent / program).write_text(f'#!/bin/sh\nexec {shutil.which(program)} -F {config} "$@"\n')
+        (config.parent / program).chmod(0o755)
+    env = {
+        "PATH": f"{config.parent}:{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "LC_ALL": "C.UTF-8",
+        "ANSIBLE_HOME": str(desk / ".ansible"),
+        "ANSIBLE_PIPELINING": "true",
+        "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
+        "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=10s",
+    }
+    with tempfile.TemporaryDirectory() as sockets:  # the path of one has 108 bytes at most
+        env |= {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
+        argv = [*host.place.enter("net"), *map(str, words)]
+        ran = subprocess.run(
+            argv, cwd=desk, env=os.environ | env, input="", capture_output=True, text=True, timeout=1200
+        )
+    assert ran.returncode == expect, f"{words}: exit {ran.returncode}\n{ran.stdout[-8000:]}\n{ran.stderr}"
+    return ran.stdout + ran.stderr
 
 
 class Jump:
@@ -63,21 +130,7 @@ class Jump:
         self.host.copy_in(rig.made.folder, OUT)
 
     def serve(self, name: str) -> None:
-        """Start the host's sshd, with what it needs of a root folder."""
-        host = self.rig[name]
-        host.write_text("/etc/ssh/host_key", key(self.keys, name)[0], 0o600)
-        host.write_text("/etc/ssh/sshd_config", SSHD)
-        people = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
-        if ADMIN not in host.read_text("/etc/passwd"):
-            host.write_text("/etc/passwd", host.read_text("/etc/passwd") + people)
-            host.write_text("/etc/group", host.read_text("/etc/group") + f"{ADMIN}:x:1000:\n")
-        for user in ("root", ADMIN):
-            host.write_text(f"/etc/ssh/keys/{user}", key(self.keys, "operator")[1])
-        host.must(["install", "-d", "-m", "0755", "/run/sshd", f"/home/{ADMIN}"])
-        host.write_text("/etc/sudoers", f"root ALL=(ALL) ALL\n{ADMIN} ALL=(ALL) NOPASSWD: ALL\n", 0o440)
-        host.write_text("/etc/pam.d/sudo", PAM)
-        self.servers[name] = host.start(["/usr/sbin/sshd", "-D", "-e", "-f", "/etc/ssh/sshd_config"])
-        host.wait_for(lambda: ":22 " in host.must(["ss", "-Htln"]), 10, f"sshd: {self.servers[name].text}")
+        self.servers[name] = serve(self.rig[name], self.keys)
 
     def know(self, addresses: Mapping[str, str]) -> None:
         """Write known_hosts: address to the name of the host whose key it has."""

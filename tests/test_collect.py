@@ -16,11 +16,9 @@ from etcd_renumber.cli.main import app
 from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.collect import unpacked
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.about_host import about_host
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from tests.conftest import ROOT
-from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
 
 EXAMPLE = ROOT / "examples" / "three-masters"
@@ -69,7 +67,6 @@ def said(status: int, *words: object) -> str:
     return ran.output
 
 
-@pytest.mark.quick
 def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: Path, tmp_path: Path) -> None:
     folder = mapping(tmp_path / "prod")
     assert "master3: 5 files, 5 of them new or changed" in said(0, "collect", folder)
@@ -81,7 +78,6 @@ def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: P
     assert {p.name for p in (folder / "facts/master1").iterdir()} == {"manifests", "pki", "notes.txt"}
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize(
     ("host", "why"),
     [
@@ -89,6 +85,7 @@ def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: P
         ("refuses", "nothing came from master2: ssh: connect to host refuses port 22: Connection refused"),
         ("no-sudo", "nothing came from master2: sudo: a password is required"),
         ("talks", "what master2 sent is no archive"),
+        ("master3", "the etcd there is master3, not master2"),
     ],
 )
 def test_a_host_that_does_not_answer_is_named_and_the_others_are_there(
@@ -99,7 +96,6 @@ def test_a_host_that_does_not_answer_is_named_and_the_others_are_there(
     assert sorted(p.name for p in (folder / "facts").iterdir()) == ["master1", "master3"]
 
 
-@pytest.mark.quick
 def test_without_a_mapping_the_hosts_make_one(there: Path, tmp_path: Path) -> None:
     folder = tmp_path / "prod"
     assert "3 members" in said(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
@@ -107,6 +103,36 @@ def test_without_a_mapping_the_hosts_make_one(there: Path, tmp_path: Path) -> No
     assert data["members"][1] == {"name": "master2", "old": "192.168.100.11", "new": None, "ssh": "master2"}
     assert "master1 has no new address" in said_by_plan(folder)
     assert "exists already" in refused("collect", folder, "--host", "master1")
+
+
+def test_the_member_list_fills_in_a_host_that_does_not_answer(there: Path, tmp_path: Path) -> None:
+    listed = "".join(f"member\tmaster{n + 1}\thttps://192.168.100.1{n}:2380\n" for n in range(3))
+    (there / "master1/host.txt").write_text(OLD + NEW + listed)
+    out = said(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
+    assert "Connection refused" in out and "there are no facts of master2, a member on 192.168.100.11" in out
+    text = (tmp_path / "prod/mapping.yaml").read_text()
+    assert "ssh: master1}  # TODO: new address; the host also has 192.168.110.10" in text
+    assert "{name: master2, old: 192.168.100.11, new: , ssh: 192.168.100.11}" in text
+    assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master1", "master3"]
+
+
+def test_a_host_of_another_cluster_with_the_same_names_is_left_out(there: Path, tmp_path: Path) -> None:
+    (there / "master1/pki/etcd/ca.crt").write_text("-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n")
+    assert "master1 has the etcd of another cluster" in said(1, "collect", mapping(tmp_path / "prod"))
+    assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master2", "master3"]
+
+
+def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(there: Path, tmp_path: Path) -> None:
+    (there / "master1/manifests/etcd (copy).yml~").write_text("kubelet reads it")
+    for n, address in enumerate(("192.168.110.10", "192.168.100.11", "192.168.100.12"), 1):
+        (there / f"master{n}").rename(there / address)
+    said(0, "collect", shutil.copy(EXAMPLE / "mapping.yaml", tmp_path))
+    assert files(tmp_path / "facts/master1") == files(there / "192.168.110.10")
+
+
+def test_a_mapping_without_addresses_says_so(there: Path, tmp_path: Path) -> None:
+    said(0, "init", tmp_path / "prod")
+    assert "master1 has no old address" in refused("collect", tmp_path / "prod")
 
 
 def refused(*words: object) -> str:
@@ -128,7 +154,6 @@ def archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
     return made.getvalue()
 
 
-@pytest.mark.quick
 def test_of_an_archive_only_known_files_are_taken() -> None:
     link = tarfile.TarInfo("manifests/link.yaml")
     link.type, link.linkname = tarfile.SYMTYPE, "/etc/shadow"
@@ -141,6 +166,8 @@ def test_of_an_archive_only_known_files_are_taken() -> None:
     assert unpacked(sent, "m", "m") == {"manifests/etcd.yaml": b"kind: Pod"}
     with pytest.raises(Refused, match="holds a private key; nothing was written"):
         unpacked(archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
+    with pytest.raises(Refused, match="holds a token; nothing was written"):
+        unpacked(archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m")
 
 
 NOW = f"{datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
@@ -162,11 +189,16 @@ SAID = {
     "it has moved": (NEW, "rolling", "warning: the old address is gone from master1, and etcd there still has it"),
     "it has moved, bridge": (NEW, "bridge", ""),
     "nobody has moved": (OLD, "bridge", "warning: every host still has its old address"),
+    "a member more": (f"{OLD}member\tm9\tx\n", "rolling", "warning: etcd has members that the mapping lacks: m9"),
+    "a client of etcd": (
+        f"{OLD}caller\t127.0.0.1\ncaller\t192.168.100.10\ncaller\t[::ffff:192.0.2.7]\n",
+        "rolling",
+        "warning: etcd of master1 has clients that the mapping lacks: 192.0.2.7",
+    ),
     "another host": (OLD.replace("100.10", "7.7"), "rolling", "error: master1 has neither 192.168.100.10 nor 192.168.110.10, but"),
 }  # fmt: skip
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("case", SAID)
 def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> None:
     text, method, fact = SAID[case]
@@ -177,7 +209,6 @@ def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> Non
     assert [f"{p.severity}: {p.fact}"[: len(fact)] for p in found] == ([fact] if fact else [])
 
 
-@pytest.mark.quick
 def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) -> None:
     scenario(tmp_path, hosts(2))
     for name, version in (("master1", "v1.33.1"), ("master2", "v1.34.3")):
@@ -186,33 +217,10 @@ def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) ->
     assert "kubelets of different versions: 1.33 on master1, 1.34 on master2" in facts
 
 
-@pytest.mark.full
-def test_a_real_host_sends_its_manifests_and_no_secret(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(1), ca_pem(), version="3.5")
-    with Rig(made, "3.5") as rig:
-        host, canary = rig["master1"], "canary-7c1f"
-        for path in (
-            "/etc/kubernetes/admin.conf",
-            "/etc/kubernetes/pki/etcd/ca.key",
-            "/var/lib/kubelet/pki/kubelet.key",
-        ):
-            host.write_text(path, f"{canary}\n")
-        sent = tmp_path / "sent.tar"
-        host.write_text("/usr/local/sbin/kubelet", "#!/bin/sh\necho Kubernetes v1.20.2\n", 0o755)
-        script = (ROOT / "templates/collect.sh").read_text()
-        host.write_text("/root/collect.sh", script)
-        host.must(["bash", "-c", "bash /root/collect.sh >/root/sent.tar"])
-        shutil.copy(host.path("/root/sent.tar"), sent)
-        assert canary.encode() not in sent.read_bytes()
-        found = unpacked(sent.read_bytes(), "master1", "")
-        assert found["manifests/etcd.yaml"].decode() == made.facts["master1"]["etcd.yaml"]
-        assert b"BEGIN CERTIFICATE" in found["pki/etcd/ca.crt"]
-        about = about_host(found["host.txt"].decode())
-        assert (
-            about.collected
-            and about.kubelet == "1.20.2"
-            and "192.168.100.10" in {str(interface.ip) for interface, _ in about.addresses}
-        )
-        host.write_text("/etc/kubernetes/manifests/x.yaml", "users:\n- user:\n    token: abc\n")
-        ran = host.run(["bash", "-c", "bash /root/collect.sh | wc -c"])
-        assert "x.yaml holds a key, a token or a kubeconfig" in ran.text and ran.out.strip() == "0"
+def test_what_goes_by_an_old_address_outside_of_the_plan_is_named(tmp_path: Path) -> None:
+    scenario(tmp_path, hosts(2), ssh={"master2": "ann@m2"})
+    (tmp_path / "facts/master2/host.txt").write_text(
+        "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"
+    )
+    hints = " ".join(p.hint for p in check(load(tmp_path)))
+    assert "`endpoint: master1`" in hints and "`ssh: [ann@m2, ann@192.168.110.11]`" in hints

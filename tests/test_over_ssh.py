@@ -12,23 +12,9 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.reports.change_report import change_report
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
-from tests.ssh import ADMIN, AS_ROOT, OUT, Jump, jump, people
+from tests.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, OUT, Jump, jump, people
 
 pytestmark = AS_ROOT
-
-HOOK = "/root/hook.sh"
-# What a team may have: a script that changes addresses, by ssh again. The last one pulls the address from under itself.
-HOOK_TEXT = """#!/bin/bash
-echo "$*" >>/root/hook.calls
-case $2 in
-  add) ssh "$3" "sudo -n ip addr add $4/BITS dev eth0" ;;
-  remove) ssh -o "HostKeyAlias=$3" "$4" "sudo -n ip addr del $3/BITS dev eth0" ;;
-  replace)
-    change="sleep 0.5; ip addr del $3/BITS dev eth0; ip addr add $4/BITS dev eth0"
-    ssh "$3" "sudo -n setsid bash -c '$change' >/dev/null 2>&1 &"
-    ;;
-esac
-"""
 
 
 def carried_out(j: Jump, *words: str) -> str:
@@ -128,30 +114,10 @@ def test_restore_with_the_snapshot_carried_from_its_source(tmp_path: Path, user:
         before = j.rig.ids("master1")
         with j.rig.writer() as writer:
             writer.wait_for(60)
-        text = carried_out(j, "--to", "19")
-        source = re.findall(r"^(\S+) +\| is the source of the snapshot$", text, re.M)[0]
-        copies = copies_of_the_snapshot(j)
-        assert len(copies) == 3 and {mode for _, mode in copies.values()} == {"0:0 600"}, copies
-        assert len({sha for sha, _ in copies.values()}) == 1
-        text += carried_out(j)
-        assert text.count(f"copying the snapshot from {source}") == 2
-        assert not (j.host.path("/root") / "snapshot").exists() and writer.lost() == []
+        text = carried_out(j)
+        copies = [j.rig[m.name].path(f"{made.state}/snapshot.db") for m in made.members]
+        assert len({copy.read_bytes() for copy in copies}) == 1
+        assert {(copy.stat().st_uid, copy.stat().st_mode & 0o777) for copy in copies} == {(0, 0o600)}
+        assert text.count("copying the database of") == 2 and writer.lost() == []
         is_over(j, j.rig)
         assert not set(j.rig.ids("master1").values()) & set(before.values())
-
-
-def copies_of_the_snapshot(j: Jump) -> dict[str, tuple[str, str]]:
-    """Host to (sha256, owner and mode) of the snapshot that was chosen, wherever it lies below STATE."""
-    found, sha = {}, ""
-    for member in j.rig.made.members:
-        for path in sorted(j.rig[member.name].path(j.rig.made.state).glob("output/*-apply-snapshot.out")):
-            sha = re.findall(r"^snapshot \S+ sha256=(\S+)", path.read_text(), re.M)[-1]
-    for member in j.rig.made.members:
-        folder = f"{j.rig.made.state}/snapshot"
-        said = j.rig[member.name].must(["find", folder, "-name", "*.db", "-exec", "sha256sum", "{}", "+"])
-        for line in said.splitlines():
-            here, name = line.split()
-            if here == sha:
-                mode = j.rig[member.name].must(["stat", "-c", "%u:%g %a", name]).strip()
-                found[member.name] = (here, mode)
-    return found

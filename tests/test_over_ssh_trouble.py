@@ -53,16 +53,17 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
     with jump(made, "3.5", tmp_path / "keys", ADMIN, wide=True) as j:
         put = j.rig["master1"].etcdctl("put", "kept", "whole")
         assert put.exit == 0, put.text
-        j.run("apply", "--yes", "--to", "9")
-        running = j.start("apply", "--yes", "--from", "10", "--to", "11")
-        j.until(running, "| ==> Unpack the snapshot beside the old data")
+        line = next(n.line for n in made.change.order if n.phase == "restore")
+        running = j.start("apply", "--yes", "--to", str(line))
+        with people(j.rig, running):
+            j.until(running, "| apply restore on master1")
         j.rig.bed.cut("jump")
         j.until(running, "| not reached: ")
         j.rig.bed.reconnect("jump")
         ran = running.wait(300)
         assert ran.exit == 0, ran.text
         all_that_it_said_was_shown_once(j, "master1", "restore", ran.text)
-        running = j.start("apply", "--yes", "--from", "12")
+        running = j.start("apply", "--yes")
         with people(j.rig, running):
             ran = running.wait(300)
         assert ran.exit == 0, ran.text

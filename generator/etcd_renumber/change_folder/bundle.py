@@ -6,12 +6,15 @@ import gzip
 import hashlib
 import io
 import tarfile
+import zlib
 from pathlib import Path
 
 from etcd_renumber.change_folder.review import must_be_a_change_folder
-from etcd_renumber.change_folder.write import put
+from etcd_renumber.change_folder.write import is_plain, mode_of, put
 from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.errors import Refused, refusing
+
+LARGEST = 200 << 20
 
 
 def bundle(folder: Path, target: Path) -> str:
@@ -25,23 +28,41 @@ def bundle(folder: Path, target: Path) -> str:
         raise Refused(
             Problem("the bundle would contain itself", str(target), hint="write it outside of the folder, with -o")
         )
+    with refusing(folder):
+        archive = packed(folder, folder.resolve().name)
+    put(target, archive)
+    return hashlib.sha256(archive).hexdigest()
+
+
+def unpacked(path: Path) -> dict[str, bytes]:
+    """The plain files of a .tar.gz that may come from another machine: no link, no name that leads out. Raises Refused."""
+    files, size = {}, 0
     try:
-        packed = _packed(folder)
-    except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {error.filename}", str(folder))) from None
-    put(target, packed)
-    return hashlib.sha256(packed).hexdigest()
+        with tarfile.open(path, "r:gz") as archive:
+            for entry in archive:
+                name, size = entry.name.removeprefix("./"), size + entry.size + tarfile.BLOCKSIZE
+                if size > LARGEST:
+                    raise tarfile.ReadError(f"it holds more than {LARGEST >> 20} MiB")
+                if entry.isreg() and is_plain(name) and (content := archive.extractfile(entry)):
+                    files[name] = content.read()
+    except (OSError, EOFError, tarfile.TarError, zlib.error) as error:
+        raise Refused(
+            Problem(f"this archive cannot be read: {error}", str(path), hint="export or fetch it again")
+        ) from None
+    return files
 
 
-def _packed(folder: Path) -> bytes:
+def packed(folder: Path, name: str, without: tuple[str, ...] = ()) -> bytes:
+    """The archive, in which the folder has this name and lacks the subfolders `without`."""
     raw = io.BytesIO()
-    name = folder.resolve().name
     with (
         gzip.GzipFile(filename="", mode="wb", fileobj=raw, mtime=0) as packer,
         tarfile.open(mode="w", fileobj=packer, format=tarfile.PAX_FORMAT) as archive,
     ):
         for path in sorted(folder.rglob("*"), key=lambda p: p.relative_to(folder).as_posix()):
             inside = path.relative_to(folder).as_posix()
+            if inside.partition("/")[0] in without:
+                continue
             if path.is_symlink():
                 raise Refused(
                     Problem(
@@ -57,5 +78,5 @@ def _add(archive: tarfile.TarFile, path: Path, name: str) -> None:
     content = path.read_bytes()
     entry = tarfile.TarInfo(name)
     entry.size = len(content)
-    entry.mode = 0o755 if name.endswith(".sh") else 0o644
+    entry.mode = mode_of(name)
     archive.addfile(entry, io.BytesIO(content))

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.errors import Refused, refusing
 
 SUMS = "SHA256SUMS"
 # Written before the first file and renamed to SHA256SUMS after the last: with both lists at hand, a run that was killed
@@ -35,23 +35,24 @@ def write(folder: Path, files: dict[str, str], digest: str) -> Written:
     Replaces and removes only what was rendered before and nobody edited. Raises Refused, before anything is changed,
     with every file that stands in the way; also for a folder that is not ours, or that another plan has begun.
     """
-    try:
-        known = _known(folder)
-        problems = [*_not_ours(folder, files), *_begun(folder, digest), *_in_the_way(folder, files, known)]
-        if problems:
-            raise Refused(*problems)
-        return _replace(folder, files, known)
-    except OSError as error:
-        hint = "no half-written file is left; fix the cause and render again"
-        raise Refused(Problem(f"{error.strerror}: {error.filename}", str(folder), hint=hint)) from None
+    with refusing(folder, "no half-written file is left; fix the cause and render again"):
+        return _replace(folder, files, may_write(folder, files, digest))
+
+
+def may_write(folder: Path, files: dict[str, str], digest: str) -> dict[str, set[str]]:
+    """The hashes that files there were rendered with. Raises Refused with all that stands in the way."""
+    known, problems = _known(folder), _not_ours(folder, files)
+    if folder.is_dir():
+        problems += [*_begun(folder, digest), *_in_the_way(folder, files, known)]
+    if problems:
+        raise Refused(*problems)
+    return known
 
 
 def put(path: Path, content: bytes) -> Path:
     """One file that stands in no list (a report, a signature, a bundle), whole or not at all. Raises Refused."""
-    try:
+    with refusing(path):
         _put(path, content)
-    except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {error.filename}")) from None
     return path
 
 
@@ -77,9 +78,7 @@ def sums_of(folder: Path, list_name: str = SUMS) -> list[tuple[str, str]]:
 
 def is_plain(name: str) -> bool:
     """A path that stays in the folder and that sha256sum writes as it is."""
-    parts = PurePosixPath(name).parts
-    plain = bool(parts) and name == "/".join(parts) and not {"..", "/"} & {*parts}
-    return plain and not re.search(r"[\\\x00-\x1f]", name)
+    return not {"", ".", ".."} & {*name.split("/")} and not re.search(r"[\\\x00-\x1f]", name)
 
 
 def sha256(content: bytes) -> str:
@@ -178,7 +177,7 @@ def _replace(folder: Path, files: dict[str, str], known: dict[str, set[str]]) ->
         (folder / name).with_name(_beside(name)).unlink(missing_ok=True)
         _drop_empty(folder, folder / name)
     for name in content.keys() - changed:
-        (folder / name).chmod(_mode(name))
+        (folder / name).chmod(mode_of(name))
     added = content.keys() - before.keys()
     groups = (added, changed - added, removed, content.keys() - changed)
     return Written(*(tuple(sorted(group)) for group in groups))
@@ -197,7 +196,7 @@ def _put(path: Path, content: bytes) -> None:
     beside.unlink(missing_ok=True)
     with open(beside, "xb") as file:
         file.write(content)
-    beside.chmod(_mode(path.name))
+    beside.chmod(mode_of(path.name))
     os.replace(beside, path)
 
 
@@ -205,7 +204,8 @@ def _beside(name: str) -> str:
     return f".{PurePosixPath(name).name}.new"
 
 
-def _mode(name: str) -> int:
+def mode_of(name: str) -> int:
+    """Scripts can be run, everything can be read."""
     return 0o755 if name.endswith(".sh") else 0o644
 
 

@@ -8,13 +8,14 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.output import complain, say
-from etcd_renumber.inputs.collect import SCRIPT, Files, fetch, hosts_of, member_of, write
+from etcd_renumber.inputs.collect import SCRIPT, Files, fetch, hosts_of, write
+from etcd_renumber.inputs.collected_mapping import collected_mapping
 from etcd_renumber.inputs.mapping import FILE
-from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
+from etcd_renumber.inputs.mapping_text import cluster_name
 from etcd_renumber.inputs.scaffold import begin
 from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.errors import refusing
 
 
 def collect(
@@ -39,27 +40,28 @@ def collect(
         say(template(SCRIPT).rstrip("\n"))
         return
     if mapping is None:
-        raise typer.BadParameter("name the mapping, or the folder in which --host makes one")
+        if not hosts:
+            raise typer.BadParameter("name the mapping, or the hosts with --host")
+        mapping = Path()
     if hosts:
-        found, problems = fetch({host: host for host in hosts})
-        facts, found = _begun(mapping, found, problems)
+        facts, found, problems = _begin(mapping.parent if mapping.name == FILE else mapping, hosts)
     else:
-        facts, where = hosts_of(mapping)
-        found, problems = fetch(where)
+        facts, targets, members = hosts_of(mapping)
+        found, problems = fetch(targets, members)
     for name, files in found.items():
-        say(f"{facts / name}: {len(files)} files, {write(facts / name, files)} of them new or changed")
+        with refusing(facts / name):
+            say(f"{facts / name}: {len(files)} files, {write(facts / name, files)} of them new or changed")
     complain(problems)
     if problems:
         raise typer.Exit(1)
-    say(f"next: {'write the new addresses into it, then ' if hosts else ''}etcd-renumber plan {mapping}")
+    say(f"next: {'fill in the mapping, then ' if hosts else ''}etcd-renumber plan {mapping}")
 
 
-def _begun(folder: Path, found: dict[str, Files], problems: list[Problem]) -> tuple[Path, dict[str, Files]]:
-    """Write a mapping of these hosts: the facts folder, and the files by the names of the members."""
-    if problems:
-        raise Refused(*problems)
-    members = {host: member_of(files, host) for host, files in found.items()}
-    text = mapping_text(cluster_name(folder), tuple(members.values()), {m.name: host for host, m in members.items()})
-    begin(folder, {FILE: text.encode()})
-    say(f"{folder / FILE}: {len(members)} members; new addresses and the id of the change are open")
-    return folder / "facts", {members[host].name: files for host, files in found.items()}
+def _begin(folder: Path, hosts: list[str]) -> tuple[Path, dict[str, Files], list[Problem]]:
+    """Write a mapping, where any of these hosts has an etcd: the facts folder, the files of each member, what is missing."""
+    answers, problems = fetch({host: [host] for host in hosts})
+    text, found, missing = collected_mapping(cluster_name(folder), answers)
+    if found:
+        begin(folder, {FILE: text.encode()})
+        say(f"{folder / FILE}: {len(found)} members have answered; new addresses and the id of the change are open")
+    return folder / "facts", found, problems + missing

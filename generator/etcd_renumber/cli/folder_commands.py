@@ -10,32 +10,39 @@ from typing import Annotated
 
 import typer
 
+from etcd_renumber.change_folder.ansible import INVENTORY
 from etcd_renumber.change_folder.bundle import bundle as bundle_of
 from etcd_renumber.change_folder.review import must_be_a_change_folder
-from etcd_renumber.change_folder.review import review as review_of
 from etcd_renumber.change_folder.sign import sign as sign_of
 from etcd_renumber.change_folder.verify import verify as verify_of
 from etcd_renumber.change_folder.write import put
-from etcd_renumber.cli import messages
+from etcd_renumber.cli import many, messages
+from etcd_renumber.cli.checked import reviewed
 from etcd_renumber.cli.output import AsJson, complain, refused_as_json, say, stay, watch
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.reports.change_report import change_report, verdict
+from etcd_renumber.reports.fleet_report import fleet_report
 from etcd_renumber_rehearsal.build_record import Options
 from etcd_renumber_rehearsal.control_plane.rehearse import rehearse as rehearse_on_control_plane
 from etcd_renumber_rehearsal.rehearse import rehearse as rehearse_of
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod.")]
+Folders = Annotated[list[Path], typer.Argument(metavar="FOLDER...", help="Change folders, such as out/prod.")]
 
 
-def review(folder: Folder, as_json: AsJson = False) -> None:
+def review(folders: Folders, as_json: AsJson = False, jobs: many.Jobs = None) -> None:
     """Check a change folder against itself and its inputs.
 
     Exit 0, or 1 with a list.
     """
+    if len(folders) > 1:
+        many.review(folders, jobs, as_json)
+        return
+    folder = folders[0]
     with refused_as_json(as_json):
-        problems = [*review_of(folder), messages.rehearsed(last_rehearsal(folder), folder)]
+        problems = reviewed(folder)
     is_fine = all(p.severity == "note" for p in problems)
     if as_json:
         say(messages.document(problems))
@@ -162,8 +169,12 @@ def report(folder: Folder) -> None:
     """Write the report of the change as it was carried out.
 
     Into evidence/, as REPORT.md and REPORT.html, compared with the rehearsal. Exit 0, or 1 where evidence is missing or
-    contradictory.
+    contradictory. Of a folder that `export` wrote: one page for all its clusters; exit 1 until all are done.
     """
+    if (folder / INVENTORY).is_file() and (folder / "changes").is_dir():
+        counts = fleet_report(folder)
+        say(f"{folder / 'REPORT.html'}: {'; '.join(f'{count} {state}' for state, count in counts.items())}")
+        raise typer.Exit(0 if set(counts) == {"done"} else 1)
     must_be_a_change_folder(folder)
     files, problems = change_report(folder)
     for name, text in files.items():

@@ -18,17 +18,15 @@ from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering.reconnect import PORTS, reconnect_script
 from etcd_renumber.change_folder.rendering.render import render as render_of
 from etcd_renumber.change_folder.write import put, write
-from etcd_renumber.cli import folder_commands, messages
+from etcd_renumber.cli import folder_commands, many, messages
+from etcd_renumber.cli.checked import linted, planned
 from etcd_renumber.cli.collect import collect
+from etcd_renumber.cli.export import ansible
 from etcd_renumber.cli.init import init
 from etcd_renumber.cli.output import AsJson, complain, refused_as_json, say
-from etcd_renumber.inputs.mapping import load_mapping, read
-from etcd_renumber.model.change import Change, Cluster, Problem
+from etcd_renumber.inputs.mapping import load_mapping
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
-from etcd_renumber.planning.checks.addresses import address_rules
-from etcd_renumber.planning.checks.cluster import check
-from etcd_renumber.planning.checks.workers import worker_rules
-from etcd_renumber.planning.plan import plan as plan_of
 
 app = typer.Typer(
     help="Give every member of a Kubernetes control plane's etcd a new address, without losing a write.",
@@ -39,6 +37,9 @@ app = typer.Typer(
 )
 
 MappingFile = Annotated[Path, typer.Argument(metavar="MAPPING", help="The mapping.yaml of the change, or its folder.")]
+Mappings = Annotated[
+    list[Path], typer.Argument(metavar="MAPPING...", help="The mapping.yaml of each change, or its folder.")
+]
 Method = Annotated[str | None, typer.Option(metavar="NAME", help="Use this method instead of the mapping's.")]
 
 
@@ -67,11 +68,14 @@ def options(version: Annotated[bool, typer.Option("--version", help="Print the v
         raise typer.Exit
 
 
-def plan(mapping: MappingFile, method: Method = None, as_json: AsJson = False) -> None:
+def plan(mappings: Mappings, method: Method = None, as_json: AsJson = False, jobs: many.Jobs = None) -> None:
     """Show the order of the change, and every problem found. Writes nothing."""
+    if len(mappings) > 1:
+        many.plan(mappings, method, jobs, as_json)
+        return
     with refused_as_json(as_json):
-        cluster, problems = _checked(mapping, method)
-        change = plan_of(cluster)
+        change, problems = planned(mappings[0], method)
+    cluster = change.cluster
     if as_json:
         say(messages.document(problems, change))
         return
@@ -85,7 +89,7 @@ def plan(mapping: MappingFile, method: Method = None, as_json: AsJson = False) -
 
 
 def render(
-    mapping: MappingFile,
+    mappings: Mappings,
     out: Annotated[
         Path,
         typer.Option(
@@ -93,20 +97,19 @@ def render(
         ),
     ] = Path("out"),
     method: Method = None,
+    jobs: many.Jobs = None,
 ) -> None:
     """Write the change folder: runbooks, new manifests, the order.
 
-    Every script is linted before it is written.
+    Every script is linted before it is written. Of several clusters all are written, or none.
     """
-    cluster, warnings = _checked(mapping, method)
+    if len(mappings) > 1:
+        many.render(mappings, out, method, jobs)
+        return
+    change, warnings = planned(mappings[0], method)
     complain(warnings)
-    change: Change = plan_of(cluster)
-    files = render_of(change)
-    problems = lint(files)
-    if problems:
-        raise Refused(*problems)
-    folder = out / cluster.mapping.cluster
-    done = write(folder, files, change.digest)
+    folder = out / change.cluster.mapping.cluster
+    done = write(folder, linted(change), change.digest)
     say(f"{folder}: {messages.written(done)}; plan {change.digest}")
     say(f"next: etcd-renumber review {folder}, then read {folder}/RUNBOOK.md")
 
@@ -154,15 +157,8 @@ for command in (
     folder_commands.bundle,
 ):
     app.command(cls=Command)(command)
-
-
-def _checked(path: Path, method: str | None) -> tuple[Cluster, list[Problem]]:
-    """The cluster and its warnings. Raises Refused when there is an error, with every problem of the mapping and of the facts."""
-    cluster, problems = read(path, method)
-    if not problems:
-        problems = check(cluster)
-    elif cluster.mapping.members:  # these rules need no facts
-        problems += [*address_rules(cluster), *worker_rules(cluster)]
-    if any(p.severity == "error" for p in problems):
-        raise Refused(*problems)
-    return cluster, problems
+exports = typer.Typer(
+    help="Hand change folders to the tool that runs a fleet.", no_args_is_help=True, rich_markup_mode=None
+)
+exports.command(cls=Command)(ansible)
+app.add_typer(exports, name="export")

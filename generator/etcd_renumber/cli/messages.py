@@ -65,7 +65,31 @@ def problem(p: Problem) -> str:
     """`error: FACT`, the place and key below it, then the hint; control characters are made visible."""
     where = " ".join(part for part in (p.place, f"({p.key})" if p.key else "") if part)
     lines = [f"{p.severity}: {p.fact}", f"  at {where}" if where else "", f"  hint: {p.hint}" if p.hint else ""]
-    return "\n".join(re.sub(r"[\x00-\x1f\x7f-\x9f]", lambda m: repr(m[0])[1:-1], line) for line in lines if line)
+    return "\n".join(_visible(line) for line in lines if line)
+
+
+def _visible(text: str) -> str:
+    return re.sub(r"[\x00-\x1f\x7f-\x9f]", lambda m: repr(m[0])[1:-1], text)
+
+
+def table(rows: Sequence[Sequence[str]]) -> str:
+    """Columns side by side; nothing is cut or wrapped."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return "\n".join(_visible("  ".join(map(str.ljust, row, widths)).rstrip()) for row in rows)
+
+
+def problem_table(problems: Sequence[tuple[str, Problem]]) -> str:
+    """Of (cluster, problem): one line each, for grep and sort. Errors stand last, where the eye is."""
+    ordered = sorted(problems, key=lambda pair: ("note", "warning", "error").index(pair[1].severity))
+    rows = [
+        (
+            cluster,
+            p.severity,
+            p.fact + f"; at {p.place}" * (p.place not in ("", cluster)) + f"; hint: {p.hint}" * bool(p.hint),
+        )
+        for cluster, p in ordered
+    ]
+    return table([("CLUSTER", "SEVERITY", "PROBLEM"), *rows])
 
 
 def document(problems: Sequence[Problem], change: Change | None = None) -> str:

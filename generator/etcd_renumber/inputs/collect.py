@@ -8,80 +8,120 @@ import re
 import shlex
 import subprocess
 import tarfile
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from statistics import mode
 
-from etcd_renumber.inputs.facts import KEY
+from etcd_renumber.inputs.facts import ABOUT, KEY
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
-from etcd_renumber.inputs.tables.reading import NAME, Row
+from etcd_renumber.inputs.workers import SSH as TARGET
 from etcd_renumber.inputs.workers import ssh_of
-from etcd_renumber.manifests.etcd import is_etcd, program_flags
-from etcd_renumber.manifests.pod_form import not_a_pod
-from etcd_renumber.methods import METHODS
-from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.manifests.etcd import (
+    container_of,
+    flags_in,
+    flags_of_variables,
+    in_the_environment,
+    is_etcd,
+    program_flags,
+)
+from etcd_renumber.manifests.unit import unit_of
+from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.hashes import fingerprint
 
-SCRIPT = "collect.sh"
-SSH = "ssh -o BatchMode=yes -o ConnectTimeout=10"  # the user's own configuration and known hosts count
-AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'
+SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
+SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10")
+AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
+MARK = "-- collect.sh --"  # what a login script prints comes before it
 SECONDS = 60
-VARIABLE = re.compile(r"(?m)^ETCD_([A-Z_]+)=[\"']?([^\"'\n]*)")
-WANTED = re.compile(r"manifests/[A-Za-z0-9_][A-Za-z0-9_.-]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
+WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
+TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
 HINT = "try `ssh {} sudo -n true`; where no ssh leads there: `etcd-renumber collect --script` prints what to run on the host"
 
 Files = dict[str, bytes]  # by path below facts/NAME
 
 
-def hosts_of(mapping: Path) -> tuple[Path, dict[str, str]]:
-    """The facts folder, and where ssh finds each host whose facts are needed: on its new address where the cluster is down because
-    addresses have changed. Raises Refused for a mapping that is none."""
-    path, data, _, problems = raw(mapping)
+def hosts_of(mapping: Path) -> tuple[Path, dict[str, list[str]], list[str]]:
+    """The facts folder, where ssh may find each host whose facts are needed, and which of them are members. Raises Refused for a
+    mapping that is none."""
+    path, data, places, problems = raw(mapping)
     if problems:
         raise Refused(*problems)
-    side = "new" if METHODS[data.get("method", "rolling")].begins_down else "old"
-    lines = [(m, m.get(side, m["old"])) for m in data["members"]]
-    lines += [(a, a["address"]) for a in data.get("apiservers", ())]
-    return path.parent / data.get("facts", "facts"), {line["name"]: (*ssh_of(line), where)[0] for line, where in lines}
+    hosts = {}
+    for line in [*data["members"], *data.get("apiservers", ())]:
+        old = line.get("old") or line.get("address", "")
+        hosts[line["name"]] = [t for t in ssh_targets(ssh_of(line), old, line.get("new", old)) if t]
+        if not hosts[line["name"]]:
+            hint = "write it after `old:`, or say with `ssh:` where the host answers"
+            problems.append(Problem(f"{line['name']} has no old address", places["members"], "members", hint))
+    if problems:
+        raise Refused(*problems)
+    return path.parent / data.get("facts", "facts"), hosts, [m["name"] for m in data["members"]]
 
 
-def fetch(hosts: Mapping[str, str]) -> tuple[dict[str, Files], list[Problem]]:
-    """Name to files, of all hosts side by side; `hosts` says where ssh finds each. One that does not answer is a problem."""
+def fetch(hosts: Mapping[str, list[str]], members: Collection[str] = ()) -> tuple[dict[str, Files], list[Problem]]:
+    """Name to files, of all hosts side by side. One that does not answer is a problem, and so is one of `members` whose etcd has
+    another name."""
     with ThreadPoolExecutor(16) as pool:
-        asked = {name: pool.submit(_ask, name, where) for name, where in hosts.items()}
-    found: dict[str, Files] = {}
-    problems: list[Problem] = []
-    for name, answer in asked.items():
-        try:
-            found[name] = answer.result()
-        except Refused as refused:
-            problems += refused.problems
+        asked = {name: pool.submit(_first, name, targets, name in members) for name, targets in hosts.items()}
+    answers = {name: answer.result() for name, answer in asked.items()}
+    found = {name: files for name, (files, problems) in answers.items() if not problems}
+    problems = [p for _, its in answers.values() for p in its]
+    cas = {name: fingerprint(files[CA].decode(errors="replace")) for name, files in found.items() if CA in files}
+    for name in [name for name, ca in cas.items() if ca != mode(cas.values())]:
+        fact = f"{name} has the etcd of another cluster: its CA is not that of the other hosts"
+        problems.append(Problem(fact, hosts[name][0], name, "correct its address, or `ssh:` in the mapping"))
+        del found[name]
     return found, problems
 
 
-def _ask(name: str, where: str) -> Files:
-    words = shlex.split(os.environ.get("ETCD_RENUMBER_SSH") or SSH)
-    script = template(SCRIPT).encode()
-    try:
-        ran = subprocess.run(
-            [*words, where, f"sh -c {shlex.quote(AS_ROOT)}"],
-            input=script,
-            capture_output=True,
-            timeout=SECONDS,
-            check=False,
-        )
-    except subprocess.TimeoutExpired:
-        raise Refused(Problem(f"{name} has not answered within {SECONDS} s", where, name, HINT.format(where))) from None
-    except OSError as error:
-        raise Refused(Problem(f"{words[0]}: {error.strerror}", where, name)) from None
+def _first(name: str, targets: list[str], is_member: bool) -> tuple[Files, list[Problem]]:
+    """From the first target that is this host: its old address may be gone, or somebody else's by now."""
+    problems: list[Problem] = []
+    for where in targets:
+        try:
+            files = unpacked(_ask(name, where, targets[0]), name, where)
+        except Refused as refused:
+            problems += refused.problems
+            continue
+        said = flags_of_etcd(files).get("name")
+        if (
+            said == name or not is_member or (said is None and files.keys() - {ABOUT, CA})
+        ):  # `plan` says what those lack
+            return files, []
+        fact = f"the etcd there is {said}, not {name}" if said else f"there is no etcd on the host of {name}"
+        problems.append(Problem(fact, where, name, "correct its name, its address or `ssh:` in the mapping"))
+    return {}, problems
+
+
+def _ask(name: str, where: str, first: str) -> bytes:
+    """As run.sh has it: the host key that is known for the first address is good for the others."""
+    if not re.fullmatch(TARGET["pattern"], where):
+        raise Refused(Problem(f"{where!r} is no host for ssh", key=name, hint="write [USER@]HOST"))
+    own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
+    script = f"echo '{MARK}'\n{template(SCRIPT)}".encode()
+    for alias in ([], [f"-oHostKeyAlias={first.rpartition('@')[2]}"]):
+        words = [*(own or [*SSH, *alias]), where, f"sh -c {shlex.quote(AS_ROOT)}"]
+        try:
+            ran = subprocess.run(words, input=script, capture_output=True, timeout=SECONDS, check=False)
+        except subprocess.TimeoutExpired:
+            raise Refused(
+                Problem(f"{name} has not answered within {SECONDS} s", where, name, HINT.format(where))
+            ) from None
+        except OSError as error:
+            raise Refused(Problem(f"{words[0]}: {error.strerror}", where, name)) from None
+        if where == first or b"Host key verification failed" not in ran.stderr:
+            break
     if ran.returncode:
         said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit {ran.returncode}"]
         why = re.sub(r"[^ -~]", "?", said[-1])[:300]
-        raise Refused(Problem(f"nothing came from {name}: {why}", where, name, HINT.format(where)))
-    return unpacked(ran.stdout, name, where)
+        hint = "" if why.startswith(SCRIPT) else HINT.format(where)
+        raise Refused(Problem(f"nothing came from {name}: {why}", where, name, hint))
+    return ran.stdout.split(f"{MARK}\n".encode(), 1)[-1]
 
 
 def unpacked(archive: bytes, name: str, where: str) -> Files:
@@ -91,28 +131,33 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
         with tarfile.open(fileobj=io.BytesIO(archive), mode="r:") as tar:
             for member in tar:
                 path = member.name.removeprefix("./")
-                content = tar.extractfile(member) if member.isreg() and member.size <= LARGEST else None
-                if content and WANTED.fullmatch(path) and len(files) < 100:
+                if member.isreg() and WANTED.fullmatch(path) and (content := tar.extractfile(member)):
+                    if member.size > LARGEST or len(files) >= 100:
+                        hint = "kubelet reads every file of that folder: move out what is no manifest"
+                        raise Refused(Problem(f"{name} sent more than facts can be, at {path}", where, name, hint))
                     files[path] = content.read()
     except tarfile.TarError as error:
-        hint = "a login that prints something breaks the archive: see what `ssh HOST true` prints"
+        hint = HINT.format(where)
         raise Refused(Problem(f"what {name} sent is no archive: {error}", where, name, hint)) from None
-    if keys := [path for path, text in files.items() if KEY.search(text.decode("utf-8", "replace"))]:
-        hint = "take it out of that file on the host: all reviewers of a change read the facts"
-        raise Refused(Problem(f"{keys[0]} of {name} holds a private key; nothing was written", where, name, hint))
+    for path, text in _texts(files).items():
+        if secret := "private key" if KEY.search(text) else "token" if TOKEN.search(text) else "":
+            hint = "take it out of that file on the host: all reviewers of a change read the facts"
+            raise Refused(Problem(f"{path} of {name} holds a {secret}; nothing was written", where, name, hint))
     return files
 
 
-def member_of(files: Files, where: str) -> Row:
-    """Name and address of the etcd that a host has, by the flags it is started with. Raises Refused where there is none."""
-    texts = [text.decode("utf-8", "replace") for path, text in files.items() if path != "host.txt"]
-    flags = next((program_flags(text) for text in texts if not not_a_pod(text, "") and is_etcd(text)), {})
-    flags = flags or {name.lower().replace("_", "-"): value for text in texts for name, value in VARIABLE.findall(text)}
-    peer = [address for address, _ in addresses_in(flags.get("initial-advertise-peer-urls", ""))]
-    if not peer or not NAME.fullmatch(flags.get("name", "")):
-        hint = "--host is for the members of etcd alone; write others into the mapping, as workers or apiservers"
-        raise Refused(Problem(f"{where} has no etcd with a name and a peer URL by address", where, hint=hint))
-    return Row(flags["name"], peer[0], None)
+def _texts(files: Files) -> dict[str, str]:
+    return {path: content.decode("utf-8", "replace") for path, content in files.items()}
+
+
+def flags_of_etcd(files: Files) -> Mapping[str, str]:
+    """Those that a host's etcd is started with; none where it has none."""
+    texts = _texts(files)
+    of_unit = {path: text for path, text in texts.items() if path.startswith("etcd.")}
+    if of_unit and (unit := unit_of(of_unit, "")[0]):
+        return flags_of_variables(unit.variables) | flags_in(unit.arguments)
+    pods = [text for path, text in sorted(texts.items()) if path.startswith("manifests/") and is_etcd(text)]
+    return in_the_environment(container_of(pods[0])) | dict(program_flags(pods[0])) if pods else {}
 
 
 def write(folder: Path, files: Files) -> int:

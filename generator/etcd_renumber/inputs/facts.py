@@ -17,7 +17,9 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 
 # What a private key looks like: as PEM, or as base64 inside a kubeconfig.
-KEY = re.compile(r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|client-key-data:|\bLS0tLS1CRUdJTi[A-Za-z0-9+/]*UFJJVkFURS")
+KEY = re.compile(
+    r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|client-key-data:|\bLS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF)"
+)
 ABOUT = "host.txt"
 TAKE_IT_AWAY = "remove it from the folder: all reviewers of the change read the facts"
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from etcd_renumber.inputs.tables.reading import Row
 
+NONE: Mapping[str, str] = {}
 PLAIN = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*", re.IGNORECASE)
 MAPPING = """\
 # The change as its owner wants it: every member of the etcd cluster, its old and its new address.
@@ -28,12 +29,17 @@ members:
 """
 
 
-def mapping_text(cluster: str, rows: tuple[Row, ...], ssh: Mapping[str, str] | None = None) -> str:
+def mapping_text(
+    cluster: str, rows: tuple[Row, ...], ssh: Mapping[str, str] = NONE, has: Mapping[str, str] = NONE
+) -> str:
     """A commented mapping.yaml. What is not known stays open, with TODO beside it, and `plan` refuses it as it is.
 
-    `ssh` is where the member of a name answers, if that is not its old address.
+    `ssh` is where the member of a name answers, if that is not its old address; `has`, its further addresses.
     """
-    lines = [_member(row.name, str(row.old), str(row.new or ""), (ssh or {}).get(row.name, "")) for row in rows]
+    lines = [
+        _member(row.name, str(row.old), str(row.new or ""), ssh.get(row.name, ""), has.get(row.name, ""))
+        for row in rows
+    ]
     lines = lines or [_member(name, "", "") for name in ("master1", "master2", "master3")]
     return MAPPING.format(cluster=_scalar(cluster), members="\n".join(lines))
 
@@ -43,9 +49,10 @@ def cluster_name(folder: Path) -> str:
     return re.sub(r"[^A-Za-z0-9._-]+", "-", folder.resolve().name).strip("-._")[:63] or "cluster"
 
 
-def _member(name: str, old: str, new: str, ssh: str = "") -> str:
+def _member(name: str, old: str, new: str, ssh: str = "", has: str = "") -> str:
     missing = " and ".join(what for what, value in (("old address", old), ("new address", new)) if not value)
     todo = f"  # TODO: {missing}" if missing else ""
+    todo += f"; the host also has {has}" if todo and has else ""
     return f"  - {{name: {_scalar(name)}, old: {_scalar(old)}, new: {_scalar(new)}{', ssh: ' if ssh else ''}{_scalar(ssh)}}}{todo}"
 
 

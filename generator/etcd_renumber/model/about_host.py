@@ -7,11 +7,15 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
+from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.model.etcd_on_host import Address
+
 
 @dataclass(frozen=True)
 class AboutHost:
     """`addresses`: interface address to whether it is leased. `resolves`: where its own name leads. `networks`: (address, file of
-    the network configuration that has it). Sizes in KiB; 0 where nothing was said."""
+    the network configuration that has it). Sizes in KiB; 0 where nothing was said. `reached`: where ssh has arrived.
+    `servers`: (kubeconfig, URL). `members`: (name, peer URL), as its etcd has them. `callers`: the clients of that etcd."""
 
     collected: datetime | None = None
     kubelet: str = ""
@@ -21,6 +25,11 @@ class AboutHost:
     free: int = 0
     data: int = 0
     networks: tuple[tuple[str, str], ...] = ()
+    etcd: str = ""
+    reached: str = ""
+    servers: tuple[tuple[str, str], ...] = ()
+    members: tuple[tuple[str, str], ...] = ()
+    callers: tuple[Address, ...] = ()
 
 
 def about_host(text: str) -> AboutHost:
@@ -36,8 +45,17 @@ def about_host(text: str) -> AboutHost:
         has_ca_key=said.get("ca-key") != ["elsewhere"],
         free=sizes[0],
         data=sizes[1],
-        networks=tuple((words[1], words[2]) for words in lines if words[0] == "network" and len(words) > 2),
+        networks=_pairs(lines, "network"),
+        etcd=said.get("etcd", [""])[0],
+        reached=said.get("reached", [""])[0],
+        servers=_pairs(lines, "server"),
+        members=_pairs(lines, "member"),
+        callers=tuple(address for words in lines if words[0] == "caller" for address, _ in addresses_in(words[-1])),
     )
+
+
+def _pairs(lines: list[list[str]], kind: str) -> tuple[tuple[str, str], ...]:
+    return tuple((words[1], words[2]) for words in lines if words[0] == kind and len(words) > 2)
 
 
 def _time(text: str) -> datetime | None:

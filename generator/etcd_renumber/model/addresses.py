@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv6Address, ip_address
 from urllib.parse import urlsplit
 
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.etcd_on_host import Address
 
 # A whole address: nothing before or after it that would make it part of a longer number, name, version or hex blob.
 # A hyphen is part of a host name (`node-192.0.2.1`), except between two addresses (`192.0.2.1-192.0.2.9`).
@@ -114,3 +114,10 @@ def is_loopback(host: str) -> bool:
 def url(address: Address, port: int) -> str:
     """The https URL of an address, as etcd spells it: IPv6 in brackets."""
     return f"https://[{address}]:{port}" if address.version == 6 else f"https://{address}:{port}"
+
+
+def ssh_targets(given: Sequence[str], old: str, new: str, old_stays: bool = False) -> list[str]:
+    """Where ssh may find a host, in turn. `admin@OLD` alone would lead nowhere from the middle of the change on."""
+    follows = not given or (not old_stays and all(target.rpartition("@")[2] == old for target in given))
+    first = given or [old]
+    return list(dict.fromkeys([*first, *(target.removesuffix(old) + new for target in first if follows)]))

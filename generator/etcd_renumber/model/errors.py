@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
 from etcd_renumber.model.change import Problem
 
 
@@ -11,3 +15,12 @@ class Refused(Exception):
     def __init__(self, *problems: Problem) -> None:
         super().__init__("; ".join(p.fact for p in problems))
         self.problems = problems
+
+
+@contextmanager
+def refusing(place: Path, hint: str = "") -> Iterator[None]:
+    """A file that cannot be read or written in this block is a problem of that place."""
+    try:
+        yield
+    except OSError as error:
+        raise Refused(Problem(f"{error.strerror}: {error.filename or place}", str(place), hint=hint)) from None

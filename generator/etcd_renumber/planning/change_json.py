@@ -8,6 +8,7 @@ from typing import Any
 
 import jsonschema
 
+from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Address, Problem
 
 TEXT = {"type": "string"}
@@ -63,10 +64,23 @@ SCHEMA = {
     "properties": {
         "format": {"const": 1},
         "tool": {"type": "object"},
-        "mapping": {"type": "object", "properties": {"workers": WORKERS, "apiservers": APISERVERS}},
+        "mapping": {
+            "type": "object",
+            "required": ["cluster", "change", "method", "members"],
+            "properties": {
+                "cluster": NAME,
+                "change": NAME,
+                "method": {"enum": [*METHODS]},
+                "workers": WORKERS,
+                "apiservers": APISERVERS,
+            },
+        },
         "members": {"type": "array", "minItems": 1, "items": MEMBER},
         "apiservers": API_MANIFESTS,
-        "order": {"type": "array", "items": {"type": "object"}},
+        "order": {
+            "type": "array",
+            "items": {"type": "object", "required": ["line", "host", "kind", "phase", "action"]},
+        },
     },
 }
 

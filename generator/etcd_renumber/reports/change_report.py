@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -26,11 +27,28 @@ from etcd_renumber.reports.run_report import verdict as verdict_of
 STATUS = re.compile(r"^status (\S+) version=(\S+) revision=(\S+) term=(\S+) alarms=(.*)$", re.M)
 
 
+@dataclass(frozen=True)
+class Audit:
+    """A change.json, its evidence, and what was found in that. `exactly`: whether the commands were those of the page."""
+
+    change: dict[str, Any]
+    evidence: Evidence
+    exactly: bool
+    problems: list[Problem]
+    run: Run
+
+
 def change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
     """File name to text, and what is missing or contradicts. The page shows the rehearsal of these very bytes beside it.
 
     Raises Refused for no change folder, or one without evidence.
     """
+    audit = audited(folder)
+    return pages(folder, audit), audit.problems
+
+
+def audited(folder: Path) -> Audit:
+    """Reads and compares; raises as `change_report` does."""
     change, problems = read_change(plain_text(folder / "change.json"), str(folder / "change.json"))
     if change is None:
         raise Refused(*problems)
@@ -40,7 +58,12 @@ def change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
     sums = {name: sha256(plain_text(folder / "hosts" / name / "SHA256SUMS")) for name in names}
     exactly, found = compared(plain_text(folder / "change.json"), digest, commands(folder, digest, names))
     problems = [*findings(change, evidence, sums), *found]
-    run = carried_out(change, evidence, folder_sha256(folder), problems)
+    return Audit(change, evidence, exactly, problems, carried_out(change, evidence, folder_sha256(folder), problems))
+
+
+def pages(folder: Path, audit: Audit) -> dict[str, str]:
+    """File name to text."""
+    change, evidence, problems, run = audit.change, audit.evidence, audit.problems, audit.run
     rehearsal = last_rehearsal(folder)
     same_bytes = rehearsal is not None and rehearsal.folder_sha256 == run.folder_sha256
     text = (
@@ -48,10 +71,10 @@ def change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
         .get_template("pages/REPORT.change.md.j2")
         .render(
             mapping={k: cell(v) for k, v in change["mapping"].items() if isinstance(v, str)},
-            digest=digest,
+            digest=run.digest,
             folder_sha256=run.folder_sha256,
             verdict=verdict(problems),
-            exactly=exactly,
+            exactly=audit.exactly,
             rehearsal=rehearsal and same_bytes and (cell(rehearsal.began), cell(verdict_of(rehearsal))),
             problems=[cell(str(p)) for p in problems],
             people=_cells(_people(evidence)),
@@ -63,7 +86,7 @@ def change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
             signatures=[cell(p.stem) for p in sorted((folder / "signatures").glob("*.sig"))],
         )
     )
-    return {"REPORT.md": text, "REPORT.html": page(run, rehearsal if same_bytes else None)}, problems
+    return {"REPORT.md": text, "REPORT.html": page(run, rehearsal if same_bytes else None)}
 
 
 def verdict(problems: list[Problem]) -> str:

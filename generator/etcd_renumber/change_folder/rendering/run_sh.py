@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from etcd_renumber.change_folder.rendering.environment import environment, inlined
 from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
+from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.change import Change, Line, Member
 from etcd_renumber.model.hashes import sha256
 
@@ -63,7 +64,7 @@ def _hosts(change: Change) -> Iterator[tuple[str, str, str]]:
     for m in mapping.members:
         etcd = change.manifests[m.name][0]
         sums = "|".join(dict.fromkeys(sha256(text)[:12] for text in (etcd.old, etcd.new)))
-        ssh = " ".join(m.ssh or dict.fromkeys((str(m.old), str(m.new))))
+        ssh = " ".join(ssh_targets(m.ssh, str(m.old), str(m.new), m.old_stays))
         manifest = etcd.path or f"{MANIFESTS}/{etcd.file}"
         yield m.name, f"hosts/{m.name}", f"{manifest} {sums} {m.old} {m.new} {ssh}"
     # Without an etcd a host is known by the name of its Node, and keeps its address.

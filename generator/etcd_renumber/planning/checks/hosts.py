@@ -7,7 +7,7 @@ from datetime import datetime, timedelta, timezone
 
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.model.addresses import addresses_in, ssh_targets, url_of
 from etcd_renumber.model.change import Cluster, Member, Problem
 
 FRESH = timedelta(days=1)
@@ -22,10 +22,41 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
     for member, about in hosts:
         place = str(cluster.facts[member.name].folder / "host.txt")
         yield from _of_host(cluster, member, about, place)
-    minors = {about.kubelet.rpartition(".")[0]: member.name for member, about in hosts if about.kubelet}
-    if len(minors) > 1:
-        fact = f"kubelets of different versions: {', '.join(f'{minor} on {name}' for minor, name in minors.items())}"
-        yield Problem(fact, "", "kubelet", "end the upgrade first, or see that it is meant so", "warning")
+        yield from _of_calls(cluster, member, about, place)
+    for key in ("kubelet", "etcd"):
+        minors = {".".join(said.split(".")[:2]): m.name for m, about in hosts if (said := getattr(about, key))}
+        if len(minors) > 1:
+            fact = f"{key}s of different versions: {', '.join(f'{minor} on {name}' for minor, name in minors.items())}"
+            yield Problem(fact, "", key, "end the upgrade first, or see that it is meant so", "warning")
+    if strangers := {name for _, about in hosts for name, _ in about.members} - cluster.facts.keys():
+        fact = f"etcd has members that the mapping lacks: {', '.join(sorted(strangers))}"
+        hint = "add them, with `stays: true` where one keeps its address; remove from etcd one that is gone for good"
+        yield Problem(fact, cluster.mapping.places.get("members", ""), "members", hint, "warning")
+
+
+def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+    """Who goes by an old address, and is not in the plan."""
+    mapping, name = cluster.mapping, member.name
+    others = {m.old: m.name for m in mapping.members if not m.stays and m.name not in (name, mapping.endpoint)}
+    for file, server in about.servers:
+        if (address := url_of(server).address) in others:
+            hint = f"where that is the controlPlaneEndpoint, write `endpoint: {others[address]}` into the mapping"
+            yield Problem(
+                f"{file} of {name} calls {address}, the old address of another member", place, name, hint, "warning"
+            )
+    if member.stays:
+        return
+    known = {a for m in mapping.members for a in (m.old, m.new)}
+    known |= {a for api in mapping.apiservers or () for a in (api.address, *api.calls_from)}
+    known |= {interface.ip for f in cluster.facts.values() if f.about for interface, _ in f.about.addresses}
+    if callers := [str(a) for a in about.callers if a not in known and not a.is_loopback]:
+        fact = f"etcd of {name} has clients that the mapping lacks: {', '.join(callers[:10])}"
+        yield Problem(fact, place, name, f"give them {member.new} beside {member.old}, before its move", "warning")
+    targets = ssh_targets(member.ssh, str(member.old), str(member.new))
+    if about.reached == str(member.old) and len(targets) == 1 and not member.old_stays:
+        user = "".join(targets[0].rpartition("@")[:2])
+        hint = f"run.sh would lose the host, unless that name follows: write `ssh: [{targets[0]}, {user}{member.new}]`"
+        yield Problem(f"ssh to {targets[0]} arrives at {member.old}, which goes", place, name, hint, "warning")
 
 
 def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
@@ -37,7 +68,7 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
             continue
         recorded = {address for address, _ in addresses_in(etcd.flags.get("initial-advertise-peer-urls", ""))}
         if not there & {member.old, member.new}:
-            fact = f"{member.name} has neither {member.old} nor {member.new}, but {', '.join(map(str, sorted(map(str, there))))}"
+            fact = f"{member.name} has neither {member.old} nor {member.new}, but {', '.join(sorted(map(str, there)))}"
             hint = "correct its addresses in the mapping, or `ssh:`, if another host has answered"
             yield Problem(fact, cluster.mapping.places.get("members", ""), member.name, hint)
         elif member.old not in there and member.old in recorded:

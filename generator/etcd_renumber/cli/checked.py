@@ -1,0 +1,45 @@
+"""What `plan`, `render` and `review` find out about one cluster, whether it is alone or one of many."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcd_renumber.change_folder.lint import lint
+from etcd_renumber.change_folder.rendering.render import render
+from etcd_renumber.change_folder.review import review
+from etcd_renumber.cli import messages
+from etcd_renumber.inputs.mapping import read
+from etcd_renumber.model.change import Change, Problem
+from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.planning.checks.addresses import address_rules
+from etcd_renumber.planning.checks.cluster import check
+from etcd_renumber.planning.checks.workers import worker_rules
+from etcd_renumber.planning.plan import plan
+
+CLEAN: set[str] = set()  # scripts that this process need not lint again
+
+
+def planned(path: Path, method: str | None) -> tuple[Change, list[Problem]]:
+    """The change and its warnings. Raises Refused when there is an error, with every problem of the mapping and of the facts."""
+    cluster, problems = read(path, method)
+    if not problems:
+        problems = check(cluster)
+    elif cluster.mapping.members:  # these rules need no facts
+        problems += [*address_rules(cluster), *worker_rules(cluster)]
+    if any(p.severity == "error" for p in problems):
+        raise Refused(*problems)
+    return plan(cluster), problems
+
+
+def linted(change: Change) -> dict[str, str]:
+    """Its files. Raises Refused where a script is not clean."""
+    files = render(change)
+    if problems := lint(files, CLEAN):
+        raise Refused(*problems)
+    return files
+
+
+def reviewed(folder: Path) -> list[Problem]:
+    """What does not fit in a change folder, and whether it was rehearsed."""
+    return [*review(folder), messages.rehearsed(last_rehearsal(folder), folder)]

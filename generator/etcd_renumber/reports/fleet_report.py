@@ -1,0 +1,104 @@
+"""REPORT.html of a fleet: a row for each cluster, from the archives that were exported and what the playbooks have fetched."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from etcd_renumber.change_folder.bundle import unpacked
+from etcd_renumber.change_folder.rendering.environment import environment
+from etcd_renumber.change_folder.write import put, sha256, sums_of
+from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.planning.change_json import read_change
+from etcd_renumber.reports.change_report import audited, pages
+from etcd_renumber.reports.evidence.collected import folder_sha256
+from etcd_renumber.reports.evidence.journal import plain_text
+
+STATES = ("unreadable", "stopped", "done, with findings", "begun", "not begun", "done")  # what needs a person first
+
+
+@dataclass(frozen=True)
+class Row:
+    """One cluster. `done` of `phases` lines that run a phase have ended well. `gap` is the longest time without a write in the
+    rehearsal of the same files: nobody measures that in the change itself."""
+
+    cluster: str
+    state: str
+    change: str = ""
+    method: str = ""
+    done: int = 0
+    phases: int = 0
+    began: str = ""
+    seconds: float | None = None
+    longest: float | None = None
+    gap: float | None = None
+    findings: tuple[str, ...] = ()
+
+
+def fleet_report(fleet: Path) -> Counter[str]:
+    """Write REPORT.html, and reports/CLUSTER/: the change folder with its evidence. How many clusters are in each state."""
+    rows = []
+    for name in (Path(file).stem for file, _ in sums_of(fleet) if file.startswith("changes/")):
+        try:
+            rows.append(_row(fleet, name))
+        except Refused as refused:
+            rows.append(Row(name, "unreadable", findings=tuple(f"{p.place}: {p}" for p in refused.problems)))
+    rows.sort(key=lambda row: STATES.index(row.state))
+    counts = Counter(row.state for row in rows)
+    page = environment(html=True).get_template("pages/REPORT.fleet.html.j2")
+    put(fleet / "REPORT.html", page.render(rows=rows, counts=counts, states=STATES).encode())
+    return counts
+
+
+def _row(fleet: Path, name: str) -> Row:
+    folder, archive = fleet / "reports" / name, fleet / "changes" / f"{name}.tar.gz"
+    files = {path.removeprefix(f"{name}/"): content for path, content in unpacked(archive).items()}
+    change, problems = read_change(files.get("change.json", b"").decode(errors="replace"), str(archive))
+    if change is None:
+        raise Refused(*problems)
+    digest = sha256(files["change.json"])[:12]
+    fetched = fleet / "fetched" / name / digest
+    evidence = {f"evidence/{digest}/{path}": content for path, content in _evidence(fetched).items()}
+    for path, content in (files | evidence).items():
+        put(folder / path, content)
+    stops = tuple(re.findall(r"(?m)^run\.sh: (.*)", plain_text(fetched / "run.log")))
+    mapping, phases = change["mapping"], sum(line["kind"] == "phase" for line in change["order"])
+    state = "stopped" if stops else "not begun"
+    row = Row(name, state, mapping["change"], mapping["method"], phases=phases, gap=_gap(folder), findings=stops)
+    return _begun(row, folder) if evidence else row
+
+
+def _evidence(fetched: Path) -> dict[str, bytes]:
+    """Of clusters.yml and of hosts.yml. Journals only grow: of two the longer one is the later."""
+    archive = fetched / "evidence.tar.gz"
+    found = unpacked(archive) if archive.exists() else {}
+    for file in fetched.glob("hosts/*/*"):
+        path = f"{file.parent.name}/{file.name}"
+        found[path] = max(found.get(path, b""), plain_text(file).encode(), key=len)
+    return found
+
+
+def _begun(row: Row, folder: Path) -> Row:
+    audit = audited(folder)
+    for name, text in pages(folder, audit).items():
+        put(folder / "evidence" / name, text.encode())
+    run = audit.run
+    tried = [line for line in run.lines if line.kind == "phase" and line.tries]
+    done = sum(line.exit == 0 and not line.note for line in tried)
+    findings = (*row.findings, *run.faults)
+    if done == row.phases:
+        state = "done, with findings" if findings else "done"
+    else:
+        state = "stopped" if row.findings or done < len(tried) else "begun"
+    longest = max((line.seconds for line in tried), default=None)
+    return replace(
+        row, state=state, done=done, began=run.began, seconds=run.seconds, longest=longest, findings=findings
+    )
+
+
+def _gap(folder: Path) -> float | None:
+    run = last_rehearsal(folder)
+    return run.load.gap if run and run.load and run.folder_sha256 == folder_sha256(folder) else None

@@ -1,0 +1,166 @@
+"""Many clusters by the command line: planned, rendered, reviewed, exported, and on one page."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+import yaml
+
+from bench.rendering import example
+from etcd_renumber.change_folder.bundle import unpacked
+from tests.browser import look
+from tests.scenario import hosts, scenario
+
+NAMES = ("c1", "c2", "c10")
+FOLDERS = [f"out/{name}" for name in NAMES]
+
+
+def run(program: str, *words: object, expect: int = 0) -> str:
+    env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
+    ran = subprocess.run([program, *map(str, words)], env=env, input="", capture_output=True, text=True, check=False)
+    assert ran.returncode == expect and "Traceback" not in ran.stderr, ran.stdout + ran.stderr
+    return ran.stderr + ran.stdout
+
+
+def tool(*words: object, expect: int = 0) -> str:
+    return run("etcd-renumber", *words, expect=expect)
+
+
+def tree(folder: str) -> dict[Path, tuple[int, bytes]]:
+    return {
+        p.relative_to(folder): (p.stat().st_mode, p.read_bytes() if p.is_file() else b"")
+        for p in Path(folder).rglob("*")
+    }
+
+
+def edit(path: str, old: str, new: str) -> None:
+    assert old in Path(path).read_text()
+    Path(path).write_text(Path(path).read_text().replace(old, new))
+
+
+@pytest.fixture(autouse=True)
+def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name in NAMES:
+        example(tmp_path / name, int(name[1:]))
+
+
+def test_each_folder_is_what_its_cluster_alone_renders_to() -> None:
+    assert "3 change folders: 3 new" in tool("render", *NAMES, "-j", "2")
+    tool("render", "c10", "-o", "alone")
+    assert tree("out/c10") == tree("alone/c10") and sorted(os.listdir("out")) == sorted(NAMES)
+    assert "3 of 3 folders" in tool("review", *FOLDERS)
+    Path("out/c2/mine.txt").write_text("stays")
+    edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
+    assert "2 unchanged, 1 changed" in tool("render", *NAMES)
+    said = tool("review", *FOLDERS, "c1", expect=1)
+    assert "out/c2/mine.txt" in said and "this is not a change folder" in said and "2 of 4 folders" in said
+
+
+def test_every_problem_is_in_one_table_and_nothing_is_written() -> None:
+    edit("c2/mapping.yaml", "11.0.2.10", "11.0.2")
+    shutil.copytree("c1", "twin")
+    rows = tool("render", *NAMES, "twin", "none", expect=2).splitlines()
+    assert [row.split()[:2] for row in rows[1:-1]] == [["c2", "error"], ["twin", "error"], ["none", "error"]]
+    assert "'11.0.2' is not an address; at c2/mapping.yaml:" in rows[1] and "is called c1, too" in rows[2]
+    assert rows[-1] == "nothing was written: errors in 3 of 5 clusters" and not Path("out").exists()
+    assert tool("plan", *NAMES, expect=2).count("rolling, 3 of 3 members move") == 2
+    clusters = json.loads(tool("plan", *NAMES, "--json", expect=2))["clusters"]
+    assert [(len(c["problems"]), "digest" in c) for c in clusters] == [(0, True), (1, False), (0, True)]
+
+
+def test_an_edited_file_of_the_last_cluster_keeps_the_first_as_it_is() -> None:
+    tool("render", *NAMES)
+    edit("c1/mapping.yaml", "CHG-1042", "CHG-2")
+    edit("out/c10/RUNBOOK.md", "CHG-1042", "mine")
+    before = tree("out")
+    assert "RUNBOOK.md was edited" in tool("render", *NAMES, expect=2) and tree("out") == before
+    said = tool("export", "ansible", *FOLDERS, shutil.copytree("out/c1", "twin"), expect=2)
+    assert "out/c10/RUNBOOK.md" in said and "called c1 already" in said and not Path("fleet").exists()
+
+
+def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() -> None:
+    tool("render", *NAMES)
+    for name in ("out/c1/signatures/ann.sig", "out/c1/evidence/run.jsonl"):
+        Path(name).parent.mkdir()
+        Path(name).touch()
+    assert "no address_command in 3 of the mappings" in tool("export", "ansible", "out/c2", *FOLDERS)
+    assert [*yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"]] == ["c2", "c1", "c10"]
+    files = unpacked(Path("fleet/changes/c1.tar.gz"))
+    assert "c1/signatures/ann.sig" in files and "c1/evidence/run.jsonl" not in files
+    edit("fleet/clusters.yml", "[1, 5]", "[2]")
+    assert "clusters.yml was edited" in tool("export", "ansible", *FOLDERS, expect=2)
+
+
+@pytest.mark.parametrize(
+    ("ssh", "targets"),
+    [("ann@192.168.100.10", "ann@192.168.100.10 ann@192.168.110.10"), (["m1", "192.168.100.10"], "m1 192.168.100.10")],
+)
+def test_ssh_follows_a_host_that_is_known_by_its_old_address_alone(ssh: object, targets: str, tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(1), ssh={"master1": ssh})
+    assert f" 192.168.110.10 {targets}'\n" in (made.folder / "run.sh").read_text()
+
+
+def fetched(name: str) -> Path:
+    digest = yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"][name]["digest"]
+    (folder := Path("fleet/fetched", name, digest)).mkdir(parents=True)
+    return folder
+
+
+@pytest.fixture
+def fleet() -> None:
+    edit("c1/mapping.yaml", "members:", "address_command: hook {{x}}\nmembers:")
+    tool("render", *NAMES)
+    tool("export", "ansible", *FOLDERS)
+    (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
+
+
+def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
+    (fetched("c1") / "evidence.tar.gz").write_text("cut off")
+    with tarfile.open(fetched("c10") / "evidence.tar.gz", "w:gz") as archive:
+        for name in ("../../outside", f"{tmp_path}/outside"):
+            archive.addfile(tarfile.TarInfo(name), io.BytesIO())
+    assert "1 unreadable; 1 stopped; 1 not begun" in tool("report", "fleet", expect=1)
+    assert "not reached: &lt;script&gt;" in Path("fleet/REPORT.html").read_text() and not [*tmp_path.rglob("outside")]
+
+
+@pytest.mark.full
+def test_the_page_sorts_in_a_browser_light_and_dark(fleet: None, tmp_path: Path) -> None:
+    tool("report", "fleet", expect=1)
+    (light, said), (dark, more) = (
+        look(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
+    )
+    assert said + more == [] and light.page != dark.page and light.text != dark.text and dark.wide <= dark.width
+    assert light.sorted["cluster"] == [["c1", "c2", "c10"], ["c10", "c2", "c1"]]
+    assert light.sorted["state"][0][0] == light.sorted["findings"][1][0] == "c2"
+
+
+@pytest.mark.full
+def test_ansible_lint_has_nothing_to_say(fleet: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    tool("report", "fleet", expect=1)
+    monkeypatch.chdir("fleet")
+    assert "0 failure(s), 0 warning(s)" in run("ansible-lint", "--offline", "--nocolor", "--profile", "production")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("playbook", "values", "why"),
+    [
+        ("hosts.yml", "{}", "Name one cluster"),
+        ("hosts.yml", "cluster=c1,c2", "Name one cluster"),
+        ("hosts.yml", "cluster=c1 from_line=0", "numbers from 1 to 21"),
+        ("hosts.yml", '{"cluster": "c1", "needs_snapshot": true}', "Use clusters.yml"),
+        ("clusters.yml", '{"cluster_count": 6}', "Set job slicing to 1"),
+    ],
+)
+def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, values: str, why: str) -> None:
+    offline = ("unshare", "--map-root-user", "--net", "ansible-playbook", "-i", "fleet/inventory.yml")
+    assert why in run(*offline, f"fleet/{playbook}", "-e", values, expect=2).rpartition("fatal: ")[2]
