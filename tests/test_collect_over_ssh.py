@@ -22,7 +22,7 @@ from tests.versions import NOW
 
 pytestmark = AS_ROOT
 CANARY = "canary-7c1f"
-PLANT = rf"""for file in $(grep -rlE 'PRIVATE KEY|client-key|token:' /etc/kubernetes /var/lib/kubelet/pki); do
+PLANT = rf"""for file in $(grep -rlE 'PRIVATE KEY|client-key-data|token:' /etc/kubernetes /var/lib/kubelet/pki); do
   printf '\n# {CANARY}\n' >>"$file" && cat "$file"
 done"""
 HOOK = """#!/bin/sh

@@ -7,7 +7,6 @@ can be more than a word. The body is the same for most hosts and clusters: it is
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import json
 import os
 import re
@@ -20,6 +19,7 @@ from pathlib import Path
 
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.hashes import sha256
 
 BEGIN = re.compile(r"# --- values: .*---")
 END = "# --- end values ---"
@@ -49,7 +49,7 @@ def lint(files: dict[str, str], seen: set[str] | None = None) -> list[Problem]:
             continue
         blank, wrong = blanked(text, path)
         problems += wrong
-        bodies.setdefault(hashlib.sha256(blank.encode()).hexdigest(), (path, blank))
+        bodies.setdefault(sha256(blank), (path, blank))
     for key in bodies.keys() - clean:
         path, blank = bodies[key]
         found = [] if _was_clean(key) else _bash(blank, path) or _shellcheck(blank, path)
@@ -63,7 +63,7 @@ def lint(files: dict[str, str], seen: set[str] | None = None) -> list[Problem]:
 def _mark(key: str) -> Path:
     """Where it is noted, for the next run, that this ShellCheck found a script with these bytes clean."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "etcd-renumber" / "lint"
-    return cache / f"{key}-{hashlib.sha256(str(shellcheck()).encode()).hexdigest()[:8]}-{_release()}"
+    return cache / f"{key}-{sha256(str(shellcheck()))[:8]}-{_release()}"
 
 
 @cache
@@ -87,7 +87,8 @@ def _note_clean(key: str) -> None:
 
 def blanked(text: str, path: str) -> tuple[str, list[Problem]]:
     """The script with its head's comments blanked and each value `x`, line by line; and the values that are no word."""
-    lines = text.split("\n")
+    head, end, body = text.partition(f"\n{END}\n")
+    lines = (head + end).split("\n")
     first = next((n for n, line in enumerate(lines) if BEGIN.fullmatch(line)), None)
     if first is None:
         return text, []
@@ -111,7 +112,7 @@ def blanked(text: str, path: str) -> tuple[str, list[Problem]]:
             problems += [
                 Problem(fact, f"{path}:{n + 1}", hint="write every value as one shlex.quote word") for fact in wrong
             ]
-    return "\n".join(lines), problems
+    return "\n".join(lines) + body, problems
 
 
 def _value(line: str, names: set[str]) -> tuple[str, list[str]]:

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import mode
 
-from etcd_renumber.inputs.facts import ABOUT, KEY
+from etcd_renumber.inputs.facts import ABOUT, has_key
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
 from etcd_renumber.inputs.workers import SSH as TARGET
@@ -140,7 +140,7 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
         hint = HINT.format(where)
         raise Refused(Problem(f"what {name} sent is no archive: {error}", where, name, hint)) from None
     for path, text in _texts(files).items():
-        if secret := "private key" if KEY.search(text) else "token" if TOKEN.search(text) else "":
+        if secret := "private key" if has_key(files[path]) else "token" if TOKEN.search(text) else "":
             hint = "take it out of that file on the host: all reviewers of a change read the facts"
             raise Refused(Problem(f"{path} of {name} holds a {secret}; nothing was written", where, name, hint))
     return files

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection
 from pathlib import Path
@@ -17,8 +18,10 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 
 # What a private key looks like: as PEM, or as base64 inside a kubeconfig.
-KEY = re.compile(
-    r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----|client-key-data:|\bLS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF)"
+KEYS = (
+    rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----",
+    rb"client-key-data:",
+    rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF)",
 )
 ABOUT = "host.txt"
 TAKE_IT_AWAY = "remove it from the folder: all reviewers of the change read the facts"
@@ -56,16 +59,20 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
 
 def keys_in(folder: Path) -> list[Problem]:
     """Files that look like a private key, by name or content; the content is never shown."""
-    found = []
-    for path in sorted(p for p in folder.rglob("*") if p.is_file()):
-        if path.suffix == ".key" or _holds_key(path):
-            found.append(Problem("this looks like a private key; nothing more was read", str(path), hint=TAKE_IT_AWAY))
-    return found
+    paths = (os.path.join(below, name) for below, _, names in os.walk(folder) for name in names)
+    keys = sorted(path for path in paths if os.path.isfile(path) and (path.endswith(".key") or _holds_key(path)))
+    return [Problem("this looks like a private key; nothing more was read", path, hint=TAKE_IT_AWAY) for path in keys]
 
 
-def _holds_key(path: Path) -> bool:
+def has_key(content: bytes) -> bool:
+    """Whether a private key is in it."""
+    return any(re.search(key, content) for key in KEYS)
+
+
+def _holds_key(path: str) -> bool:
     try:
-        return KEY.search(path.read_bytes()[: located_yaml.LARGEST].decode("utf-8", "replace")) is not None
+        with open(path, "rb") as file:
+            return has_key(file.read(located_yaml.LARGEST))
     except OSError:
         return False  # reading it for real says why
 
@@ -74,7 +81,7 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
     """One host. Every file of its manifests folder that kubelet would run is kept as text, byte for byte."""
     manifests = folder / "manifests"
     beside = {
-        p.name: located_yaml.read_text(p) for p in sorted(folder.iterdir()) if p.is_file() and is_unit_file(p.name)
+        p.name: located_yaml.read_text(p) for p in sorted(folder.iterdir()) if is_unit_file(p.name) and p.is_file()
     }
     texts: dict[str, str] = {}
     problems = []

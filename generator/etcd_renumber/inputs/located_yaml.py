@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ from typing import Any
 import yaml
 
 from etcd_renumber.inputs import decoding
-from etcd_renumber.manifests.nodes import UNFIT
+from etcd_renumber.manifests.nodes import SAFE, UNFIT
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
@@ -29,10 +30,9 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     if text is None:
         raise Refused(decoding.unknown(content, str(path)))
     try:
-        loader = yaml.SafeLoader(text)
-        node = loader.get_single_node()
+        node = _composed(text)
         has_alias = node is not None and _stands_twice(node)
-        data = loader.construct_document(node) if node is not None and not has_alias else None
+        data = yaml.SafeLoader("").construct_document(node) if node is not None and not has_alias else None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         before = "\n".join(text.splitlines()[: mark.line + 1]) if mark else text
@@ -56,6 +56,15 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
             problems.append(decoding.mistyped(sign, place))
     problems += decoding.mistyped_in(text, str(path), decoding.BESIDE)
     return data, places, problems
+
+
+def _composed(text: str) -> Any:
+    """By libyaml where that is sure to read the same. PyYAML's own parser is ten times slower; it has the better messages, refuses
+    tabs, and survives any depth."""
+    if len(text) < 4000 and text.isascii() and "\t" not in text:
+        with suppress(yaml.YAMLError):
+            return yaml.compose(text, Loader=SAFE)
+    return yaml.compose(text, Loader=yaml.SafeLoader)
 
 
 def places_of(node: yaml.Node | None, path: Path | str) -> tuple[dict[str, str], list[Problem]]:

@@ -37,7 +37,7 @@ RECONNECT = (
 def owned(texts: Mapping[str, str], folder: Path, name: str) -> list[Problem]:
     """One problem where the files are of a Kubernetes that keeps house itself: an edited file would be lost, or break it."""
     for file, text in texts.items():
-        if found := OWNED.search(text):
+        if any(word in text for word in SPELLED) and (found := OWNED.search(text)):
             owner = SPELLED[found[found.lastgroup or 0]]
             hint = f"leave its files as they are. For new addresses go by the documentation of {owner}"
             hint += "" if owner == "MicroK8s" else f"; {RECONNECT}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -56,7 +55,7 @@ def plan(cluster: Cluster) -> Change:
             for m in mapping.members
         ],
         **({"apiservers": {name: _api(m) for name, m in apis.items()}} if apis else {}),
-        "order": [asdict(line) for line in order],
+        "order": [vars(line) for line in order],
     }
     text = json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
     return Change(cluster, method, order, manifests, text, sha256(text)[:12], apis)

@@ -10,7 +10,7 @@ from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.etcd import flags_in
 from etcd_renumber.manifests.kept import Place, where
 from etcd_renumber.manifests.pod import PROGRAMS, containers_of, list_of, main_of, words_of
-from etcd_renumber.model.addresses import addresses_in, renumber
+from etcd_renumber.model.addresses import addresses_in, may_hold_an_address, renumber
 from etcd_renumber.model.change import Address, Cluster, Facts, Problem
 from etcd_renumber.planning.checks.unit import place_of
 
@@ -37,7 +37,7 @@ def _ranges(cluster: Cluster) -> Iterator[Problem]:
         for file, settings in processes:
             has_proxy = any(name.lower() == "https_proxy" and value for name, value in settings.items())
             for name, value in settings.items():
-                for text, lost in _lost(value, moves) if name not in OF_PODS else ():
+                for text, lost in _lost(value, moves) if may_hold_an_address(value) and name not in OF_PODS else ():
                     key = name, text, has_proxy and name.lower() == "no_proxy"
                     found.setdefault(key, []).append((host, file, 0))
                     outside.setdefault(key, {}).update(lost)
@@ -77,7 +77,7 @@ def _settings(variables: Mapping[str, str], words: Sequence[str]) -> dict[str, s
 
 def _lost(value: str, moves: Mapping[Address, Address]) -> Iterator[tuple[str, dict[Address, Address]]]:
     """Each range of a setting with the moves that lead out of it, and into nothing else that the setting will name."""
-    if "/" not in value:
+    if not RANGE.search(value):
         return
     after = renumber(value, moves)
     named, ranges = {a for a, _ in addresses_in(after)}, [n for _, n in _ranges_in(after)]
