@@ -73,6 +73,7 @@ READ = [
      "ETCD_LISTEN_PEER_URLS=https://10.2.0.1:2380\nETCD_INITIAL_CLUSTER=" + INITIAL.partition("=")[2], OLD),
     ("--initial-cluster in JSON", f'{{"command": ["etcd", "{INITIAL}", "--x"]}}', OLD),
     ("the value of --initial-cluster alone", INITIAL.partition("=")[2], OLD),
+    ("terminal colours", "\x1b[1;32m| name | old | new |\x1b[0m\n| \x1b[31m\x1b[Kcp1\x1b[m | 10.2.0.1 | 10.3.0.1 |", BOTH[:1]),
     ("full-width commas", "主机名，旧IP，新IP\ncp1，10.2.0.1，10.3.0.1\ncp2，10.2.0.2，10.3.0.2", BOTH),
     ("full-width colons and semicolons", "cp1：10.2.0.1；10.3.0.1\ncp2：10.2.0.2；10.3.0.2", BOTH),
     ("full-width digits and blanks", "cp1　１０.2.0.1　10.3.0.1", BOTH[:1]),

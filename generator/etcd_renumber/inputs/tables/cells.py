@@ -30,11 +30,12 @@ DRAWN = str.maketrans(
 BOTH_WAYS = re.compile(r"<[-=\u2013\u2014]+>|↔|⇔|⟷")
 BACK = re.compile(r"<[-=\u2013\u2014]+|←|⇐|⟵|⬅")  # from the old address, which stands behind it
 ARROWS = re.compile(r"(?:[-=\u2013\u2014]+>|→|⇒|➜|⟶)")
+COLOURS = re.compile(r"\x1b\[[0-9;]*[mK]")  # of a terminal, as a log of its session keeps them
 
 
 def plain(text: str) -> str:
-    """The text with ASCII punctuation instead of full-width and drawn one; its lines stay."""
-    return unicodedata.normalize("NFKC", text.removeprefix("\ufeff").translate(DRAWN))
+    """The text with ASCII punctuation instead of full-width and drawn one, and without colours; its lines stay."""
+    return unicodedata.normalize("NFKC", COLOURS.sub("", text).removeprefix("\ufeff").translate(DRAWN))
 
 
 def addresses(cell: str) -> list[Address]:
