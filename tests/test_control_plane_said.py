@@ -165,3 +165,19 @@ def test_a_host_that_has_not_answered_is_not_asked_again() -> None:
     statuses.hear()
     statuses.ask("after line 3")
     assert replica.log[-2:] == ["ask master1 behind", "ask master2 behind"]
+
+
+class NoAnswer(Answer):
+    def wait(self, seconds: float) -> Ran:
+        raise TimeoutError
+
+
+@pytest.mark.parametrize("hangs", [False, True], ids=["the machine was busy", "status hangs"])
+def test_a_status_that_got_no_processor_time_is_asked_again(hangs: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    replica = Asked()
+    replica.roster = hosts(1)
+    for way in ("start_behind", "start") if hangs else ("start_behind",):
+        monkeypatch.setattr(replica, way, lambda host, verb: NoAnswer([], host))
+    statuses = Statuses(replica)  # type: ignore[arg-type]
+    statuses.ask("after line 1")
+    assert statuses.hear() == ["after line 1: status on master1: no answer in 120 s"] * hangs

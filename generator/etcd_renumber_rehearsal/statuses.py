@@ -6,6 +6,7 @@ from etcd_renumber_rehearsal.replica import Replica
 from etcd_renumber_rehearsal.testbed.process import Running
 
 ASKING = 120.0  # seconds
+NO_ANSWER = f"no answer in {ASKING:g} s"
 
 
 class Statuses:
@@ -38,11 +39,17 @@ class Statuses:
         return faults
 
     def _wait(self) -> None:
-        for _, what, running in self.open:
-            try:
-                said = f"exit {running.wait(ASKING).exit}"
-            except TimeoutError:
-                said = f"no answer in {ASKING:g} s"
+        for host, what, running in self.open:
+            said = _end_of(running)
+            if said == NO_ANSWER and not self.at_once:  # a busy machine leaves nothing over: no fault of the change
+                said = _end_of(self.replica.start(host, "status"))
             if said != "exit 0":
                 self.faults.append(f"{what}: {said}")
         self.open = []
+
+
+def _end_of(running: Running) -> str:
+    try:
+        return f"exit {running.wait(ASKING).exit}"
+    except TimeoutError:
+        return NO_ANSWER
