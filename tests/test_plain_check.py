@@ -24,6 +24,7 @@ PLACES = [  # file, its text, heading, whose work it is, and what is listed of i
         "2: 192.168.100.10",
     ),
     ("/etc/environment", "no_proxy=192.168.100.110,192.168.100.12\n", BEFORE, "NO_PROXY", "1: 192.168.100.12"),
+    ("/etc/http-proxy.conf", "NO_PROXY=192.168.0.0/16,192.168.100.0/24\n", BEFORE, "NO_PROXY", "1: 192.168.100.0/24"),
     ("/etc/hosts.allow", "ALL: 192.168.100.11\n", BEFORE, "Packet filters, network policies", "1: 192.168.100.11"),
     (
         "/etc/netplan/50 a.yaml",
@@ -50,6 +51,8 @@ PLACES = [  # file, its text, heading, whose work it is, and what is listed of i
 OBJECTS = [
     ("ConfigMap kube-system/cilium-config: 192.168.100.11", PLUGIN),
     ("DaemonSet kube-system/canal: 192.168.100.11", PLUGIN),
+    ("Pod kube-system/kube-sealos-lvscare-worker1: 192.168.100.10", "Load balancers"),
+    ("NetworkPolicy default/to-api: 192.168.100.0/24", "Packet filters, network policies"),
     ("PersistentVolume nfs: 192.168.100.12", "Registries, storage"),
     (
         "ConfigMap kube-system/kube-proxy: 192.168.100.10",
@@ -66,6 +69,11 @@ case " $* " in
     printf 'DaemonSet kube-system/canal\t{"args":["--etcd-endpoints=https://%s:2379"]}\n' "$net.11"
     printf 'PersistentVolume /nfs\t{"server":"%s"}\n' "$net.12"
     printf 'NetworkPolicy default/other\t{"cidr":"%s/32"}\n' "$net.110"
+    printf 'NetworkPolicy default/to-api\t{"cidr":"%s/24"}\n' "$net.0"
+    ;;
+  *' get pods -n kube-system '*)
+    printf 'Pod kube-system/kube-sealos-lvscare-worker1\t[{"args":["care","--rs","%s:6443"]}]\n' "$net.10"
+    printf 'Pod kube-system/etcd-master2\t[{"command":["--listen-peer-urls=https://%s:2380"]}]\n' "$net.11"
     ;;
 esac
 """
@@ -140,6 +148,20 @@ def test_a_place_is_listed_by_whose_work_it_is_and_nothing_else_of_its_line(rig:
     assert listed(ran.out) == expected | {other: (BEFORE, "Another change of this cluster")}
     assert next(iter(listed(ran.out))) == other
     assert not re.search("secret|\x1b|next:  ?line|etcd here", ran.text)
+
+
+def test_a_subnet_that_holds_the_new_address_too_is_not_listed(rig: Rig, tmp_path: Path) -> None:
+    near = [Host(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.100.2{n}") for n in range(3)]
+    rig["master3"].copy_in(scenario(tmp_path, near, ca_pem()).host_folder("master3"), "/root/near")
+    rig["master3"].write_text("/etc/http-proxy.conf", "NO_PROXY=192.168.100.0/24\n")
+    assert "http-proxy.conf" in check(rig, "master3", "addresses").out
+    assert "http-proxy.conf" not in check(rig, "master3", "addresses", folder="/root/near").out
+
+
+def test_a_phase_names_another_plan_that_has_not_ended_before_it_refuses(rig: Rig) -> None:
+    rig["master3"].write_text(f"{CHANGES}/CHG-0-abc/backup/x", "")
+    said = rig.apply("master3", "move", expect=3).out.splitlines()
+    assert said[1] == "    plan CHG-0-abc has not ended here: carry on or undo with its folder"
 
 
 def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:

@@ -4,7 +4,7 @@ main() {
   case ${1-} in
     plan) next_line "$(sed -E 's/[0-9]+:(add|remove|replace)//g' <<<"$ORDER")" | sed -n 's/.* apply //p' ;; # the phase that comes next
     verify) last_phase ;;
-    members | ticket) "show_$1" ;;
+    members | ticket | others) "show_$1" ;;
     -h | --help | help) sed -n '2,/^# Exit/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" ;;
     '' | addresses) [[ $EUID == 0 ]] || stop 2 'not root: sudo bash check.sh' ;;
     *) stop 2 "not understood: $*: bash check.sh --help" ;;
@@ -90,7 +90,6 @@ look_at_host() {
   ! systemctl is-active systemd-networkd NetworkManager >/dev/null || # one of them is enough
     note 'systemd-networkd and NetworkManager remove routes that they did not make: change addresses with ip until finish, else rerun move'
   #: }
-
   printf '\nNew addresses, as seen from here (no answer: no host has it yet, or a firewall is between):\n'
   [[ -n $(ip -o address show to "$NEW") || $(knock "$NEW" "$PEER_PORT") == 'no answer' ]] || note "$NEW IS IN USE: another host has it, or a router answers for it" &
   for entry in "${MEMBERS[@]}"; do

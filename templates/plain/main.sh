@@ -36,11 +36,12 @@ main() {
   [[ -n $PHASE || $MODE != plan ]] || exec echo '    nothing is left to do on this host'
   [[ $'\n'$(phases)$'\n' == *$'\n'"$PHASE"$'\n'* ]] || stop 2 "$HOST has no phase '$PHASE'" "its phases: $(phases | paste -sd ' ')"
   [[ $MODE != undo || -n $(declare -F "undo_$PHASE") ]] || stop 2 "there is no undo of $PHASE: it changed no file" 'undo the phases before it'
-
   trap on_exit EXIT && trap : PIPE # whoever reads this may be gone
   # shellcheck disable=SC2064 # expanded now
   for signal in 1 2 15; do trap "stop $((128 + signal)) 'ended by signal $signal' 'rerun the same command: it goes on where it stopped'" "$signal"; done
   printf '%s %s on %s (%s, change %s, digest %s)\n' "$MODE" "$PHASE" "$HOST" "$CLUSTER" "$CHANGE" "$DIGEST" || true
+  #: !beside
+  bash "$HERE/check.sh" others | sed 's/.*\t/    /' || true # another plan that has not ended here
   if changes; then
     install -d -m 0700 "$STATE"
     exec 9>>"$STATE/lock" # the last question of a run that was killed may hold it for some seconds

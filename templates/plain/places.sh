@@ -5,13 +5,15 @@ name_olds() {
   shopt -s nocasematch # IPv6 may have capitals, and more zeros
   olds=$(printf '%s\n' "${MEMBERS[@]}" | awk '$2 != $3 { print $2 }' | sed -E '/:/!s/[.]/[.]/g; /:/{s/::/:_/; s/([0-9a-f]+)/0*\1/g; s/_/(0*:)+/;}' | paste -sd '|')
 }
-find_places() {
-  local at=$OLD name
-  name_olds
+show_others() { # plans of this cluster that were begun here: what they left explains a refusal
   for name in "${STATE%/*}"/*/backup; do
     [[ ! -d $name || $name == "$STATE/backup" || $(grep '"event":"end","verb":"apply","phase":"finish"' "${name%/*}/journal.jsonl" 2>/dev/null) == *'"exit":0,'* ]] ||
       printf '0\tAnother change of this cluster\tplan %s has not ended here: carry on or undo with its folder\n' "$(basename "${name%/*}")"
   done
+}
+find_places() { # the subnet of OLD counts as an old address, unless it holds NEW, too
+  local at=$OLD name && name_olds && show_others
+  olds+=$(ip "-$FAMILY" route show proto kernel match "$OLD" | grep -vFx "$(ip "-$FAMILY" route show proto kernel match "$NEW")" | awk '$1 ~ /\// { printf "|%s", $1 }')
   #: !apiservers {
   [[ $(api "$at" /readyz) == ok ]] || { at=$NEW && [[ $(api "$at" /readyz) == ok ]]; } || printf '1\tNOT LOOKED AT: ConfigMaps of kubeadm\tkube-apiserver of this host is not ready\n'
   for name in kube-system/kube{-proxy,adm-config} kube-public/cluster-info; do report "ConfigMap $name" "$(api "$at" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")"; done
@@ -29,13 +31,14 @@ report() { # PLACE TEXT
     text=${text#*"${BASH_REMATCH[2]}"}
   done
 }
-find_in_objects() { # Nodes, Pods and the like follow by themselves; Secrets are not read
+find_in_objects() { # Nodes, Pods and the like follow by themselves, but for the balancer of Sealos on workers; Secrets are not read
   local kinds place text ask scratch
   scratch=$(mktemp -d) # for each kind kubectl up to 1.25 asks for all kinds again, which takes minutes, unless it can keep them
   ask=(timeout 60 kubectl --kubeconfig=/etc/kubernetes/admin.conf --cache-dir="$scratch" --request-timeout=10s)
   kinds=$("${ask[@]}" api-resources --verbs=list -o name 2>/dev/null | grep -vE '^(events|pods|nodes|secrets|leases|endpointslices|replicasets|controllerrevisions|cilium(nodes|endpoints)|ipamblocks)([.]|$)' | paste -sd ,)
   [[ -n $kinds ]] && "${ask[@]}" get "$kinds" -A -o jsonpath='{range .items[*]}{.kind} {.metadata.namespace}/{.metadata.name}{"\t"}{@}{"\n"}{end}' >"$scratch/all" 2>/dev/null
   [[ $? != 124 && -n $kinds ]] || printf '1\tNOT LOOKED AT: policies, webhooks and other objects\tkubectl is not here, or gets no answer: look for old addresses from a machine that has it\n'
+  "${ask[@]}" get pods -n kube-system -o jsonpath='{range .items[*]}Pod kube-system/{.metadata.name}{"\t"}{.spec.containers}{"\n"}{end}' 2>/dev/null | grep '^Pod [^[:blank:]]*lvscare' >>"$scratch/all"
   while IFS=$'\t' read -r place text; do
     [[ ! $place =~ ^[a-z0-9]+\ [^\ ]+$ || $place == *' default/kubernetes' ]] || report "${place/ \// }" "$text"
   done < <(grep -iE "$olds" "$scratch/all" 2>/dev/null)
@@ -86,6 +89,4 @@ has_ended() { # PHASE: it was carried out, and neither begun again nor taken bac
   [[ $1 != reconnect ]] || undone=- # its own host alone can take that back
   [[ $(grep -E "\"phase\":\"$1\",\"step\":\"\"|\"verb\":\"undo\",\"phase\":\"($undone)\",\"step\":\"\"" "$STATE/journal.jsonl" 2>/dev/null | tail -n 1) == *'"event":"end","verb":"apply"'*'"exit":0,'* ]]
 }
-last_phase() { # begun last and not taken back
-  awk -F '"' '$8 $12 == "beginapply" { last = $16 } $8 $12 $16 == "endundo" last && /"exit":0,/ { last = "" } END { print last }' "$STATE/journal.jsonl" 2>/dev/null
-}
+last_phase() { awk -F '"' '$8 $12 == "beginapply" { last = $16 } $8 $12 $16 == "endundo" last && /"exit":0,/ { last = "" } END { print last }' "$STATE/journal.jsonl" 2>/dev/null; } # begun last and not taken back
