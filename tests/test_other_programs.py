@@ -11,6 +11,8 @@ import pytest
 
 from etcd_renumber.change_folder.rendering.environment import inlined
 from etcd_renumber.methods import METHODS
+from etcd_renumber_rehearsal.etcd_binaries.download import _run
+from tests.external import external
 from tests.scenario import hosts, manifests, rendered, scenario
 
 pytestmark = pytest.mark.quick
@@ -47,6 +49,12 @@ def test_every_script_says_how_it_is_used(method: str, tmp_path: Path) -> None:
         assert len(said) == 1 and f"Usage:  bash {Path(name).name}" in said.pop()
 
 
+def test_the_script_of_apiservers_says_it_too(tmp_path: Path) -> None:
+    script = external(tmp_path).folder / "apiservers/runbook.sh"
+    for word in ("help", "-h", "--help"):
+        assert "Usage:  bash runbook.sh" in bash(f"bash {script} {word}", tmp_path)
+
+
 UUTILS = """[[ "$*" == "-u +%FT%T %N" ]] && echo '2030-01-02T03:04:05 97839160' # 0.097 s, as uutils 0.8.0 prints it"""
 
 
@@ -56,6 +64,35 @@ def test_a_date_that_leaves_out_zeros_is_read_right(tmp_path: Path) -> None:
         f"{part('plain/main')} MODE=apply PHASE=move STATE={tmp_path}\njournal begin '' 0; cat {tmp_path}/journal.jsonl"
     )
     assert bash(journal, tmp_path, date=UUTILS).startswith('{"at":"2030-01-02T03:04:05.097Z","event":"begin",')
+
+
+@pytest.mark.parametrize("date", ["exec /bin/date +%s%N", "echo 1893553445%3N"], ids=["uutils", "busybox"])
+def test_a_time_limit_does_not_depend_on_date(date: str, tmp_path: Path) -> None:
+    script = f"{part('plain/main')} MODE=apply n=0\nis_late() {{ ((++n > 1)); }}\nwait_for 60 'it came' is_late"
+    assert bash(script, tmp_path, date=date) == "    ok: it came\n"
+
+
+@pytest.mark.parametrize("level", ["", "4.2"], ids=["this bash", "with the quoting of 4.2"])
+def test_a_printed_command_with_a_quote_can_be_pasted(level: str, tmp_path: Path) -> None:
+    said = bash(f'BASH_COMPAT={level}\n{part("plain/main")} MODE=plan\nrun echo "it\'s so"', tmp_path)
+    assert bash(said.partition("would run: ")[2], tmp_path) == "it's so\n"
+
+
+@pytest.mark.parametrize(
+    ("flag", "chooses"),
+    [("--v=2", True), ("--node-ip=::", True), ("--node-ip=0.0.0.0", True), ("--node-ip=192.0.2.1", False)],
+)
+def test_check_says_where_kubelet_chooses_its_address(flag: str, chooses: bool, tmp_path: Path) -> None:
+    (tmp_path / "cmdline").write_text(f"kubelet\0{flag}\0")
+    look = "\n".join(line for line in part("plain/check").splitlines() if "--node-ip" in line)
+    values = f"OLD=192.0.2.1 NEW=192.0.2.2 FAMILY=4\npids_of() {{ echo ..{tmp_path}; }}\n"
+    said = bash(part("plain/check") + values + look, tmp_path, ip=":")
+    assert ("kubelet has no address in --node-ip" in said) == chooses
+
+
+def test_of_a_download_that_fails_one_line_is_said(tmp_path: Path) -> None:
+    with pytest.raises(RuntimeError, match=r"^bash: E: second$"):
+        _run(["bash", "-c", "printf 'E: %s\\n' first second >&2; exit 100"], tmp_path)
 
 
 GO = r"""read -r _ _ version # more than 2,048 bytes go out in chunks, unless the caller speaks HTTP/1.0

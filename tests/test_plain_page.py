@@ -9,6 +9,7 @@ import pytest
 
 from etcd_renumber.model.hashes import sha256
 from tests.browser import look
+from tests.conftest import ROOT
 from tests.scenario import Host, Scenario, hosts, scenario
 
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
@@ -111,3 +112,16 @@ def test_html_is_one_file_without_scripts_that_fits_a_phone(made: dict[str, Scen
     assert text.count("<table>") == len(tables(page_of(made["three hosts"])))
     seen, console = look(path, tmp_path, 390)
     assert seen.wide <= seen.width == 390 and console == []
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        r"\*\*How long\*\* \| \d.* s of commands",
+        r"\*\*Rollback\*\* \| .*\d s for each host",
+        r"\*\*Alerts to silence\*\* \| .* from line 10 to the last one",
+        r"Where several are lost, remove all of them first",
+    ],
+)
+def test_the_page_of_the_example_says(words: str) -> None:
+    assert re.search(words, (ROOT / "out/three-masters/RUNBOOK.md").read_text(encoding="utf-8"))

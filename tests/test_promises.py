@@ -10,6 +10,7 @@ import pytest
 import typer.main
 import yaml
 
+from etcd_renumber import __version__
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load_mapping
 from tests.scenario import hosts, scenario
@@ -100,3 +101,7 @@ def test_a_change_folder_has_its_files_scripts_and_words(tmp_path: Path) -> None
     assert ran.stdout.split() == PHASES
     assert subprocess.run(["bash", host / "runbook.sh", "sing"], capture_output=True, check=False).returncode == 2
     assert "readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST" in (host / "runbook.sh").read_text()
+
+
+def test_the_version_is_later_than_the_released_one() -> None:
+    assert tuple(map(int, __version__.split(".")[:2])) > (0, 2)
