@@ -20,7 +20,20 @@ from tests.test_cli import EXAMPLE, cli
 from tests.test_rehearse_pages import FAILED
 
 TABLE = "hostname,old ip,new ip\nm1,10.0.0.1,10.0.1.1\nm2,10.0.0.2,10.0.1.2\n"
-COMMANDS = ("init", "plan", "render", "reconnect", "review", "rehearse", "sign", "verify", "report", "bundle")
+COMMANDS = (
+    "init",
+    "collect",
+    "export",
+    "plan",
+    "render",
+    "reconnect",
+    "review",
+    "rehearse",
+    "sign",
+    "verify",
+    "report",
+    "bundle",
+)
 
 
 def facts_of(err: str) -> list[str]:

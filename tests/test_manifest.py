@@ -8,6 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_renumber.manifests.container import process
+from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.manifests.renumber import addresses_in, manifests_of, prove, renumber
 from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Address, Facts, Member
@@ -192,3 +193,8 @@ def test_every_manifest_that_cannot_be_proved_is_named_at_once() -> None:
     with pytest.raises(Refused) as refused:
         manifests_of(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
     assert len(refused.value.problems) == 3
+
+
+def test_a_no_break_space_is_named_with_its_place() -> None:
+    first = not_a_pod("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
+    assert "NO-BREAK SPACE" in first.fact and first.place == "etcd.yaml:1:12"

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.inputs.decoding import content_of
 from etcd_renumber.inputs.located_yaml import read_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.tables.read import read_bytes
 from etcd_renumber.model.change import Problem
+from etcd_renumber.model.decoding import content_of
 from etcd_renumber.model.errors import Refused
 from tests.pasted import BOTH, table
 

@@ -101,3 +101,23 @@ def test_carried_out_with(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", MORE)
 def test_carried_out_too_with(name: str, tmp_path: Path) -> None:
     carried_out(tmp_path, MORE[name])
+
+
+def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(1), ca_pem(), old_stays=["master1"]), "3.5", wide=True) as rig:
+        host, file = rig["master1"], "/var/lib/kubelet/kubeadm-flags.env"
+        flags = host.read_text(file)
+        for address, exit_code in (("0.0.0.0", 3), ("192.168.100.10", 0)):
+            host.write_text(file, flags.replace("--node-ip=192.168.100.10", f"--node-ip={address}"))
+            host.must(["systemctl", "restart", "kubelet"])
+            host.wait_for(lambda: bool(host.processes("kubelet")), 30, "kubelet is up")
+            assert ("its Node would keep" in rig.apply("master1", "preflight", expect=exit_code).text) == bool(
+                exit_code
+            )
+        rig.follow_the_order(start="master1 prepare", until="master1 release")
+        host.must(["cp", "/usr/bin/socat", "/root/kube-scheduler"])
+        listener = host.start(["/root/kube-scheduler", "TCP-LISTEN:999,bind=192.168.100.10", "PIPE"])
+        host.wait_for(lambda: ":999 " in host.must(["ss", "-Hltn"]), 10, "it listens")
+        assert "still listens on 192.168.100.10:999" in rig.apply("master1", "release", expect=3).text
+        listener.kill_all()
+        rig.follow_the_order(start="master1 release")

@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest cdf1f4ab7dc5. Do not edit: change the mapping and render again.
+# CHG-1042, digest 8b77132e4e5d. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=cdf1f4ab7dc5
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8b77132e4e5d
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 8dd41b4b453a2d25fafc763f4b3d76a6b67b05baaf828415377135849bb73743 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 29d17fc3d589392b81fb0d30da0be38354d2bf64ff5cc197a8d2c007fcd3531d /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 9d9c96095e23704652c46b2c2dbb20798e7e4121b57154590ea98509c49cdbd0 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 2d7281847d11dfceeb845abf56b3f72f67a3e42537acb6d91d3d3eeae51b843e /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 3b1c7d895d6543e93c81a181e4a0f1553dabf0d76f2deb2c64dd1982e5cdd08c /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 f6eac642ef55ed47dc3575c00007b0a145aebf6bb9375789f67a2e626d337ac6 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'

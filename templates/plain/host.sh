@@ -57,6 +57,16 @@ has_no_address() {
   [[ $OLD_STAYS == no ]] || return 0
   [[ $OLD == "$NEW" || $(ip -o address show to "$1") == "$(old_on_lo)" ]]
 }
+#: old_stays {
+node_can_follow() { # 0.0.0.0 and :: let kubelet choose, too
+  why="kubelet has no address in --node-ip: its Node would keep $OLD, since that stays on this host"
+  [[ $OLD_STAYS == no || ! -e $KUBERNETES/kubelet.conf || -z $(pids_of kubelet) || $(tr '\0' ' ' <"/proc/$(pids_of kubelet)/cmdline") =~ \ --node-ip[=\ ][^0:] ]]
+}
+nothing_listens_on_old() { # of the control plane
+  why=$(ss -Hltnp src "$(in_brackets "$OLD")" | awk '/"(etcd|kubelet|kube-(api|con|sch)[^"]*)"/ { print "it still listens on " $4 ": " $6 }')
+  [[ $OLD_STAYS == no || -z $why ]]
+}
+#: }
 
 set_routes() { # ADDRESS: to the other members, and to what the kubeconfigs call: a load balancer, too.
   local peer way=()

@@ -8,6 +8,8 @@ need_ready() {
   why='etcd does not run here, and there is no etcdctl to ask the other members with'
   need 3 "if this host has lost its old address: bash reconnect.sh on, on every host. Else copy it from a host where prepare has ended: scp root@HOST:$STATE/etcdctl $STATE/" test -x "$ETCDCTL"
   need 3 'free disk space there' has_space
+  #: old_stays
+  need 3 "give it --node-ip=$OLD, in /var/lib/kubelet/kubeadm-flags.env, and restart it; move changes that" node_can_follow
   #: objects
   [[ $ORDER != *:cluster* || -n $(type -P kubectl) ]] || refuse 3 'kubectl is not on this host' 'install it, of the version of this cluster: the phase cluster needs it'
   need 3 'repair that member first; bash check.sh shows all of them. If a host lost its old address before its move: bash reconnect.sh on, on every host' members_are_well all
@@ -169,6 +171,8 @@ draft_files() { # of change_address, whose from, to and manifests it reads
 release() { # after the old address was removed: closes what still uses it
   need 3 "once bash runbook.sh verify move ends with 0: ip address del $OLD/PREFIX dev INTERFACE" has_no_address "$OLD"
   need 3 'first: bash runbook.sh apply move' runs_on "$NEW"
+  #: old_stays
+  need 3 "let it listen on $NEW, and restart it" nothing_listens_on_old
   [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo
   local calls && calls=$(ss -Htn state established src "$(in_brackets "$OLD")")
   #: old_stays

@@ -9,13 +9,13 @@ import typer
 
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.output import say
-from etcd_renumber.inputs.decoding import content_of
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin, example
 from etcd_renumber.inputs.tables.choice import choice
 from etcd_renumber.inputs.tables.read import read_bytes
 from etcd_renumber.inputs.tables.reading import NAME, Table
+from etcd_renumber.model.decoding import content_of
 from etcd_renumber.model.errors import Refused
 
 

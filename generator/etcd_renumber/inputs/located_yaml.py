@@ -11,8 +11,8 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.inputs import decoding
 from etcd_renumber.manifests.nodes import SAFE, UNFIT
+from etcd_renumber.model import decoding
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 

@@ -10,10 +10,16 @@ import yaml
 from etcd_renumber.manifests.nodes import first_document, text_of
 from etcd_renumber.manifests.pod import containers_of, document_of, list_of
 from etcd_renumber.model.change import Problem
+from etcd_renumber.model.decoding import mistyped_in
 
 
 def not_a_pod(text: str, place: str) -> list[Problem]:
     """What keeps kubelet from reading this file as a pod, the first thing of it, with line and key; nothing where it is one."""
+    problems = _problems(text, place)
+    return [*mistyped_in(text.replace("\t", " "), place), *problems] if problems else []  # libyaml names a tab itself
+
+
+def _problems(text: str, place: str) -> list[Problem]:
     try:
         node = first_document(text)
     except yaml.MarkedYAMLError as error:

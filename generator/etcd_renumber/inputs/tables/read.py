@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-from etcd_renumber.inputs import decoding
 from etcd_renumber.inputs.tables import (
     ansible,
     arrows,
@@ -19,6 +18,7 @@ from etcd_renumber.inputs.tables.cells import RULER, columns_apart, plain
 from etcd_renumber.inputs.tables.choice import GROUP, OPTION, Choice
 from etcd_renumber.inputs.tables.reading import Line, Reading, Table
 from etcd_renumber.inputs.tables.titles import are_titles, spoken
+from etcd_renumber.model import decoding
 from etcd_renumber.model.change import Address, Problem
 
 LARGEST = 10_000_000  # characters; `kubectl get nodes -o json` has twenty thousand for a node

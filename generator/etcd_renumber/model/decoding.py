@@ -99,9 +99,8 @@ def mistyped(sign: str, place: str) -> Problem:
     """Such a sign, by its name."""
     kind, name = KINDS.get(unicodedata.category(sign), "blank"), unicodedata.name(sign, "TAB")
     fact = f"this {kind} is {name} (U+{ord(sign):04X}), which YAML does not take for one"
-    return Problem(
-        fact, place, hint="delete it and type it again: an editor or a web page has exchanged it, and it looks the same"
-    )
+    hint = "delete it and type it again: an editor or a web page has exchanged it, and it looks the same"
+    return Problem(fact, place, hint="write spaces in its place" if sign == "\t" else hint)
 
 
 def mistyped_in(text: str, place: str, where: re.Pattern[str] = SIGN) -> Iterator[Problem]:
