@@ -8,7 +8,7 @@ set -o errexit -o nounset -o pipefail
 umask 077
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin
 # A key as PEM and in base64, a kubeconfig, a token of a service account, a bootstrap token.
-readonly SECRET='PRIVATE KEY-----|LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF)|client-key-data:|^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}'
+readonly SECRET='PRIVATE KEY-----|LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF|BSSVZBVE)|client-key-data:|^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}'
 
 main() { # [SSH_CONNECTION], which sudo does not hand on
   local config folder file

@@ -163,6 +163,8 @@ class Rig(Replica):
         """What the network people do to a host's addresses; before an old one goes, `verify` must hold."""
         if action == "remove":
             self.verify(host, self.proof)
+        elif action == "replace" and self.change.cluster.mapping.addresses == "replace":
+            self.verify(host, "leave")
         super().person(host, action)
 
     def everybody_crashes(self, keeps: str = "") -> None:

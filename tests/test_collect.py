@@ -130,6 +130,11 @@ def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(t
     assert files(tmp_path / "facts/master1") == files(there / "192.168.110.10")
 
 
+def test_two_hosts_with_one_name_are_said(there: Path, tmp_path: Path) -> None:
+    shutil.copytree(there / "master1", there / "clone")
+    assert "both have the etcd master1" in said(1, "collect", tmp_path / "p", "--host", "master1", "--host", "clone")
+
+
 def test_a_mapping_without_addresses_says_so(there: Path, tmp_path: Path) -> None:
     said(0, "init", tmp_path / "prod")
     assert "master1 has no old address" in refused("collect", tmp_path / "prod")

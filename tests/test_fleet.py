@@ -123,6 +123,25 @@ def fleet() -> None:
     (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
 
 
+def test_an_export_replaces_no_plan_that_was_started_and_no_change_folder(fleet: None) -> None:
+    edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
+    edit("c1/mapping.yaml", "cluster: c1", "cluster: renamed")
+    tool("render", *NAMES)
+    before = tree(".")
+    assert "c2 was started with plan" in tool("export", "ansible", *FOLDERS, expect=2)
+    assert "this is a change folder" in tool("export", "ansible", "out/c1", "-o", "out/c2", expect=2)
+    assert tree(".") == before
+    said = tool("export", "ansible", "out/c1", "out/renamed")
+    assert "in several clusters: c1, renamed" in said and "no longer in the inventory and the report: c10, c2" in said
+
+
+def test_a_password_in_a_manifest_is_named_and_not_shown() -> None:
+    env = "    env: [{name: AWS_SECRET_ACCESS_KEY, value: hunter2}, {name: P, value: 'http://a:hunter2@p'}]\n    image:"
+    edit("c1/facts/master1/manifests/kube-scheduler.yaml", "    image:", env)
+    said = tool("plan", "c1")
+    assert "seems to hold a password, in AWS_SECRET_ACCESS_KEY, a URL" in said and "hunter2" not in said
+
+
 def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
     (fetched("c1") / "evidence.tar.gz").write_text("cut off")
     with tarfile.open(fetched("c10") / "evidence.tar.gz", "w:gz") as archive:

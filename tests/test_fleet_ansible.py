@@ -47,6 +47,9 @@ def test_the_waves_stop_at_the_cluster_that_fails_and_go_on_from_there(tmp_path:
         (tmp_path / "fleet/group_vars/clusters.yml").write_text("jump_host: jump-{{ inventory_hostname }}\n")
 
         assert run(*PLAY, "fleet/clusters.yml", "--check").count("open  <- next") == 3
+        c["jump"].write_text("/etc/etcd-renumber/allowed_signers", "")
+        assert "0 of 1 signatures" in run(*PLAY, "fleet/clusters.yml", "--check", "--limit", "c", expect=2)
+        c["jump"].path("/etc/etcd-renumber/allowed_signers").unlink()
         assert all(map(is_untouched, (a, b, c)))
 
         hook = b["jump"].read_text(HOOK)
@@ -105,5 +108,9 @@ def test_the_lines_where_no_host_has_both_addresses(keys: dict[str, str], tmp_pa
         run = exported(rig, tmp_path)
         if made.change.method.begins_down:
             rig.everybody_crashes()
+        else:
+            line = next(n.line for n in made.change.order if n.action == "replace")
+            run(*PLAY, "fleet/hosts.yml", "-e", f"cluster=test from_line={line}", expect=2)
+            assert not (tmp_path / "hook.calls").exists(), "etcd still ran on that address"
         run(*PLAY, "fleet/hosts.yml", "-e", "cluster=test")
         assert is_on(rig, "new") and "1 done" in run("etcd-renumber", "report", "fleet")

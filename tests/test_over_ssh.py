@@ -81,6 +81,9 @@ def test_rolling_by_sudo_with_a_hook_that_changes_the_addresses(tmp_path: Path, 
     made = scenario(tmp_path, hosts(3), ca_pem(), addresses=addresses, address_command=HOOK)
     with jump(made, "3.4", tmp_path / "keys", ADMIN, wide=True, bits=bits) as j:
         j.host.write_text(HOOK, HOOK_TEXT.replace("/BITS", f"/{bits}"), 0o755)
+        if addresses == "replace":
+            line = next(n.line for n in made.change.order if n.action == "replace")
+            assert "its etcd was not stopped" in j.run("apply", "--yes", "--from", str(line), expect=3).text
         carried_out(j)
         asked = j.host.read_text("/root/hook.calls").splitlines()
         if addresses == "both":

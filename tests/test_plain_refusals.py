@@ -110,7 +110,7 @@ def test_a_cluster_or_network_that_is_not_ready(tmp_path: Path) -> None:
 
         add = ("member", "add", "nobody", "--learner", "--peer-urls=https://192.168.100.77:2380")
         one.wait_for(lambda: one.etcdctl(*add).exit == 0, 30, "etcd takes a learner")
-        refuses(rig, "master1", "move", 3, "a member is in no plan, was never started, or only learns")
+        refuses(rig, "master1", "move", 3, "a member is in no plan, was never started, or is a learner")
         learner = next(
             line.split(",")[0] for line in one.etcdctl("member", "list").out.splitlines() if "100.77" in line
         )

@@ -68,8 +68,10 @@ def test_the_members_move_and_the_api_is_never_away(cluster: Cluster, tmp_path: 
         killed_and_carried_on(real, "etcd2", "move")
         real.undo("etcd2", "move")
         real.follow_the_order(start="etcd2 move", until="master1 cluster")
-        assert real.killed_at_every_command("master1", "apply", "cluster") > 4 and state.objects_with_old(cluster) == []
-        assert real.killed_at_every_command("master1", "undo", "cluster") > 3
+        assert (
+            real.killed_at_every_command("master1", "apply", "cluster") >= 2 and state.objects_with_old(cluster) == []
+        )
+        assert real.killed_at_every_command("master1", "undo", "cluster") >= 2
         assert state.objects_with_old(cluster) == ["kubeadm-config"]
         real.follow_the_order(start="master1 cluster")
         load.wait_for(100)

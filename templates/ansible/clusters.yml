@@ -46,24 +46,44 @@
             chdir: "{{ folder }}"
           changed_when: false
 
-    - name: Run run.sh
+    - name: Check signatures and the way to each host, by an apply of no line; then ask for the order
+      ansible.builtin.shell:
+        cmd: bash run.sh apply {{ run_options | default('') }} --from 999999 >&2 && bash run.sh {{ run_options | default('') }}
+        chdir: "{{ folder }}"
+      check_mode: false
+      register: asked
+      changed_when: false
+      when: ansible_check_mode
+
+    - name: Show the order
+      ansible.builtin.debug:
+        var: asked.stdout_lines
+      when: ansible_check_mode
+
+    - name: End here with --check
+      ansible.builtin.meta: end_host
+      when: ansible_check_mode
+
+    - name: Write down that it begins, in case the jump host is lost
+      ansible.builtin.lineinfile:
+        path: "{{ fetched }}/run.log"
+        line: "run.sh: was started, and its end was not seen: it may still run"
+        create: true
+        mode: "0644"
+      delegate_to: localhost
+      changed_when: false
+
+    - name: Run run.sh, unless that of an earlier job still runs
       ansible.builtin.command:
-        cmd: bash run.sh {{ '' if ansible_check_mode else 'apply --yes' }} {{ run_options | default('') }}
+        cmd: flock --verbose --nonblock --close ../lock bash run.sh apply --yes {{ run_options | default('') }}
         chdir: "{{ folder }}"
       async: 86400 # it outlives a lost connection
       poll: 5
-      check_mode: false
       register: ran
       changed_when: "'== line' in ran.stdout | default('')"
       failed_when: false # the last task fails, once the evidence is here
 
-    - name: Show the order
-      ansible.builtin.debug:
-        var: ran.stdout_lines
-      when: ansible_check_mode
-
     - name: Keep the evidence
-      when: not ansible_check_mode
       block:
         - name: Pack it
           ansible.builtin.shell:

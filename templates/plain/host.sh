@@ -57,6 +57,13 @@ has_no_address() {
   [[ $OLD_STAYS == no ]] || return 0
   [[ $OLD == "$NEW" || $(ip -o address show to "$1") == "$(old_on_lo)" ]]
 }
+#: replace {
+is_stopped() { # and nothing starts it again
+  #: !no_kubelet
+  why='kubelet still runs' && [[ -z $(pids_of kubelet) ]] || return 1
+  why="etcd still runs on $OLD" && [[ -z $(pids_of etcd) ]]
+}
+#: }
 #: old_stays {
 node_can_follow() { # 0.0.0.0 and :: let kubelet choose, too
   why="kubelet has no address in --node-ip: its Node would keep $OLD, since that stays on this host"

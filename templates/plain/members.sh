@@ -25,7 +25,7 @@ read_list() { # from whoever answers first.
 }
 
 # members_are_well all|others -- the gate: each member is recorded on its old or new address, answers there with the same list, has a
-# connection to this one, and reads with quorum; nobody only learns, and there is no alarm. `endpoint health` alone would pass a member
+# connection to this one, and reads with quorum; nobody is a learner, and there is no alarm. `endpoint health` alone would pass a member
 # that no other one can call.
 members_are_well() {
   local entry name old new at own=$OLD
@@ -33,7 +33,7 @@ members_are_well() {
   read_list || return 1
   ! is_recorded "$HOST" "$NEW" || own=$NEW
   answering='' endpoints=''
-  why="a member is in no plan, was never started, or only learns: $(grep -vE "\],\"name\":\"($(printf '%s|' "${MEMBERS[@]%% *}"))\"" <<<"$list")"
+  why="a member is in no plan, was never started, or is a learner: $(grep -vE "\],\"name\":\"($(printf '%s|' "${MEMBERS[@]%% *}"))\"" <<<"$list")"
   [[ $why == *': ' ]] || return 1 # nothing after the colon: all is well
   for entry in "${members[@]}"; do
     read -r name old new <<<"$entry"

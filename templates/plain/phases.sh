@@ -66,7 +66,7 @@ undo_prepare() {
 move() { change_address "$OLD" "$NEW" "$HERE/manifests"; }
 undo_move() { change_address "$NEW" "$OLD" "$BACKUP/manifests"; }
 #: replace
-leave() { change_address "$OLD" "$NEW" "$HERE/manifests"; }
+leave() { if [[ $MODE == verify ]] && ! has_address "$NEW"; then need 3 'bash runbook.sh apply leave' is_stopped; else change_address "$OLD" "$NEW" "$HERE/manifests"; fi; }
 #: replace
 undo_leave() { change_address "$NEW" "$OLD" "$BACKUP/manifests"; }
 

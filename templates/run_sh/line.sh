@@ -45,6 +45,9 @@ change_address() { # by address_command, else by a person. It is done when the h
   local until=$((SECONDS + address_limit)) command=()
   if ! has_changed; then
     [[ $did != remove ]] || carry_out "bash runbook.sh verify $LAST_CHANGE" # nothing needs the old address any more
+    if [[ $did == replace ]] && take_host "$name" && reach && [[ " $phases " != *' '@(leave|quiesce)' '* ]]; then
+      stop 3 "line $number, $host: its etcd was not stopped for it" 'bash run.sh apply, without --from, goes on at the first open line'
+    fi
     read -ra command <<<"$ADDRESS_COMMAND"
     if [[ -n $ADDRESS_COMMAND ]]; then
       command+=("$host" "$did" "$old" "$new")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -48,7 +49,7 @@ def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     nodes: dict[str, Any] = {}
     archives: dict[str, bytes] = {}
     problems: list[Problem] = []
-    by_hand = []
+    changes = []
     for folder in folders:
         try:
             change = _read(folder, [*TAKEN, *clusters])
@@ -61,19 +62,58 @@ def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
         clusters[name] = {"digest": sha256((folder / CHANGE).read_bytes())[:12], "sha256": _sum(folder)}
         nodes |= _nodes(change["mapping"], folder)
         files[f"changes/{name}.yml"] = _yaml(_order(change, clusters[name]["digest"]))
-        if not change["mapping"].get("address_command") and any(n["kind"] == "address" for n in change["order"]):
-            by_hand.append(name)
+        problems += _begun(fleet, name, clusters[name]["digest"])
+        changes.append(change)
     if problems:
         raise Refused(*problems)
     files[INVENTORY] = _yaml(_inventory(clusters, nodes))
-    write(fleet, files | {SUMS: sums(files)}, "")
+    dropped = [Path(file).stem for file in write(fleet, files | {SUMS: sums(files)}, "").removed]
     for name, archive in archives.items():
         put(fleet / "changes" / f"{name}.tar.gz", archive)
-    fact = (
-        f"no address_command in {len(by_hand)} of the mappings: {', '.join(by_hand[:5])}{', ...' * (len(by_hand) > 5)}"
+    return _warnings(changes, dropped)
+
+
+def _begun(fleet: Path, name: str, digest: str) -> list[Problem]:
+    """Its archive is what a cluster that has stopped half-way goes on with, or back."""
+    hint = (
+        f"go on, or go back, with changes/{name}.tar.gz. If it has changed nothing, or is undone: move this folder away"
     )
-    hint = "clusters.yml then waits for a person to change each address, and cannot say when: add the key, or use hosts.yml"
-    return [Problem(fact, hint=hint, severity="warning")] if by_hand else []
+    others = [path for path in (fleet / "fetched" / name).glob("*") if path.is_dir() and path.name != digest]
+    return [
+        Problem(f"{name} was started with plan {p.name}, and this one is {digest}", str(p), hint=hint) for p in others
+    ]
+
+
+def _warnings(changes: list[dict[str, Any]], dropped: list[str]) -> list[Problem]:
+    by_hand, by_hosts = [], defaultdict(list)
+    for change in changes:
+        name = change["mapping"]["cluster"]
+        by_hosts[change.get("ca_fingerprint"), frozenset(m["old"] for m in change["members"])].append(name)
+        if not change["mapping"].get("address_command") and any(n["kind"] == "address" for n in change["order"]):
+            by_hand.append(name)
+    twins = [name for names in by_hosts.values() if len(names) > 1 for name in names]
+    found = (
+        (
+            by_hand,
+            f"no address_command in {len(by_hand)} of the mappings",
+            "clusters.yml waits unseen for a person: add that key",
+        ),
+        (
+            twins,
+            "the same CA and old addresses in several clusters",
+            "if one was renamed, remove its former folder; export again",
+        ),
+        (
+            dropped,
+            "no longer in the inventory and the report",
+            "an export names all clusters; choose among them with --limit",
+        ),
+    )
+    return [
+        Problem(f"{fact}: {', '.join(names[:10])}{', ...' * (len(names) > 10)}", hint=hint, severity="warning")
+        for names, fact, hint in found
+        if names
+    ]
 
 
 def _read(folder: Path, taken: list[str]) -> dict[str, Any]:

@@ -103,7 +103,7 @@ def _listed(files: dict[str, str], top: str = "") -> list[Problem]:
         elif sha256(files[top + name].encode()) != digest:
             problems.append(Problem("its sha256 differs from the one in SHA256SUMS", top + name, hint=RENDER_AGAIN))
     extra = (n for n in files if n.startswith(top) and n not in listed and n != top + SUMS)
-    hint = "remove it: it would be copied to the host" if top else "remove it, or move it to evidence/"
+    hint = "remove it: it would be copied to the host" if top else "move it out; what the ticket needs, to evidence/"
     return [*problems, *(Problem("it is not in SHA256SUMS", name, hint=hint) for name in extra)]
 
 

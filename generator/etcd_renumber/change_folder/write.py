@@ -42,7 +42,10 @@ def write(folder: Path, files: dict[str, str], digest: str) -> Written:
 def may_write(folder: Path, files: dict[str, str], digest: str) -> dict[str, set[str]]:
     """The hashes that files there were rendered with. Raises Refused with all that stands in the way."""
     known, problems = _known(folder), _not_ours(folder, files)
-    if folder.is_dir():
+    if known and ("change.json" in known) != ("change.json" in files):
+        fact = "this is a change folder" if "change.json" in known else "this is no change folder"
+        problems.append(Problem(fact, str(folder), hint="nothing was written; give another folder with -o"))
+    elif folder.is_dir():
         problems += [*_begun(folder, digest), *_in_the_way(folder, files, known)]
     if problems:
         raise Refused(*problems)

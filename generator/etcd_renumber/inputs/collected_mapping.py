@@ -17,13 +17,19 @@ def collected_mapping(cluster: str, found: Mapping[str, Files]) -> tuple[str, di
     """Of the files of each [USER@]HOST: the text, the files by the name of their member, and what is wrong."""
     rows: dict[str, Row] = {}
     listed: dict[str, Row] = {}
-    ssh, has, problems = {}, {}, []
+    ssh: dict[str, str] = {}
+    has, problems = {}, []
     for host, files in found.items():
         flags, about = flags_of_etcd(files), about_host(files.get(ABOUT, b"").decode(errors="replace"))
         row = _row(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""))
         if row is None:
             hint = "--host is for the members of etcd alone; write others into the mapping, as workers or apiservers"
             problems.append(Problem(f"{host} has no etcd with a name and a peer URL by address", host, hint=hint))
+            continue
+        if row.name in rows:
+            problems.append(
+                Problem(f"{host} and {ssh[row.name]} both have the etcd {row.name}", host, hint="name each member once")
+            )
             continue
         rows[row.name], ssh[row.name] = row, host
         further = [i for i, _ in about.addresses if i.ip != row.old and i.version == row.old.version]

@@ -21,7 +21,7 @@ from etcd_renumber.model.etcd_on_host import Etcd
 KEYS = (
     rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----",
     rb"client-key-data:",
-    rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF)",
+    rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF|BSSVZBVE)",
 )
 ABOUT = "host.txt"
 TAKE_IT_AWAY = "remove it from the folder: all reviewers of the change read the facts"

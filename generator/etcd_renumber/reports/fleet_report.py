@@ -64,7 +64,7 @@ def _row(fleet: Path, name: str) -> Row:
     evidence = {f"evidence/{digest}/{path}": content for path, content in _evidence(fetched).items()}
     for path, content in (files | evidence).items():
         put(folder / path, content)
-    stops = tuple(re.findall(r"(?m)^run\.sh: (.*)", plain_text(fetched / "run.log")))
+    stops = tuple(re.findall(r"(?m)^(?:run\.sh: |(?=flock: failed))(.*)", plain_text(fetched / "run.log")))
     mapping, phases = change["mapping"], sum(line["kind"] == "phase" for line in change["order"])
     state = "stopped" if stops else "not begun"
     row = Row(name, state, mapping["change"], mapping["method"], phases=phases, gap=_gap(folder), findings=stops)
@@ -88,7 +88,7 @@ def _begun(row: Row, folder: Path) -> Row:
     run = audit.run
     tried = [line for line in run.lines if line.kind == "phase" and line.tries]
     done = sum(line.exit == 0 and not line.note for line in tried)
-    findings = (*row.findings, *run.faults)
+    findings = run.faults if done == row.phases else (*row.findings, *run.faults)
     if done == row.phases:
         state = "done, with findings" if findings else "done"
     else:

@@ -26,12 +26,12 @@
 
     - name: Verify that nothing needs it any more
       ansible.builtin.command:
-        cmd: bash runbook.sh verify move
+        cmd: bash runbook.sh verify {{ 'move' if line.what == 'remove' else 'leave' }}
         chdir: "{{ folder }}"
       delegate_to: "{{ node }}"
       become: true
       changed_when: false
-      when: before.rc != 0 and line.what == 'remove'
+      when: before.rc != 0 and line.what != 'add'
 
     - name: Run your tasks
       ansible.builtin.include_tasks: "{{ address_tasks }}"

@@ -6,13 +6,15 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
-from etcd_renumber.manifests.pod import PROGRAMS, main_of
+from etcd_renumber.manifests.pod import PROGRAMS, containers_of, list_of, main_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
 from etcd_renumber.model.change import Cluster, Facts, Member, Problem, Severity
 
 API = "kube-apiserver"
+SECRET = re.compile(r"(pass(word|wd)?|secret|token|(access|api|secret)_?key)$", re.IGNORECASE)
+IN_A_URL = re.compile(r"://[^/\s:@]+:[^/\s@]+@")
 SERVING = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
 
 
@@ -24,6 +26,7 @@ def pod_rules(cluster: Cluster) -> Iterator[Problem]:
             yield from _lists_of_others(cluster, member)
             yield from _ahead_of_etcd(cluster, member)
     yield from _missing(cluster)
+    yield from _passwords(cluster)
     yield from _etcd_servers(cluster)
     yield from _sni_certificates(cluster)
 
@@ -39,6 +42,18 @@ def _missing(cluster: Cluster) -> Iterator[Problem]:
             hint = "right where this host runs none. Else fetch its manifests again: preflight refuses a host that has a file more"
             severity: Severity = "warning" if set(missing) & set(PROGRAMS) else "note"
             yield Problem(fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity)
+
+
+def _passwords(cluster: Cluster) -> Iterator[Problem]:
+    """Every manifest goes into change.json, and with it to the ticket. The value is never shown."""
+    for host, facts in cluster.facts.items():
+        for file, text in facts.manifests.items():
+            env = [e for c in containers_of(text) for e in list_of(c.get("env")) if isinstance(e, dict)]
+            found = [str(e.get("name")) for e in env if e.get("value") and SECRET.search(str(e.get("name")))]
+            if found := found + ["a URL"] * bool(IN_A_URL.search(text)):
+                fact = f"{file} of {host} seems to hold a password, in {', '.join(found)}"
+                hint = "the change folder holds this manifest: do not attach it to a ticket that others can read"
+                yield Problem(fact, str(facts.folder / "manifests" / file), file, hint, "warning")
 
 
 def _kind(file: str, text: str) -> str:
