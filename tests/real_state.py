@@ -117,7 +117,12 @@ def objects_with_old(cluster: Cluster) -> list[str]:
     """The ConfigMaps of kubeadm, and the masterleases, that name an old address."""
     ends = "|".join(re.escape(str(n.old)) for n in cluster.spec.members)
     old = re.compile(rf"(?<![0-9.])(?:{ends})(?![0-9]|\.[0-9])")
-    texts = {name: field(cluster, "{.data}", "-n", where, "configmap", name) for where, name in CONFIGMAPS}
+    called = (
+        {"kubelet-config": "kubelet-config-{}.{}".format(*cluster.spec.minor)} if cluster.spec.minor < (1, 24) else {}
+    )
+    texts = {
+        name: field(cluster, "{.data}", "-n", where, "configmap", called.get(name, name)) for where, name in CONFIGMAPS
+    }
     asked = cluster[cluster.spec.members[0].name].etcdctl("get", MASTERLEASES, "--prefix", "--keys-only")
     assert asked.exit == 0, asked.text
     return [name for name, text in texts.items() if old.search(text)] + [

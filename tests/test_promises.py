@@ -17,9 +17,9 @@ from tests.scenario import hosts, scenario
 
 COMMANDS = {
     "init": "folder --cluster --from --columns --group --example",
-    "plan": "mapping --method",
-    "render": "mapping -o --out --method",
-    "review": "folder",
+    "plan": "mappings --method",
+    "render": "mappings -o --out --method",
+    "review": "folders",
     "report": "folder",
     "bundle": "folder -o --out",
     "sign": "folder --key --signer",

@@ -19,7 +19,7 @@ SPEC = Spec(version="1.20.3", docker=True)
 @pytest.mark.parametrize("method", ["rolling", "restore"])
 def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
     with Cluster(SPEC) as cluster:
-        real = Real(cluster, tmp_path, method=method)
+        real = Real(cluster, tmp_path, method=method, objects="kubeadm")
         with Load(cluster) as load:
             load.wait_for(100)
             if method == "restore":

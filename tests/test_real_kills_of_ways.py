@@ -40,7 +40,7 @@ def everything_is_killed(real: Real, method: str, start: str = "", until: str = 
     return found
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, method="bridge")
     with Load(cluster) as load:
@@ -60,7 +60,7 @@ def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_pa
     state.a_deployment_gets_its_pods(cluster)
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_restore_goes_on_after_each_and_goes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, method="restore")
     state.a_deployment_gets_its_pods(cluster)

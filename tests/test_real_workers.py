@@ -42,7 +42,7 @@ def container(made: Cluster) -> str:
     return state.field(made, "{.status.containerStatuses[0].containerID}", "pod", "stays")
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     old, new = (str(getattr(cluster.spec.nodes[0], which)) for which in ("old", "new"))
@@ -69,7 +69,7 @@ def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_pat
     state.a_deployment_gets_its_pods(cluster)
 
 
-@pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named, scope="function")
 def test_with_an_endpoint_there_is_nothing_to_do(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     conf = cluster[WORKER].read_text(CONF)
@@ -90,7 +90,7 @@ listen api
 """
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
     worker1, (master,) = cluster[WORKER], cluster.spec.nodes
@@ -104,7 +104,7 @@ def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Clust
     worker1.write_text("/etc/hosts", worker1.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
     worker1.must(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
     worker1.must(["systemctl", "restart", "kubelet"])
-    real = Real(cluster, tmp_path, workers=[{"name": WORKER}])
+    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     with Load(cluster) as load:
         real.follow_the_order(until=f"{WORKER} move")
         refused = real.say(WORKER, "apply", "move", expect=3).text

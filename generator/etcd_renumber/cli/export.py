@@ -12,9 +12,7 @@ from etcd_renumber.cli.output import complain, say
 
 
 def ansible(
-    folders: Annotated[
-        list[Path], typer.Argument(metavar="FOLDER...", help="Change folders, in the order of the waves.")
-    ],
+    folders: Annotated[list[Path], typer.Argument(metavar="FOLDER", help="Change folders, in the order of the waves.")],
     out: Annotated[Path, typer.Option("-o", "--out", metavar="DIR", help="Where it is written.")] = Path("fleet"),
 ) -> None:
     """Write an inventory and two playbooks.

@@ -29,7 +29,7 @@ from etcd_renumber_rehearsal.control_plane.rehearse import rehearse as rehearse_
 from etcd_renumber_rehearsal.rehearse import rehearse as rehearse_of
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod.")]
-Folders = Annotated[list[Path], typer.Argument(metavar="FOLDER...", help="Change folders, such as out/prod.")]
+Folders = Annotated[list[Path], typer.Argument(metavar="FOLDER", help="Change folders, such as out/prod.")]
 
 
 def review(folders: Folders, as_json: AsJson = False, jobs: many.Jobs = None) -> None:

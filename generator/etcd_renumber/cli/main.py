@@ -6,6 +6,7 @@ be used; 130 a rehearsal was interrupted.
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 from typing import Annotated, Any
@@ -38,7 +39,7 @@ app = typer.Typer(
 
 MappingFile = Annotated[Path, typer.Argument(metavar="MAPPING", help="The mapping.yaml of the change, or its folder.")]
 Mappings = Annotated[
-    list[Path], typer.Argument(metavar="MAPPING...", help="The mapping.yaml of each change, or its folder.")
+    list[Path], typer.Argument(metavar="MAPPING", help="The mapping.yaml of each change, or its folder.")
 ]
 Method = Annotated[str | None, typer.Option(metavar="NAME", help="Use this method instead of the mapping's.")]
 
@@ -48,7 +49,11 @@ class Command(TyperCommand):
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """What stands behind the command's name."""
-        return [piece.strip("{}") for piece in super().collect_usage_pieces(ctx)]
+        return [re.sub("[{}]", "", piece) for piece in super().collect_usage_pieces(ctx)]
+
+    def get_help(self, ctx: Any) -> str:
+        """Without Python's name for several paths."""
+        return re.sub(r" <list\[Path\]>", lambda found: "...".ljust(len(found[0])), super().get_help(ctx))
 
 
 def main() -> None:
