@@ -79,6 +79,7 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
         for after in points:
             ran = rig.start_killed("master1", "apply", "widen", after=after).wait(300)
             if ran.exit == 0:
+                rig.undo("master1", "widen")
                 break
             assert ran.exit == 137, ran.text
             if after % 2 == 0:

@@ -27,9 +27,14 @@ class Case:
     few: tuple[int, ...] = ()
 
     @property
+    def is_second_half(self) -> bool:
+        """Its way back leads on through the old address and `undo leave`."""
+        return (self.addresses, self.phase) == ("replace", "move")
+
+    @property
     def line(self) -> str:
-        """As the order has it."""
-        return f"{self.host} {self.phase}"
+        """Where the way back ends, as the order has it."""
+        return f"{self.host} {'leave' if self.is_second_half else self.phase}"
 
 
 CASES = [
@@ -75,9 +80,15 @@ def world(rig: Rig, case: Case) -> dict[str, object]:
 
 def goes_back(rig: Rig, case: Case, after: int, before: dict[str, object]) -> bool:
     """One kill and its undo. False where the phase has no more commands than that."""
+    if case.is_second_half:
+        rig.follow_the_order(start=case.line, until=f"{case.host} move")
     ran = rig.killed(case.host, case.phase, after)
     assert ran.exit in (0, 137), ran.text
     rig.undo(case.host, case.phase)
+    if case.is_second_half:
+        rig.remove_new(case.host)
+        rig.add_old(case.host)
+        rig.undo(case.host, "leave")
     now = world(rig, case)
     assert {key: now[key] for key in now if key != "files"} == {key: before[key] for key in before if key != "files"}
     files, were = now["files"], before["files"]

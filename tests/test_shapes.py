@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber_rehearsal.replica import commands
 from etcd_renumber_rehearsal.testbed.host_spec import HostSpec, Leg
 from tests.rig import Rig, ca_pem
-from tests.scenario import Host, hosts, scenario
+from tests.scenario import Host, hosts, manifests, rendered, scenario
 
 SAME_SUBNET = "192.168.100.1{}"
 ROUTER = HostSpec("router", addresses=("192.168.100.1/24",), also=(Leg("new", ("192.168.110.1/24",)),), forwards=True)
@@ -121,3 +121,13 @@ def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_
         assert "still listens on 192.168.100.10:999" in rig.apply("master1", "release", expect=3).text
         listener.kill_all()
         rig.follow_the_order(start="master1 release")
+
+
+def test_probes_may_name_their_port_as_from_kubernetes_1_34_on(tmp_path: Path) -> None:
+    files = manifests(hosts(1)[0], hosts(1))
+    text = files["kube-scheduler.yaml"].replace("port: 10259", "port: probe-port")
+    files["kube-scheduler.yaml"] = text.replace(
+        "    image:", "    ports: [{name: probe-port, containerPort: 10259}]\n    image:"
+    )
+    with Rig(rendered(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
+        assert "127.0.0.1:10259" in rig["master1"].must(["ss", "-Hltn"])

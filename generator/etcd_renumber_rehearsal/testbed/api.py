@@ -124,7 +124,8 @@ def door(known: Known, owner: Pod) -> Door | None:
         host, port = "", int(flags.get("secure-port", "6443"))
         answer, tls = Apiserver(known, owner), partial(context, flags)
     elif probe.get("host") in ("127.0.0.1", "localhost", "::1") and first["name"] != "etcd":
-        host, port = str(probe["host"]), int(probe["port"])
+        named = {p.get("name"): p["containerPort"] for p in first.get("ports") or ()}  # as kubeadm has it from 1.34 on
+        host, port = str(probe["host"]), int(named.get(probe["port"], probe["port"]))
         answer = partial(healthy, str(probe.get("path", "/healthz")))
         tls = self_signed if probe.get("scheme") == "HTTPS" else None
     else:
