@@ -77,6 +77,7 @@ class Rig(Replica):
         self.wait_for_apis()
         self.watch = Watch(self.bed.members)
         self._stack.callback(self.watch.stop)
+        self.bed.members[0].wait_for(lambda: self.watch.looks > 0, 30, "the watch has had its first look")
         return self
 
     def __exit__(

@@ -200,7 +200,7 @@ def test_where_it_cannot_work_it_says_why_and_changes_nothing(tmp_path: Path) ->
     with Rig(made, "3.5") as rig:
         one = rig["master1"]
         one.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
-        assert "usage:" in script(rig, "master1", "up", expect=2).err
+        assert "reconnect.sh --help" in script(rig, "master1", "up", expect=2).err
         for name in ("master2", "master3"):
             rig[name].down()
         rig.remove_old("master1")
