@@ -112,6 +112,23 @@ def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
 
 
 @pytest.mark.full
+def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
+    """Neither an API that kubelet calls in vain, nor the etcd of the next host. An API that has its etcd stays."""
+    made = scenario(tmp_path, hosts(3), ca_pem())
+    with Rig(made, "3.5") as rig:
+        rig.everybody_crashes()
+        one = rig["master1"]
+        one.stop_kubelet()
+        one.must(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
+        waiting = one.start(["/root/kube-apiserver", "100"])
+        text = reconnect_script(made.change.cluster.mapping)
+        one.write_text("/root/reconnect.sh", text.replace("{1..25}", "{1..250}"))  # this machine may be busy
+        assert "master1 on 192.168.100.10: etcd open" in script(rig, "master1", "on").out
+        assert waiting.wait(5).exit in (137, -9)
+        assert "kill" not in script(rig, "master1", "on").out
+
+
+@pytest.mark.full
 def test_another_machine_that_has_an_old_address_by_now_does_not_notice(tmp_path: Path) -> None:
     """Whoever calls that address reaches the other machine, and members reach each other."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
