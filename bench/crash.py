@@ -10,9 +10,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench.earlier import ROOT, unpacked
+from bench.earlier import RELEASED, ROOT, unpacked
 
-RELEASED = "d082cde"  # its `bridge` made new certificates, manifests and rules before anything answered
 CASES = ((20, "3.4"), (20, "3.5"), (200, "3.5"))  # mebibytes before the crash, etcd
 WAYS = ("article", "restore", "bridge of before", "reconnect")
 

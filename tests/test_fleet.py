@@ -9,6 +9,8 @@ import shutil
 import subprocess
 import sys
 import tarfile
+from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,6 +18,7 @@ import yaml
 
 from bench.rendering import example
 from etcd_renumber.change_folder.bundle import unpacked
+from etcd_renumber.cli import many
 from tests.browser import look
 from tests.scenario import hosts, scenario
 
@@ -183,3 +186,14 @@ def test_ansible_lint_has_nothing_to_say(fleet: None, monkeypatch: pytest.Monkey
 def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, values: str, why: str) -> None:
     offline = ("unshare", "--map-root-user", "--net", "ansible-playbook", "-i", "fleet/inventory.yml")
     assert why in run(*offline, f"fleet/{playbook}", "-e", values, expect=2).rpartition("fatal: ")[2]
+
+
+def own_pid(result: many.Result) -> many.Result:
+    return replace(result, summary=str(os.getpid()))
+
+
+def test_no_process_lives_long_enough_to_fill_the_memory() -> None:
+    given = [many.Result(n, Path()) for n in range(1000)]
+    results = many._each(own_pid, given, 1, "")
+    assert [r.number for r in results] == list(range(1000))
+    assert max(Counter(r.summary for r in results).values()) <= 200

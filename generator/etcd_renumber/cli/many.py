@@ -8,8 +8,9 @@ import os
 import signal
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -24,6 +25,7 @@ from etcd_renumber.cli.output import say
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 
+LIFE = 125  # clusters, then a process is replaced: cmarkgfm never frees a page, 240 KiB each
 Jobs = Annotated[
     int | None,
     typer.Option(
@@ -138,12 +140,18 @@ def _each(work: Callable[[Result], Result], given: list[Result], jobs: int | Non
     tried = partial(_tried, work)
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     first = tried(given[0])
-    pool = ProcessPoolExecutor(min(jobs or cores, len(given)), initializer=_begin)
-    try:
-        others = pool.map(tried, given[1:], chunksize=1 + len(given) // 100)
+    with closing(_side_by_side(tried, given[1:], jobs or cores)) as others:
         return [first, *_watched(others, len(given) - 1, label)]
-    finally:
-        pool.shutdown(cancel_futures=True)
+
+
+def _side_by_side(work: Callable[[Result], Result], given: list[Result], jobs: int) -> Generator[Result, None, None]:
+    for start in range(0, len(given), jobs * LIFE):
+        some = given[start : start + jobs * LIFE]
+        pool = ProcessPoolExecutor(min(jobs, len(some)), initializer=_begin)
+        try:
+            yield from pool.map(work, some, chunksize=1 + len(some) // 100)
+        finally:
+            pool.shutdown(cancel_futures=True)
 
 
 def _begin() -> None:
