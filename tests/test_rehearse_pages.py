@@ -196,3 +196,8 @@ def test_a_change_without_a_load_has_a_picture_of_its_phases(made: Scenario) -> 
     html = change_report(made.folder)[0]["REPORT.html"]
     assert html.count("<svg") == 2 and html.count('class="block') == 2 * 15 and 'class="area"' not in html
     assert page(made_up(kind="change", load=None, faults=("x",))).count("Missing or contradictory") == 1
+
+
+def test_a_narrow_block_has_the_number_of_its_line_and_the_legend_its_phase() -> None:
+    assert [b.label for b in picture(made_up(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
+    assert '<span class="key reads">preflight</span> <span class="key changes">move</span>' in page(made_up())

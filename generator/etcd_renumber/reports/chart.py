@@ -17,7 +17,7 @@ PREPARES = ("prepare", "quiesce", "stop", "snapshot", "start")
 
 @dataclass(frozen=True)
 class Block:
-    """One line of the order in its host's lane. `kind` is a CSS class, `label` is empty where there is no room for it."""
+    """One line of the order in its host's lane. `kind` is a CSS class, `label` its phase, its number or nothing: what fits."""
 
     x: float
     y: float
@@ -40,7 +40,8 @@ class Mark:
 
 @dataclass(frozen=True)
 class Picture:
-    """Everything to draw. `area` is the path of writes a second, `levels` are (y, "120/s"); neither where nobody counted."""
+    """Everything to draw. `area` is the path of writes a second, `levels` are (y, "120/s"); neither where nobody counted.
+    `legend`: the phases of each kind of block."""
 
     width: float
     height: float
@@ -54,6 +55,7 @@ class Picture:
     marks: tuple[Mark, ...]
     ticks: tuple[Mark, ...]
     gap: tuple[float, float]
+    legend: dict[str, str]
 
 
 def hosts_of(run: Run) -> list[str]:
@@ -104,14 +106,20 @@ def picture(run: Run, width: float) -> Picture:
             Mark(x(n * step), bottom, "tick", _clock(n * step, seconds)) for n in range(int(seconds / step) + 1)
         ),
         gap=(x(run.load.gap_at), max(run.load.gap * scale, 1.5)) if run.load else (0.0, 0.0),
+        legend={
+            kind: ", ".join(dict.fromkeys(d.what for d in phases if _kind(d) == kind)) for kind in map(_kind, phases)
+        },
     )
+
+
+def _kind(d: Done) -> str:
+    return "reads" if d.what in READS else "prepares" if d.what in PREPARES else "changes"
 
 
 def _block(d: Done, x: float, y: float, width: float) -> Block:
     as_expected = d.exit == d.expected
-    kind = "reads" if d.what in READS else "prepares" if d.what in PREPARES else "changes"
-    kind = kind if as_expected and not d.expected else "drill" if as_expected else "bad"
-    label = d.what if width > CHARACTER * len(d.what) + 6 else ""
+    kind = _kind(d) if as_expected and not d.expected else "drill" if as_expected else "bad"
+    label = next((text for text in (d.what, str(d.line or "")) if width > CHARACTER * len(text) + 2), "")
     return Block(x, y, round(max(width, 2.0), 1), kind, label, _title(d))
 
 
