@@ -8,7 +8,7 @@ JOBS ?= 4
 .PHONY: demo dist test test-all prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # packages first, then the environment, then what runs in it
 
-demo: $(VENV)/made
+demo: $(VENV)/tool
 	@$(BIN)/etcd-renumber plan examples/three-masters/mapping.yaml | sed '/^members /,$$d'
 	@$(BIN)/etcd-renumber render examples/three-masters/mapping.yaml -o out
 	@printf '%s\n' '' 'Now read out/three-masters/RUNBOOK.md, or RUNBOOK.html beside it: the page that people sign.' \
@@ -57,9 +57,14 @@ cluster: $(VENV)/made
 cluster-down: $(VENV)/made
 	$(BIN)/python -m etcd_renumber_rehearsal.kubeadm down
 
-$(VENV)/made: pyproject.toml
+# The tool alone: whoever has a cluster that is down does not wait for linters.
+$(VENV)/tool: pyproject.toml
 	@bash tests/prerequisites.sh environment $(PYTHON)
 	$(PYTHON) -m venv $(VENV)
+	$(BIN)/pip install --quiet --editable .
+	@touch $@
+
+$(VENV)/made: $(VENV)/tool
 	$(BIN)/pip install --quiet --editable '.[dev,rehearsal]'
 	touch $@
 

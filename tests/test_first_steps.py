@@ -176,6 +176,18 @@ def test_the_commands_of_the_first_screen_work_in_an_empty_folder(tmp_path: Path
 
 
 def test_make_demo_fits_a_screen_and_says_what_to_do_next() -> None:
-    words = ["make", "-s", "-o", ".venv/made", f"BIN={Path(sys.executable).parent}", "demo"]
+    words = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
     out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     assert len(out.splitlines()) <= 30 and "init prod --from" in out.splitlines()[-1]
+
+
+def test_make_demo_installs_the_tool_alone(tmp_path: Path) -> None:
+    words = ["make", "--dry-run", f"VENV={tmp_path}", "demo"]
+    out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert [line.split()[-1] for line in out.splitlines() if "pip install" in line] == ["."]
+
+
+def test_nothing_sends_people_to_an_index_or_an_address_that_does_not_have_it() -> None:
+    paths = [path for where in ("*.md", "docs/*.md", "generator/**/*.py") for path in ROOT.glob(where)]
+    nowhere = re.compile(r"install '?etcd-renumber|git clone …")
+    assert [path.name for path in paths if nowhere.search(path.read_text())] == []
