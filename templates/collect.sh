@@ -64,6 +64,8 @@ about_host() { # SSH_CONNECTION
   ip -o address show scope global | awk '{ print "address\t" $4 "\t" $2 "\t" (/valid_lft forever/ ? "stays" : "lease") }'
   { ip -4 -o route && ip -6 -o route; } | sed -n '1,100s/^/route\t/p'
   printf 'resolves\t%s\n' "$(timeout 5 getent ahosts "$(uname -n)" | awk '{ print $1 }' | sort -u | paste -sd ' ')"
+  find /etc/keepalived -name '*.conf' -exec awk '{ sub(/[#!].*/, "") } sub(/.*virtual_ipaddress[^{]*/, "") { inside = 1 } { ends = sub(/}.*/, ""); sub(/[{]/, "") }
+    inside && $1 ~ /^[0-9A-Fa-f.:\/]+$/ { print "virtual\t" $1 "\t" FILENAME } ends { inside = 0 }' {} + # the addresses alone: the file has a password
   for file in /etc/kubernetes/*.conf; do
     sed -nE "s#^ *(- )?server: *[\"']?https://([^/@]*@)?([^/\"' ]+).*#https://\3#p" "$file" | awk -v file="$file" '{ print "server\t" file "\t" $0 }'
   done

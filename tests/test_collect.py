@@ -200,6 +200,16 @@ SAID = {
         "rolling",
         "warning: etcd of master1 has clients that the mapping lacks: 192.0.2.7",
     ),
+    "keepalived": (
+        f"{OLD}virtual\t192.168.100.100/24\t/etc/keepalived/a.conf\nvirtual\t192.168.110.100\tb.conf\n",
+        "rolling",
+        "warning: 192.168.100.100, a virtual address in /etc/keepalived/a.conf of master1, is near the old addresses",
+    ),
+    "balancers on workers": (
+        f"{OLD}server\t/etc/kubernetes/kubelet.conf\thttps://localhost:6443\n",
+        "rolling",
+        "warning: kubelet of master1 calls https://localhost:6443: workers may each have a balancer",
+    ),
     "another host": (OLD.replace("100.10", "7.7"), "rolling", "error: master1 has neither 192.168.100.10 nor 192.168.110.10, but"),
 }  # fmt: skip
 

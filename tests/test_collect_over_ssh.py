@@ -25,6 +25,18 @@ CANARY = "canary-7c1f"
 PLANT = rf"""for file in $(grep -rlE 'PRIVATE KEY|client-key-data|token:' /etc/kubernetes /var/lib/kubelet/pki); do
   printf '\n# {CANARY}\n' >>"$file" && cat "$file"
 done"""
+KEEPALIVED = """vrrp_instance api {
+  virtual_ipaddress
+  {
+    192.168.110.100/24 dev eth0
+    ! 192.168.100.100
+  }
+  unicast_peer {
+    192.168.100.99
+  }
+  virtual_ipaddress_excluded { 2001:db8::1 } authentication { auth_pass CANARY }
+}
+""".replace("CANARY", CANARY)
 HOOK = """#!/bin/sh
 case $2 in
   add) ssh "admin@$3" "sudo -n ip address add $4/24 dev eth0" ;;
@@ -40,6 +52,7 @@ def as_readme_says(bed, desk, tmp: Path, *commands: str) -> None:
     for host in hosts(3):
         serve(bed[host.name], keys)
         bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
+        bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
         secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].must(["bash", "-c", PLANT]))
     config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
     at_desk(desk, config, "etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
@@ -49,6 +62,7 @@ def as_readme_says(bed, desk, tmp: Path, *commands: str) -> None:
     print(said)
     about = about_host(said)
     assert about.members == tuple((host.name, f"https://{host.old}:2380") for host in hosts(3))
+    assert [address for address, _ in about.virtual] == ["192.168.110.100/24", "2001:db8::1"]
     assert about.reached == "192.168.100.11" and about.etcd.startswith("3.") and about.servers and about.data
     assert re.search(r"certificate\t.*peer.crt\t.*192.168.100.11", said) and "route\t192.168.100.0/24" in said
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 import pytest
@@ -10,9 +12,10 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Problem
 from etcd_renumber.planning.checks.cluster import check
+from etcd_renumber.planning.ranges import ranges_left
 from tests.checked_example import EXAMPLE, pod
 from tests.external import external
-from tests.scenario import hosts, rendered
+from tests.scenario import Host, hosts, rendered, scenario
 from tests.unit_shapes import SHAPES, facts
 
 pytestmark = pytest.mark.quick
@@ -58,7 +61,7 @@ def test_without_a_proxy_and_in_other_variables_it_is_a_warning(setting: str, tm
 def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     api = tmp_path / "e/facts/master3/manifests/kube-apiserver.yaml"
-    flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range="
+    flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range={OLD},"
     api.write_text(api.read_text().replace("    - --service-cluster-ip-range=", flags))
     (problem,) = check(load(tmp_path / "e/mapping.yaml"))
     assert problem.severity == "warning" and problem.fact.startswith(f"--proxy-cidr-whitelist has {OLD}, which holds")
@@ -114,3 +117,19 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
     env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
     (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
     assert problem.fact.endswith("in etcd.env of master2") and problem.place == str(env)
+
+
+@pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
+def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
+    pattern = ranges_left(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+    for length in range(ip_address(old).max_prefixlen):
+        network = ip_network((old, length), strict=False)
+        assert bool(re.fullmatch(pattern, str(network))) == (ip_address(new) not in network)
+
+
+def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    assert re.fullmatch(ranges_left(load(tmp_path / "e")), "192.168.96.0/21")
+    file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
+    file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
+    assert "192.168.96.0" not in ranges_left(load(tmp_path / "e"))

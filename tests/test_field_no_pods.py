@@ -40,6 +40,7 @@ NO_PODS = {
     "null": ("null\n", "the document is no mapping"),
     "a page of an error": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", "the document is no mapping"),
     "a message": ("scp: Permission denied\n", "the document has no apiVersion"),
+    "a name with a blank": (pod("kube vip", "/kube-vip"), "its name 'kube vip' has more than a-z, 0-9, - and ."),
     "another object": ("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n", "kind is 'ConfigMap', not Pod"),
 }
 

@@ -158,6 +158,14 @@ def test_a_subnet_that_holds_the_new_address_too_is_not_listed(rig: Rig, tmp_pat
     assert "http-proxy.conf" not in check(rig, "master3", "addresses", folder="/root/near").out
 
 
+def test_wider_and_narrower_ranges_are_listed_where_a_host_leaves_them(rig: Rig) -> None:
+    left = ["192.168.96.0/21", "192.168.100.8/29"]
+    others = ["192.168.96.0/20", "192.168.100.16/28", "192.168.100.0/29", "0.0.0.0/0"]
+    rig["master3"].write_text("/etc/ranges.conf", f"allow {','.join(others + left)}\n")
+    said = check(rig, "master3", "addresses").out.splitlines()
+    assert [line.split()[-1] for line in said if "/etc/ranges.conf" in line] == left
+
+
 def test_a_phase_names_another_plan_that_has_not_ended_before_it_refuses(rig: Rig) -> None:
     rig["master3"].write_text(f"{CHANGES}/CHG-0-abc/backup/x", "")
     said = rig.apply("master3", "move", expect=3).out.splitlines()

@@ -11,9 +11,8 @@ show_others() { # plans of this cluster that were begun here: what they left exp
       printf '0\tAnother change of this cluster\tplan %s has not ended here: carry on or undo with its folder\n' "$(basename "${name%/*}")"
   done
 }
-find_places() { # the subnet of OLD counts as an old address, unless it holds NEW, too
-  local at=$OLD name && name_olds && show_others
-  olds+=$(ip "-$FAMILY" route show proto kernel match "$OLD" | grep -vFx "$(ip "-$FAMILY" route show proto kernel match "$NEW")" | awk '$1 ~ /\// { printf "|%s", $1 }')
+find_places() { # RANGES hold an old address and not its new one
+  local at=$OLD name && name_olds && olds+=${RANGES:+|$RANGES} && show_others
   #: !apiservers {
   [[ $(api "$at" /readyz) == ok ]] || { at=$NEW && [[ $(api "$at" /readyz) == ok ]]; } || printf '1\tNOT LOOKED AT: ConfigMaps of kubeadm\tkube-apiserver of this host is not ready\n'
   for name in kube-system/kube{-proxy,adm-config} kube-public/cluster-info; do report "ConfigMap $name" "$(api "$at" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")"; done

@@ -56,6 +56,12 @@ def words_of(container: Mapping[str, Any]) -> list[str]:
     return [str(w) for part in ("command", "args") for w in list_of(container.get(part))]
 
 
+def variables_of(container: Mapping[str, Any]) -> dict[str, str]:
+    """Its `env`, name to value; empty for one whose value the file does not say."""
+    entries = (e for e in list_of(container.get("env")) if isinstance(e, dict))
+    return {str(e.get("name")): str(e.get("value") or "") for e in entries}
+
+
 def list_of(value: Any) -> list[Any]:
     """The value where it is a list, else nothing: what is not as kubelet wants it says nothing."""
     return value if isinstance(value, list) else []

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
 from typing import Any
 
 import yaml
 
-from etcd_renumber.manifests.nodes import first_document, text_of
+from etcd_renumber.manifests.nodes import child, first_document, text_of
 from etcd_renumber.manifests.pod import containers_of, document_of, list_of
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.decoding import mistyped_in
@@ -44,6 +45,9 @@ def _first_fault(text: str) -> tuple[str, str, Any] | None:
         return wrong
     if not document_of(text):
         return "a value does not fit its tag (!!) or its form (a date)", "", None
+    named = child(child(first_document(text), "metadata"), "name")
+    if re.search("[^a-z0-9.-]", text_of(named)):
+        return f"its name {text_of(named)!r} has more than a-z, 0-9, - and .", "metadata.name", named
     if name := _without_volume(text):
         return f"a container mounts {name}, and the pod has no volume of that name", "spec.volumes", None
     return None
@@ -97,12 +101,12 @@ def _wrong(node: Any, shape: Any, key: str) -> tuple[str, str, Any] | None:
     there = {str(k.value): v for k, v in node.value if isinstance(k, yaml.ScalarNode)}
     for wanted, inner in shape.items():
         plain = wanted.removesuffix("?")
-        child = there.get(plain)
-        if child is None or (isinstance(child, yaml.ScalarNode) and not child.style and child.value in NULL):
+        value = there.get(plain)
+        if value is None or (isinstance(value, yaml.ScalarNode) and not value.style and value.value in NULL):
             if plain == wanted and "<<" not in there:
                 return f"{name} has no {plain}", f"{key}.{plain}".lstrip("."), node
             continue
-        found = _wrong(child, inner, f"{key}.{plain}".lstrip("."))
+        found = _wrong(value, inner, f"{key}.{plain}".lstrip("."))
         if found:
             return found
     return None

@@ -15,7 +15,8 @@ from etcd_renumber.model.etcd_on_host import Address
 class AboutHost:
     """`addresses`: interface address to whether it is leased. `resolves`: where its own name leads. `networks`: (address, file of
     the network configuration that has it). Sizes in KiB; 0 where nothing was said. `reached`: where ssh has arrived.
-    `servers`: (kubeconfig, URL). `members`: (name, peer URL), as its etcd has them. `callers`: the clients of that etcd."""
+    `servers`: (kubeconfig, URL). `members`: (name, peer URL), as its etcd has them. `callers`: the clients of that etcd.
+    `virtual`: (address, file) of keepalived."""
 
     collected: datetime | None = None
     kubelet: str = ""
@@ -30,6 +31,7 @@ class AboutHost:
     servers: tuple[tuple[str, str], ...] = ()
     members: tuple[tuple[str, str], ...] = ()
     callers: tuple[Address, ...] = ()
+    virtual: tuple[tuple[str, str], ...] = ()
 
 
 def about_host(text: str) -> AboutHost:
@@ -49,6 +51,7 @@ def about_host(text: str) -> AboutHost:
         etcd=said.get("etcd", [""])[0],
         reached=said.get("reached", [""])[0],
         servers=_pairs(lines, "server"),
+        virtual=_pairs(lines, "virtual"),
         members=_pairs(lines, "member"),
         callers=tuple(address for words in lines if words[0] == "caller" for address, _ in addresses_in(words[-1])),
     )

@@ -10,6 +10,7 @@ from etcd_renumber.model.change import Change, Line, Member
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.method import asked_for
 from etcd_renumber.planning.plan import ca_fingerprint
+from etcd_renumber.planning.ranges import ranges_left
 from etcd_renumber.planning.shape import shape_of
 
 Value = str | list[str]
@@ -18,7 +19,7 @@ CHECK_PARTS = ("plain/ask.sh", "plain/check.sh", "plain/places.sh")
 # The lines of the block: what two hosts differ in, then what all have.
 LINES = (
     ("HOST", "OLD", "NEW", "SNAPSHOT"), ("ORDER",), ("REVIEWED",),
-    ("CLUSTER", "CHANGE", "DIGEST"), ("MEMBERS",), ("ETCD_CA",),
+    ("CLUSTER", "CHANGE", "DIGEST"), ("MEMBERS",), ("ETCD_CA",), ("RANGES",),
     ("OLD_STAYS", "ENDPOINT", "TOOLS", "UNIT", "WAL_DIR"),
     ("PATHS",), ("PEER",), ("CLIENT",), ("CALLED",), ("WORKERS",), ("APISERVERS",),
     ("PKI", "DATA", "PEER_PORT", "CLIENT_PORT", "API_PORT", "FAMILY", "LOCAL", "ACCEPT_LOSS", "BUMP"),
@@ -57,6 +58,7 @@ def values_of_host(change: Change, member: Member) -> dict[str, Value]:
         "CHANGE": mapping.change,
         "DIGEST": change.digest,
         "MEMBERS": [f"{m.name} {m.old} {m.new}" for m in mapping.members],
+        "RANGES": ranges_left(change.cluster),
         "ETCD_CA": ca_fingerprint(change.cluster),
         **({} if {"paths", "apiservers"} <= asked else {"PKI": shape.pki}),
         "DATA": shape.data,
@@ -94,7 +96,11 @@ def scripts(change: Change, member: Member, values: dict[str, Value]) -> dict[st
         "tls": "CLIENT" if "paths" in asked else "PEER",
     }
     parts = reached(inlined(change.method.parts, asked), tuple(phase.name for phase in change.method.phases))
-    read = {name: value for name, value in values.items() if name != "API_PORT" or any(name in part for part in parts)}
+    read = {
+        name: value
+        for name, value in values.items()
+        if name not in ("API_PORT", "RANGES") or any(name in part for part in parts)
+    }
     return {
         name: environment().get_template(f"plain/{name}.j2").render(**words, values=block(its), parts=texts)
         for name, its, texts in (("runbook.sh", read, parts), ("check.sh", values, inlined(CHECK_PARTS, asked)))

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv6Address, ip_network
+from ipaddress import IPv6Address
 
-from etcd_renumber.manifests.etcd import program_flags
 from etcd_renumber.manifests.identities import BOTH
 from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Address, Cluster, Member, Problem
+from etcd_renumber.planning.ranges import of_pods
 
-RANGES = ("service-cluster-ip-range", "cluster-cidr")
 TWO_CHANGES = "make two changes: first to addresses that no host has, then to the wanted ones"
 
 
@@ -98,26 +97,20 @@ def _in_ranges(cluster: Cluster, member: Member, place: str, key: str) -> Iterat
     found = set()
     for name, facts in cluster.facts.items():
         for file, text in facts.manifests.items():
-            flags = program_flags(text)
-            for flag in RANGES:
-                for part in flags.get(flag, "").split(","):
-                    try:
-                        network = ip_network(part.strip(), strict=False) if part else None
-                    except ValueError:
-                        continue  # left to the process that reads it
-                    if network is None or member.new not in network or (flag, part) in found:
-                        continue
-                    found.add((flag, part))
-                    fact = f"{member.new} is inside the range {part} of --{flag} ({name}/{file})"
-                    if member.old in network:
-                        hint = (
-                            "the old address is inside as well, so the hosts work with it today. Check that no pod and no "
-                            "Service has the new one, and keep it out of the pool: kubectl get pods,services -A -o wide"
-                        )
-                        yield Problem(f"{fact}, as {member.old} is", place, key, hint, "warning")
-                    else:
-                        hint = "choose another address: packets to this one would never leave the host"
-                        yield Problem(fact, place, key, hint)
+            for flag, network in of_pods(text):
+                if member.new not in network or (flag, network) in found:
+                    continue
+                found.add((flag, network))
+                fact = f"{member.new} is inside the range {network} of --{flag} ({name}/{file})"
+                if member.old in network:
+                    hint = (
+                        "the old address is inside as well, so the hosts work with it today. Check that no pod and no "
+                        "Service has the new one, and keep it out of the pool: kubectl get pods,services -A -o wide"
+                    )
+                    yield Problem(f"{fact}, as {member.old} is", place, key, hint, "warning")
+                else:
+                    hint = "choose another address: packets to this one would never leave the host"
+                    yield Problem(fact, place, key, hint)
 
 
 def _virtual(cluster: Cluster, member: Member, place: str, key: str) -> Iterator[Problem]:

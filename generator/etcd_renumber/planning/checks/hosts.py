@@ -7,9 +7,10 @@ from datetime import datetime, timedelta, timezone
 
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import addresses_in, ssh_targets, url_of
+from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
 from etcd_renumber.model.change import Cluster, Member, Problem
 
+LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")  # of KubeKey and Sealos, in /etc/hosts
 FRESH = timedelta(days=1)
 SPARE = 200 * 1024  # KiB beside the copies of the database
 
@@ -19,6 +20,7 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
     asked = [(m, cluster.facts[m.name].about) for m in cluster.mapping.members]
     hosts = [(member, about) for member, about in asked if about]
     yield from _who_has_moved(cluster, hosts)
+    yield from _local_balancers(cluster, hosts)
     for member, about in hosts:
         place = str(cluster.facts[member.name].folder / "host.txt")
         yield from _of_host(cluster, member, about, place)
@@ -32,6 +34,19 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
         fact = f"etcd has members that the mapping lacks: {', '.join(sorted(strangers))}"
         hint = "add them, with `stays: true` where one keeps its address; remove from etcd one that is gone for good"
         yield Problem(fact, cluster.mapping.places.get("members", ""), "members", hint, "warning")
+
+
+def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Where kubelet calls its own host, workers do so, too: each has a balancer with the addresses of the control plane."""
+    calls = [(m, server) for m, about in hosts for file, server in about.servers if file.endswith("/kubelet.conf")]
+    local = [(m, server) for m, server in calls if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES]
+    if local and not cluster.mapping.workers:
+        member, server = local[0]
+        fact = f"kubelet of {member.name} calls {server}: workers may each have a balancer that lists the old addresses"
+        hint = (
+            "add the new addresses there before an old one goes. Name them under `workers:`, and their `move` checks it"
+        )
+        yield Problem(fact, str(cluster.facts[member.name].folder / "host.txt"), "workers", hint, "warning")
 
 
 def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from ipaddress import IPv4Network, IPv6Network, ip_network
+from ipaddress import ip_network
 
 from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.etcd import flags_in
 from etcd_renumber.manifests.kept import Place, where
-from etcd_renumber.manifests.pod import PROGRAMS, containers_of, list_of, main_of, words_of
+from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of, variables_of, words_of
 from etcd_renumber.model.addresses import addresses_in, may_hold_an_address, renumber
 from etcd_renumber.model.change import Address, Cluster, Facts, Problem
 from etcd_renumber.planning.checks.unit import place_of
+from etcd_renumber.planning.ranges import OF_PODS, Network
 
 RANGE = re.compile(r"(?<![\w.:/])[0-9A-Fa-f.:]+/\d{1,3}(?![\w./])")
-OF_PODS = ("--service-cluster-ip-range", "--cluster-cidr")  # hosts do not belong there: addresses.py
 ONE_NETWORK = {4: 24, 6: 64}  # with so many bits in common two addresses are taken for neighbours
 VIRTUAL = re.compile(r"kube-?vip|keepalived|vrrp", re.IGNORECASE)
 
@@ -37,7 +37,7 @@ def _ranges(cluster: Cluster) -> Iterator[Problem]:
         for file, settings in processes:
             has_proxy = any(name.lower() == "https_proxy" and value for name, value in settings.items())
             for name, value in settings.items():
-                for text, lost in _lost(value, moves) if may_hold_an_address(value) and name not in OF_PODS else ():
+                for text, lost in _lost(value, moves) if may_hold_an_address(value) and name[2:] not in OF_PODS else ():
                     key = name, text, has_proxy and name.lower() == "no_proxy"
                     found.setdefault(key, []).append((host, file, 0))
                     outside.setdefault(key, {}).update(lost)
@@ -65,9 +65,8 @@ def _processes(facts: Facts) -> Iterator[tuple[str, dict[str, str]]]:
 
 def _containers(text: str) -> Iterator[dict[str, str]]:
     for container in containers_of(text):
-        env = [e for e in list_of(container.get("env")) if isinstance(e, dict)]
         words = " ".join(words_of(container)).split()  # of a shell, too
-        yield _settings({str(e.get("name")): str(e.get("value", "")) for e in env}, words)
+        yield _settings(variables_of(container), words)
 
 
 def _settings(variables: Mapping[str, str], words: Sequence[str]) -> dict[str, str]:
@@ -87,7 +86,7 @@ def _lost(value: str, moves: Mapping[Address, Address]) -> Iterator[tuple[str, d
             yield text, lost
 
 
-def _ranges_in(value: str) -> list[tuple[str, IPv4Network | IPv6Network]]:
+def _ranges_in(value: str) -> list[tuple[str, Network]]:
     found = []
     for match in RANGE.finditer(value):
         try:
@@ -103,22 +102,29 @@ def _virtual_addresses(cluster: Cluster) -> Iterator[Problem]:
     olds = [m.old for m in members]
     later = [*(m.new for m in members), *(m.old for m in members if m.old_stays)]
     found: dict[Address, list[Place]] = {}
+    first: dict[Address, str] = {}
     for host, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
-            if main_of(text).program in PROGRAMS or not VIRTUAL.search(text):
-                continue
-            for address, line in addresses_in(text):
-                is_other = address in olds or int(address) % 256 == 0  # a member's, or a range
-                if not is_other and ONE_NETWORK[address.version] > _shared(address, later) < _shared(address, olds):
-                    found.setdefault(address, []).append((host, file, line))
+        for address, file, place in _announced(facts):
+            is_other = address in olds or int(address) % 256 == 0  # a member's, or a range
+            if not is_other and ONE_NETWORK[address.version] > _shared(address, later) < _shared(address, olds):
+                found.setdefault(address, []).append((host, file, 0))
+                first.setdefault(address, place)
     for address, places in found.items():
         fact = f"{address}, a virtual address in {where(places)}, is near the old addresses: does it stay reachable?"
         hint = (
             "announced by ARP it needs a host in its own network. If it goes with the old addresses, first give the API a name or "
             "an address that stays, in its certificates and in the kubeconfigs of all hosts, workers too"
         )
-        host, file, line = places[0]
-        yield Problem(fact, f"{place_of(cluster.facts[host], file)}:{line}", "", hint, "warning")
+        yield Problem(fact, first[address], "", hint, "warning")
+
+
+def _announced(facts: Facts) -> Iterator[tuple[Address, str, str]]:
+    """(address, file on the host, place in the facts) of what may be a virtual address."""
+    for file, text in facts.manifests.items():
+        if main_of(text).program not in PROGRAMS and VIRTUAL.search(text):
+            yield from ((address, file, f"{place_of(facts, file)}:{line}") for address, line in addresses_in(text))
+    for text, file in facts.about.virtual if facts.about else ():
+        yield from ((address, file, str(facts.folder / "host.txt")) for address, _ in addresses_in(text))
 
 
 def _shared(address: Address, others: list[Address]) -> int:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
-from etcd_renumber.manifests.pod import PROGRAMS, containers_of, list_of, main_of
+from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of, variables_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
@@ -48,8 +48,8 @@ def _passwords(cluster: Cluster) -> Iterator[Problem]:
     """Every manifest goes into change.json, and with it to the ticket. The value is never shown."""
     for host, facts in cluster.facts.items():
         for file, text in facts.manifests.items():
-            env = [e for c in containers_of(text) for e in list_of(c.get("env")) if isinstance(e, dict)]
-            found = [str(e.get("name")) for e in env if e.get("value") and SECRET.search(str(e.get("name")))]
+            env = [pair for container in containers_of(text) for pair in variables_of(container).items()]
+            found = [name for name, value in env if value and SECRET.search(name)]
             if found := found + ["a URL"] * bool(IN_A_URL.search(text)):
                 fact = f"{file} of {host} seems to hold a password, in {', '.join(found)}"
                 hint = "the change folder holds this manifest: do not attach it to a ticket that others can read"

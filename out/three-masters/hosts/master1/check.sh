@@ -14,13 +14,14 @@ readonly -a REVIEWED=(
   '47a9edb9601335bf19c72c57884d605a099596640df84ee35eba5347db2e1a5f  /etc/kubernetes/manifests/kube-apiserver.yaml'
   '42063633f124682cd895d2d85d809839eaf4b92b0b1b45343538fab4befeef5d  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8edbe4076872
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=d978fced9f72
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
   'master3 192.168.100.12 192.168.110.12'
 )
 readonly ETCD_CA=6B31C47FFA5D6A1C7F895A1F1B5C7F65368E256D65491000021357A5D03BF56A
+readonly RANGES='192.168.96.0/(21)|192.168.100.0/(22|23|24|25|26|27|28)|192.168.100.8/(29|30)|192.168.100.10/(31)|192.168.100.12/(30|31)'
 readonly PKI=/etc/kubernetes/pki DATA=/var/lib/etcd PEER_PORT=2380 CLIENT_PORT=2379 API_PORT=6443 FAMILY=4 LOCAL=https://127.0.0.1:2379
 # --- end values ---
 export LC_ALL=C KUBERC=off SSL_CERT_FILE=/nonexistent SSL_CERT_DIR=/nonexistent PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin
@@ -174,9 +175,8 @@ show_others() { # plans of this cluster that were begun here: what they left exp
       printf '0\tAnother change of this cluster\tplan %s has not ended here: carry on or undo with its folder\n' "$(basename "${name%/*}")"
   done
 }
-find_places() { # the subnet of OLD counts as an old address, unless it holds NEW, too
-  local at=$OLD name && name_olds && show_others
-  olds+=$(ip "-$FAMILY" route show proto kernel match "$OLD" | grep -vFx "$(ip "-$FAMILY" route show proto kernel match "$NEW")" | awk '$1 ~ /\// { printf "|%s", $1 }')
+find_places() { # RANGES hold an old address and not its new one
+  local at=$OLD name && name_olds && olds+=${RANGES:+|$RANGES} && show_others
   [[ $(api "$at" /readyz) == ok ]] || { at=$NEW && [[ $(api "$at" /readyz) == ok ]]; } || printf '1\tNOT LOOKED AT: ConfigMaps of kubeadm\tkube-apiserver of this host is not ready\n'
   for name in kube-system/kube{-proxy,adm-config} kube-public/cluster-info; do report "ConfigMap $name" "$(api "$at" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")"; done
   if [[ $HOST == "${MEMBERS[0]%% *}" ]]; then find_in_objects; else printf '2\tPolicies, webhooks and other objects of the API\tbash check.sh on %s lists them\n' "${MEMBERS[0]%% *}"; fi

@@ -18,7 +18,7 @@ readonly -a MEMBERS=(
 host='' old='' new='' moved='' # the member on this host, none on a worker; OLD NEW of each other one that has left its old address
 
 main() {
-  local entry name address from to unit way=() there=0
+  local entry name address from to unit pid way=() there=0
   [[ ${1-} != @(-h|--help|help) ]] || exec sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
   [[ $EUID == 0 ]] || stop 2 "not root: sudo bash reconnect.sh ${1-}"
   find_this_host
@@ -36,6 +36,7 @@ main() {
 stop() { printf 'reconnect.sh: %s\n' "$2" >&2 && exit "$1"; }
 run() { printf '# %s\n' "$*" && "$@"; }
 has() { [[ -n $(ip -o address show to "$1") ]]; }
+pids_of() { pgrep -x --ns 1 --nslist net "$1"; } # none of a container with a network of its own
 own_on_lo() { [[ $old == "$new" ]] || ip -o address show dev lo to "$old"; }
 # knock ADDRESS PORT -- a closed port shows that a host has the address.
 knock() { case $(timeout 2 bash -c "exec 3<>/dev/tcp/$1/$2 && echo open" 2>&1) in open) echo open ;; *refused*) echo closed ;; *) echo silent ;; esac }
@@ -47,7 +48,6 @@ find_this_host() {
   [[ ! -e /etc/kubernetes/manifests/etcd.yaml && ! -d /var/lib/etcd/member ]] ||
     stop 3 "this host has an etcd, but no address of a member: $(ip "-$FAMILY" -o address show scope global | awk '{ print $4 }' | paste -sd ' ')"
 }
-
 switch_on() {
   for entry in "${MEMBERS[@]}"; do
     read -r name from to <<<"$entry"
@@ -66,10 +66,12 @@ switch_on() {
   while read -r from to; do
     [[ -z $from ]] || { read -ra way < <(way_to "$to") && run ip route replace "$from" "${way[@]}" proto "$ROUTES" metric 4096; }
   done <<<"$moved"
+  [[ $old == "$new" || -n $(pids_of etcd) ]] || for pid in $(pids_of kube-apiserver); do run kill -KILL "$pid" || true; done # it waits for etcd, and kubelet for it
   put_rules
   for unit in kubelet etcd k3s rke2-server k0scontroller; do # they wait longer after each failure, and begin anew
     [[ $(systemctl is-enabled "$unit" 2>/dev/null) != enabled || ($unit != kubelet && $(systemctl is-active "$unit") == active) ]] || run systemctl restart --no-block "$unit"
   done
+  for _ in {1..25}; do [[ -n $host && $(knock "$old" "${PORTS##*,}") == closed ]] && sleep 0.2 || return 0; done # two etcds that start at once wait 7 s for each other
 }
 find_routes() { for entry in "${MEMBERS[@]}"; do read -r _ from to <<<"$entry" && [[ -z $(ip route show "$from" proto "$ROUTES") ]] || moved+="$from $to"$'\n'; done; }
 switch_off() {
@@ -104,7 +106,5 @@ by_iptables() { # the same rules, where nft or the kernel cannot
   [[ $old == "$new" ]] || ! has_old_etcd || run "${add[@]}" -I PREROUTING -d "$new" -p tcp -m multiport --dports "$PORTS" -j DNAT --to-destination "$old"
   [[ $old == "$new" ]] || run "${add[@]}" -I POSTROUTING ! -o lo -s "$old" -j SNAT --to-source "$new"
 }
-remove_by_iptables() {
-  while read -ra rule; do run "${IP}tables" -w -t nat "${rule[@]}"; done < <("${IP}tables" -w -t nat -S 2>/dev/null | sed -n "/comment $MARK/s/^-A/-D/p")
-}
+remove_by_iptables() { while read -ra rule; do run "${IP}tables" -w -t nat "${rule[@]}"; done < <("${IP}tables" -w -t nat -S 2>/dev/null | sed -n "/comment $MARK/s/^-A/-D/p"); }
 main "$@"
