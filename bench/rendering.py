@@ -66,6 +66,8 @@ def table() -> Iterator[str]:
         yield row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")
         yield row("the same with `-j 1`", CLUSTERS, tmp, *render, "-o", "third", "-j", "1")
         if before := unpacked(RELEASED, tmp):
+            for mapping in tmp.glob("c*/mapping.yaml"):  # without the keys that it does not know
+                mapping.write_text(re.sub(r"(?ms)^window:.*?(?=^members:)", "", mapping.read_text()))
             words = [sys.executable, "-c", BEFORE, before / "generator", *render[2:]]
             yield row("0.2.0, in one process, nothing written", CLUSTERS, tmp, *words)
         for file in ("etcd.yaml", "kube-apiserver.yaml"):
