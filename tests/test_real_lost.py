@@ -1,4 +1,4 @@
-"""Everything was killed, and one host has lost its data: the others change without it, then it joins as RUNBOOK.md says."""
+"""Everything was killed, and a minority has lost its data: the others change without it, then it joins as RUNBOOK.md says."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ import pytest
 
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
+from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from tests import real_state as state
-from tests.real import Real, cluster  # noqa: F401 -- the fixture
+from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
-LOST = "master3"
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
@@ -23,40 +24,51 @@ def blocks(page: str) -> list[list[str]]:
     return [found.split("\n    ") for found in re.findall(r"(?m)^    (.*(?:\n    .*)*)", section)]
 
 
+@pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD, nodes=usual(1, 5))], indirect=True, ids=named)
 def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     real = Real(cluster, tmp_path, method="bridge")
-    with Load(cluster) as load:
+    names = [m.name for m in real.roster]
+    left, gone = names[: len(names) // 2 + 1], names[len(names) // 2 + 1 :]
+    without = [word for name in gone for word in ("--without", name)]
+    with Load(cluster, writers=1) as load:
         load.wait_for(200)
         real.everybody_moves(crash=True)
-        cluster[LOST].must(["bash", "-c", f"mv {MANIFEST} /root/; rm -rf /var/lib/etcd/member"])
-        for line in (line for line in real.change.order if line.host != LOST):
+        for name in gone:
+            cluster[name].must(["bash", "-c", f"mv {MANIFEST} /root/; rm -rf /var/lib/etcd/member"])
+        for line in (line for line in real.change.order if line.host in left):
             accepts = ["--accept-outage"] * (line.phase == "move")
             if line.phase == "preflight":
-                cluster.wait_ready(["master1", "master2"])
-            real.say(line.host, "apply", line.phase, "--without", LOST, *accepts)
+                cluster.wait_ready(left)
+            real.say(line.host, "apply", line.phase, *without, *accepts)
         load.wait_for(100)
     assert load.lost() == []
     well, lost = blocks((real.folder / "RUNBOOK.md").read_text())
     ctl = cluster["master1"].etcdctl("member", "list").out
-    member = next(row.split(",")[0] for row in ctl.splitlines() if f" {LOST}," in row)
     assert [line.split()[:3] for line in well[:2]] == [["ETCDCTL", "member", "list"], ["ETCDCTL", "member", "remove"]]
-    assert cluster["master1"].etcdctl("member", "remove", member).exit == 0
+    for name in gone:  # all of them first
+        member = next(row.split(",")[0] for row in ctl.splitlines() if f" {name}," in row)
+        assert cluster["master1"].etcdctl("member", "remove", member).exit == 0
+    for name in gone:
+        joins(real, name, well, lost)
+    cluster.wait_ready(names)
+    cluster.wait_healthy(120)
+    assert len(real.members("master1")) == len(names)
+    state.a_deployment_gets_its_pods(cluster)
+
+
+def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
     new = {m.name: str(m.new) for m in real.roster}
-    for name, way in (("master1", "master2"), (LOST, "master1")):  # without a default route kubeadm knows no address
-        cluster[name].run(["ip", "route", "add", "default", "via", new[way]])
-    typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[2:]]).replace("NAME", LOST)
+    for name, way in (("master1", "master2"), (host, "master1")):  # without a default route kubeadm knows no address
+        real[name].run(["ip", "route", "add", "default", "via", new[way]])
+    typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[2:]]).replace("NAME", host)
     typed = typed.replace(
         "kubectl delete", "until kubectl get nodes; do sleep 1; done\nkubectl delete"
     )  # its API comes and goes
-    said = cluster["master1"].must(["bash", "-c", typed], timeout=120)
+    said = real["master1"].must(["bash", "-c", typed], timeout=120)
     join = next(line for line in said.splitlines() if line.startswith("kubeadm join"))
     assert "--control-plane" in join
     for command in lost:
-        typed = command.replace("kubeadm reset", "kubeadm reset -f").replace("ITS-NEW-ADDRESS", new[LOST])
+        typed = command.replace("kubeadm reset", "kubeadm reset -f").replace("ITS-NEW-ADDRESS", new[host])
         typed = typed.replace("kubeadm join ... --control-plane ...", f"{join} --ignore-preflight-errors=all")
-        ran = cluster[LOST].run(["bash", "-c", typed], timeout=300)
+        ran = real[host].run(["bash", "-c", typed], timeout=300)
         assert ran.exit == 0 or typed.startswith("mv /etc/kubernetes"), f"{typed}\n{ran.text}"
-    cluster.wait_ready([m.name for m in real.roster])
-    cluster.wait_healthy(120)
-    assert len(real.members("master1")) == 3
-    state.a_deployment_gets_its_pods(cluster)

@@ -1,0 +1,45 @@
+"""A real host whose kubelet has its files as Kubespray writes them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
+from tests import real_state as state
+from tests.real import Real, cluster  # noqa: F401 -- the fixture
+from tests.versions import NOW
+
+pytestmark = pytest.mark.real
+SPEC = Spec(NOW, nodes=usual(1, 1))
+OLD, NEW = str(SPEC.nodes[0].old), str(SPEC.nodes[0].new)
+FLAGS, CONFIG = "/etc/kubernetes/kubelet.env", "/etc/kubernetes/kubelet-config.yaml"
+UNIT = f"""[Service]
+EnvironmentFile=-{FLAGS}
+ExecStart=/usr/local/bin/kubelet $KUBELET_ADDRESS $KUBELET_ARGS
+Restart=always
+RestartSec=10
+"""
+ENV = f"""KUBELET_ADDRESS="--node-ip={OLD}"
+KUBELET_ARGS="--config={CONFIG} --kubeconfig=/etc/kubernetes/kubelet.conf"
+"""
+
+
+def test_its_kubelet_follows_and_goes_back(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
+    host = cluster["master1"]
+    files = {FLAGS: ENV, CONFIG: host.read_text("/var/lib/kubelet/config.yaml") + f'address: "{OLD}"\n'}
+    for path, text in {**files, "/etc/systemd/system/kubelet.service": UNIT}.items():
+        host.write_text(path, text)
+    host.must(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
+    host.must(["bash", "-c", "systemctl daemon-reload && systemctl restart kubelet"])
+    real = Real(cluster, tmp_path)
+    real.follow_the_order(until="master1 remove")
+    real.undo("master1", "move")
+    assert {path: host.read_text(path) for path in files} == files
+    real.follow_the_order(start="master1 move")
+    assert {path: host.read_text(path) for path in files} == {p: text.replace(OLD, NEW) for p, text in files.items()}
+    assert f"{NEW}:10250" in host.must(["ss", "-Hltn"])
+    state.the_change_is_whole(cluster, real)
+    state.a_deployment_gets_its_pods(cluster)
