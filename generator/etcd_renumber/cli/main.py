@@ -143,7 +143,7 @@ def reconnect(
         raise Refused(Problem("this file is there, and is no reconnect.sh", str(out), hint="name another one with -o"))
     put(out, text.encode())
     names = ", ".join(m.name for m in found.members)
-    say(f"{out}: for etcd on {names}. Are these all of its members? They stand in --initial-cluster of etcd.yaml")
+    say(f"{out}: for etcd on {names}. Are these all of its members? See --initial-cluster where the last one joined")
     say("read it, copy it to every host of the cluster, workers too, and carry it out on each of them:")
     say(f"  sudo bash {out.name} on")
 

@@ -33,7 +33,7 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
     `beside` are hosts without a member whose folders are there too.
     """
     if not folder.is_dir():
-        hint = "make it, with NAME/manifests/ for each member: all files of /etc/kubernetes/manifests"
+        hint = "run `etcd-renumber collect`, or copy /etc/kubernetes/manifests of each member to NAME/manifests/ in it"
         return {}, [Problem("there is no facts folder", str(folder), "facts", hint)]
     keys = keys_in(folder)
     if keys:
