@@ -202,3 +202,9 @@ def test_programs_that_lie_in_opt_bin_are_found(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
     for name in ("hosts/master1/runbook.sh", "hosts/master1/check.sh", "workers/runbook.sh"):
         assert ":/bin:/opt/bin\n" in (folder / name).read_text()
+
+
+def test_rules_of_iptables_are_seen_beside_an_nft_that_could_not_take_them(tmp_path: Path) -> None:
+    script = part("plain/host") + "FAMILY=4; is_reconnected && echo on || echo off"
+    assert bash(script, tmp_path, ip="", nft="", iptables="echo '-A OUTPUT --comment etcd_renumber -j DNAT'") == "on\n"
+    assert bash(script, tmp_path, ip="", nft="", iptables="exit 1") == "off\n"

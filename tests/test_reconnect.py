@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from pathlib import Path
 
@@ -14,16 +15,16 @@ from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
 from etcd_renumber_rehearsal.testbed.process import Ran
-from tests.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked
+from tests.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without
 from tests.rig import BROKEN, Rig, ca_pem
 from tests.scenario import hosts, manifests, scenario
 from tests.test_shapes import SAME_SUBNET
 
 SHAPES = {
     "3.5": Shape("3.5"),
+    "3.6, IPv6": Shape("3.6", V6, bits=64),
 }
 MORE = {
-    "3.6, IPv6": Shape("3.6", V6, bits=64),
     "3.3, iptables alone": Shape("3.3", before=(NO_NFT, tracked)),
     "3.4, a router between the hosts": Shape("3.4", rig=across(hosts(3))),
     "3.7, one host that has not changed, in one subnet": Shape("3.7", hosts(3, new=SAME_SUBNET), keeps="master3"),
@@ -66,7 +67,9 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         if not shape.rig and ":" not in made.members[0].old:
             a_service_leads_to_an_old_address(rig)
         first = names[0]
-        script(rig, first, "off")
+        rules = [line for line in script(rig, first, "again").out.splitlines() if " -D " not in line]
+        assert made.members[1].new in "".join(rules), "calls to the others are still translated"
+        assert "# ss -K" in script(rig, first, "off").out
         assert rig[first].run(["bash", "-c", "ip -4 route show proto 148; ip -6 route show proto 148"]).out == ""
         script(rig, first, "on")
         script(rig, first, "on")
@@ -126,6 +129,23 @@ def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
         assert "master1 on 192.168.100.10: etcd open" in script(rig, "master1", "on").out
         assert waiting.wait(5).exit in (137, -9)
         assert "kill" not in script(rig, "master1", "on").out
+        one.write_text(
+            "/usr/local/sbin/systemctl", "#!/bin/sh\n[ $1 = is-active ] && echo active || echo disabled\n", 0o755
+        )
+        assert re.findall("restart --no-block (.*)", script(rig, "master1", "on").out) == ["kubelet"]
+
+
+@pytest.mark.full
+def test_a_command_that_fails_ends_every_verb(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(1), ca_pem())
+    with Rig(made, "3.5") as rig:
+        rig.everybody_crashes()
+        rig["master1"].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+        script(rig, "master1", "on")
+        without("iptables")(rig)
+        rig["master1"].write_text("/usr/local/sbin/nft", '#!/bin/sh\n[ "$1" = list ]\n', 0o755)
+        for verb in ("on", "again", "off"):
+            script(rig, "master1", verb, expect=1)
 
 
 @pytest.mark.full

@@ -12,7 +12,7 @@ need_reviewed_host() {
   need 4 'remove one of them' has_one_name
 }
 # is_reconnected -- the old addresses work over the new ones: reconnect.sh is on.
-is_reconnected() { [[ -n $(ip "-$FAMILY" route show proto 148) || $(nft list tables 2>/dev/null || "ip${FAMILY#4}tables" -w -t nat -S) =~ etcd_renumber([^_]|$) ]]; }
+is_reconnected() { [[ -n $(ip "-$FAMILY" route show proto 148) || "$(nft list tables 2>&1) $("ip${FAMILY#4}tables" -w -t nat -S 2>&1)" =~ etcd_renumber([^_]|$) ]]; }
 old_on_lo() { ! is_reconnected || ip -o address show dev lo to "$OLD"; } # else it is the host's own, as with BGP
 folder_is_whole() { why=$(cd "$HERE" && sha256sum --quiet --check SHA256SUMS 2>&1); }
 # files_are_reviewed -- each manifest has the reviewed bytes or the new ones, and nothing else lies beside it: kubelet runs every file of

@@ -56,7 +56,7 @@ undo_prepare() {
   for file in "${CERTIFICATES[@]}"; do [[ $(key_of "$BACKUP/${file##*/}") != "$(key_of "$file")" ]] || draft "$file" cat "$BACKUP/${file##*/}"; done
   put_drafts_in_place
   #: !restore {
-  remove_routes "$OLD" # of `undo move`: only now does nothing leave from NEW without them
+  remove_routes "$OLD" # left by `undo move`, and needed until NEW was removed
   wait_for 60 'every member is healthy' members_are_well all
   #: }
   [[ ! -d $BACKUP ]] || run mv "$BACKUP" "$BACKUP.$(date +%s)" # the next prepare copies what is there then
@@ -118,7 +118,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     #: }
     #: !apiservers {
     end_processes 5 kube-controller kube-scheduler
-    renewed=$(renewals "$from" | sed -n '/node-lease/p') # kubelet must renew it. Whoever led is replaced after 15 s: verify and release ask
+    renewed=$(renewals "$from" | sed -n '/node-lease/p') # the Node's Lease: its renewal proves that kubelet is back. verify and release check the others
     end_processes 5 kube-apiserver
     #: }
     # Two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
@@ -179,7 +179,7 @@ release() { # after the old address was removed: closes what still uses it
   [[ $OLD_STAYS == no ]] || calls=''
   if [[ -n $calls ]]; then
     #: !apiservers
-    renewed=$(renewals "$NEW") # by whom these were, must renew them once more
+    renewed=$(renewals "$NEW") # remember the Leases: their holders must renew them after the cut
     step "Close what still calls from $OLD: it would notice only after 45 s. Some kernels cannot, and say nothing"
     run ss -Kt state established src "$(in_brackets "$OLD")"
   fi
@@ -196,7 +196,7 @@ release() { # after the old address was removed: closes what still uses it
 finish() { # on every host after the last release: removes the routes of this change
   need 3 'carry out the lines of that member first' all_have_moved
   need 3 'remove it, then: bash runbook.sh apply release' has_no_address "$OLD"
-  set_routes "$NEW" # a reboot has removed them, and not the need for them
+  set_routes "$NEW" # back after a reboot, so that remove_routes can tell which must stay
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off

@@ -7,12 +7,12 @@ main() {
   find_this_host
   case ${1-status} in
     on) switch_on ;;
-    again) find_routes && put_rules && exit ;; # runbook.sh asks for it where etcd here changes its address: kubelet is stopped then
-    off) switch_off && exit ;;
+    again) find_routes && put_rules ;; # runbook.sh asks for it where etcd here changes its address: kubelet is stopped then
+    off) switch_off ;;
     status) printf 'reconnect is %s here\n' "$([[ -n $(ip "-$FAMILY" route show proto "$ROUTES")$(own_on_lo) ]] && echo on || echo off)" ;;
     *) stop 2 "not understood: $*: bash reconnect.sh --help" ;;
   esac
-  while read -r name address _; do
+  [[ ${1-} == @(again|off) ]] || while read -r name address _; do
     printf '  %s on %s: etcd %s, API %s\n' "$name" "$address" "$(knock "$address" "${PORTS##*,}")" "$(knock "$address" "$API_PORT")"
   done < <(printf '%s\n' "${MEMBERS[@]}")
 }
@@ -43,23 +43,23 @@ switch_on() {
   [[ $moved$old != "$new" ]] || stop 3 'no member has left its old address. Are old and new exchanged above, in MEMBERS?'
   ((2 * there > ${#MEMBERS[@]})) || stop 3 "$there of ${#MEMBERS[@]} members answer, or refuse a call, on port ${PORTS##*,} or $API_PORT: etcd needs more than half of them"
   if [[ $old != "$new" ]] && ! has "$old"; then
-    [[ $FAMILY == 6 ]] || run sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 # another machine may have it by now
+    [[ $FAMILY == 6 ]] || run sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 # no ARP for the old address: another machine may have it by now
     run ip address add "$old/$BITS" dev lo
   fi
-  while read -r from to; do
+  while read -r from to; do # a call needs a route before NAT sees it
     [[ -z $from ]] || { read -ra way < <(way_to "$to") && run ip route replace "$from" "${way[@]}" proto "$ROUTES" metric 4096; }
   done <<<"$moved"
-  [[ $old == "$new" || -n $(pids_of etcd) ]] || for pid in $(pids_of kube-apiserver); do run kill -KILL "$pid" || true; done # it waits for etcd, and kubelet for it
   put_rules
-  for unit in kubelet etcd k3s rke2-server k0scontroller; do # they wait longer after each failure, and begin anew
-    [[ $(systemctl is-enabled "$unit" 2>/dev/null) != enabled || ($unit != kubelet && $(systemctl is-active "$unit") == active) ]] || run systemctl restart --no-block "$unit"
+  [[ $old == "$new" || -n $(pids_of etcd) ]] || for pid in $(pids_of kube-apiserver); do run kill -KILL "$pid" || true; done # without etcd the API hangs, and kubelet asks it before starting etcd
+  for unit in kubelet etcd k3s rke2-server k0scontroller; do
+    [[ $unit:$(systemctl is-enabled "$unit" 2>&1):$(systemctl is-active "$unit" 2>&1) != @(kubelet:*:active|*:enabled:!(active)) ]] || run systemctl restart --no-block "$unit" # resets the back-off
   done
-  for _ in {1..25}; do [[ -n $host && $(knock "$old" "${PORTS##*,}") == closed ]] && sleep 0.2 || return 0; done # two etcds that start at once wait 7 s for each other
+  for _ in {1..25}; do [[ -n $host && $(knock "$old" "${PORTS##*,}") == closed ]] && sleep 0.2 || return 0; done # up to 5 s for etcd here: two that start at once stall each other
 }
-find_routes() { for entry in "${MEMBERS[@]}"; do read -r _ from to <<<"$entry" && [[ -z $(ip route show "$from" proto "$ROUTES") ]] || moved+="$from $to"$'\n'; done; }
+find_routes() { for entry in "${MEMBERS[@]}"; do read -r _ from to <<<"$entry" && [[ -z $(ip "-$FAMILY" route show "$from" proto "$ROUTES") ]] || moved+="$from $to"$'\n'; done; }
 switch_off() {
-  find_routes # what was translated would wait for answers. Some kernels cannot close it
-  while read -r from _; do [[ -z $from || -z $(ss -Htn state established dst "$from") ]] || run ss -Kt state established dst "$from"; done <<<"$moved"
+  find_routes # close translated connections: they would hang. Some kernels cannot
+  while read -r from _; do [[ -z $from || -z $(ss -Htn state established dst "$from/$BITS") ]] || run ss -Kt state established dst "$from/$BITS" || true; done <<<"$moved"
   ! nft list table "$IP" "$MARK" &>/dev/null || run nft delete table "$IP" "$MARK"
   remove_by_iptables
   run ip "-$FAMILY" route flush proto "$ROUTES"

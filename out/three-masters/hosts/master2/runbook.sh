@@ -5,7 +5,7 @@
 #         Only apply and undo change anything; plan prints what apply would do. RUNBOOK.md has the order of all hosts.
 #         --without NAME: that member is lost for good. --accept-outage: nobody can write meanwhile.
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, nothing was changed. 4 not what was reviewed. 5 changed, and a check failed.
-# CHG-1042, digest d978fced9f72. Do not edit: change the mapping and render again.
+# CHG-1042, digest 9822c1f49778. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 077
 unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT
@@ -19,7 +19,7 @@ readonly -a REVIEWED=(
   'eba43a79737706ddee31af7894a07c5bff7452b9a33ed7666949d47de5e1f1a4  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'd45a4588da65d1eafcef1bda77e8d129fa31068e434cd15155561e1c3a1d4c79  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=d978fced9f72
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=9822c1f49778
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
@@ -84,7 +84,7 @@ undo_prepare() {
   step 'Put the former certificates back, but for those that were renewed since: kubeadm gives them new keys'
   for file in "${CERTIFICATES[@]}"; do [[ $(key_of "$BACKUP/${file##*/}") != "$(key_of "$file")" ]] || draft "$file" cat "$BACKUP/${file##*/}"; done
   put_drafts_in_place
-  remove_routes "$OLD" # of `undo move`: only now does nothing leave from NEW without them
+  remove_routes "$OLD" # left by `undo move`, and needed until NEW was removed
   wait_for 60 'every member is healthy' members_are_well all
   [[ ! -d $BACKUP ]] || run mv "$BACKUP" "$BACKUP.$(date +%s)" # the next prepare copies what is there then
 }
@@ -122,7 +122,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     step 'Stop kubelet, so that nothing is started again; the API before its etcd, so that a load balancer sees a closed port'
     run systemctl stop kubelet
     end_processes 5 kube-controller kube-scheduler
-    renewed=$(renewals "$from" | sed -n '/node-lease/p') # kubelet must renew it. Whoever led is replaced after 15 s: verify and release ask
+    renewed=$(renewals "$from" | sed -n '/node-lease/p') # the Node's Lease: its renewal proves that kubelet is back. verify and release check the others
     end_processes 5 kube-apiserver
     # Two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
     ! changes || [[ -z $(pids_of etcd) ]] || asked_again members_are_well others || go_back "$from" "$to"
@@ -154,7 +154,7 @@ release() { # after the old address was removed: closes what still uses it
   [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo
   local calls && calls=$(ss -Htn state established src "$(in_brackets "$OLD")")
   if [[ -n $calls ]]; then
-    renewed=$(renewals "$NEW") # by whom these were, must renew them once more
+    renewed=$(renewals "$NEW") # remember the Leases: their holders must renew them after the cut
     step "Close what still calls from $OLD: it would notice only after 45 s. Some kernels cannot, and say nothing"
     run ss -Kt state established src "$(in_brackets "$OLD")"
   fi
@@ -169,7 +169,7 @@ release() { # after the old address was removed: closes what still uses it
 finish() { # on every host after the last release: removes the routes of this change
   need 3 'carry out the lines of that member first' all_have_moved
   need 3 'remove it, then: bash runbook.sh apply release' has_no_address "$OLD"
-  set_routes "$NEW" # a reboot has removed them, and not the need for them
+  set_routes "$NEW" # back after a reboot, so that remove_routes can tell which must stay
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off
@@ -315,7 +315,7 @@ need_reviewed_host() {
   need 4 'let it name this host or the load balancer. Where all hosts call one member: endpoint: NAME in the mapping' calls_no_other_member
 }
 # is_reconnected -- the old addresses work over the new ones: reconnect.sh is on.
-is_reconnected() { [[ -n $(ip "-$FAMILY" route show proto 148) || $(nft list tables 2>/dev/null || "ip${FAMILY#4}tables" -w -t nat -S) =~ etcd_renumber([^_]|$) ]]; }
+is_reconnected() { [[ -n $(ip "-$FAMILY" route show proto 148) || "$(nft list tables 2>&1) $("ip${FAMILY#4}tables" -w -t nat -S 2>&1)" =~ etcd_renumber([^_]|$) ]]; }
 old_on_lo() { ! is_reconnected || ip -o address show dev lo to "$OLD"; } # else it is the host's own, as with BGP
 folder_is_whole() { why=$(cd "$HERE" && sha256sum --quiet --check SHA256SUMS 2>&1); }
 # files_are_reviewed -- each manifest has the reviewed bytes or the new ones, and nothing else lies beside it: kubelet runs every file of
