@@ -15,7 +15,7 @@ from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
-MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+MANIFESTS = "/etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml"
 
 
 def blocks(page: str) -> list[list[str]]:
@@ -34,7 +34,7 @@ def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path
         load.wait_for(200)
         real.everybody_moves(crash=True)
         for name in gone:
-            cluster[name].must(["bash", "-c", f"mv {MANIFEST} /root/; rm -rf /var/lib/etcd/member"])
+            cluster[name].must(["bash", "-c", f"mv {MANIFESTS} /root/; rm -rf /var/lib/etcd/member"])
         for line in (line for line in real.change.order if line.host in left):
             accepts = ["--accept-outage"] * (line.phase == "move")
             if line.phase == "preflight":

@@ -69,7 +69,7 @@ switch_on() {
   put_rules
   [[ $old == "$new" || -n $(pids_of etcd) ]] || for pid in $(pids_of kube-apiserver); do run kill -KILL "$pid" || true; done # without etcd the API hangs, and kubelet asks it before starting etcd
   for unit in kubelet etcd k3s rke2-server k0scontroller; do
-    [[ $unit:$(systemctl is-enabled "$unit" 2>&1):$(systemctl is-active "$unit" 2>&1) != @(kubelet:*:active|*:enabled:!(active)) ]] || run systemctl restart --no-block "$unit" # resets the back-off
+    [[ $unit:$(systemctl is-enabled "$unit" 2>/dev/null):$(systemctl is-active "$unit" 2>/dev/null) != @(kubelet:*:active|*:enabled:!(active)) ]] || run systemctl restart --no-block "$unit" # resets the back-off
   done
   for _ in {1..25}; do [[ -n $host && $(knock "$old" "${PORTS##*,}") == closed ]] && sleep 0.2 || return 0; done # up to 5 s for etcd here: two that start at once stall each other
 }
