@@ -60,7 +60,7 @@ cluster-down: $(VENV)/made
 # The tool alone: whoever has a cluster that is down does not wait for linters.
 $(VENV)/tool: pyproject.toml
 	@bash tests/prerequisites.sh environment $(PYTHON)
-	$(PYTHON) -m venv $(VENV)
+	@$(PYTHON) -m venv $(VENV)
 	$(BIN)/pip install --quiet --editable .
 	@touch $@
 
