@@ -46,3 +46,9 @@ def test_renewals_of_a_lease_are_told_apart() -> None:
     ]
     assert made.renewals("kube-scheduler") == [11.0, 13.0]
     assert "Lease kube-scheduler: 2 renewals, longest time without 7.0 s" in made.summary()
+
+
+def test_a_request_that_etcd_gave_up_is_told_from_a_closed_connection() -> None:
+    made = load()
+    made.failed = [(13.0, "w1 500 etcdserver: request timed out"), (14.0, "w2 RemoteDisconnected")]
+    assert "2 failed, 0 of them time-outs, 1 timed out in etcd" in made.summary()

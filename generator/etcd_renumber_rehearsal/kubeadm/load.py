@@ -35,8 +35,8 @@ class Load:
     into the time limit, `refused` attempts to connect; `changes` are what the watcher saw: (kind, seconds, who, what).
     """
 
-    def __init__(self, cluster: Cluster, writers: int = WRITERS) -> None:
-        self.cluster, self.writers = cluster, writers
+    def __init__(self, cluster: Cluster, writers: int = WRITERS, pause: float = PAUSE) -> None:
+        self.cluster, self.writers, self.pause = cluster, writers, pause
         self.acked: list[tuple[str, float]] = []
         self.failed: list[tuple[float, str]] = []
         self.timeouts: list[tuple[float, str]] = []
@@ -64,7 +64,7 @@ class Load:
             pem.flush()
             common["client"] = pem.name
             self._begin("watching", common | {"hosts": hosts})
-            self._begin("writing", common | {"writers": self.writers, "pause": PAUSE, "limit": LIMIT})
+            self._begin("writing", common | {"writers": self.writers, "pause": self.pause, "limit": LIMIT})
         self.began = time.monotonic()
         try:
             self.wait_for(self.writers)
@@ -199,9 +199,10 @@ class Load:
 
     def summary(self) -> str:
         """For people."""
+        dropped = sum("etcdserver: request timed out" in why for _, why in self.failed)
         lines = [
             f"{len(self.acked)} acknowledged, largest gap {self.largest_gap():.2f} s, {len(self.failed)} failed, "
-            f"{len(self.timeouts)} of them time-outs, {len(self.refused)} refused connections"
+            f"{len(self.timeouts)} of them time-outs, {dropped} timed out in etcd, {len(self.refused)} refused connections"
         ]
         for node in self.cluster.spec.control_plane:
             api, etcd = (", ".join(f"{s:.1f}" for s in self.away(k, node.name)) or "0" for k in ("ready", "etcd"))
