@@ -76,7 +76,7 @@ def test_the_members_move_and_the_api_is_never_away(cluster: Cluster, tmp_path: 
         real.follow_the_order(start="master1 cluster")
         load.wait_for(100)
     print(load.summary(), real.seconds(), sep="\n")
-    assert (load.lost(), load.timeouts) == ([], [])
+    assert (load.lost(), load.unanswered) == ([], [])
     after = real.members("etcd1")
     assert {name: m[0] for name, m in after.items()} == {name: m[0] for name, m in before.items()}
     for master in cluster.spec.nodes:

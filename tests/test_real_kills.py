@@ -21,7 +21,7 @@ def real(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     """Everything before the move of HOST is done, and all is under load until the last kill."""
     with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
         yield made
-    assert load.timeouts == []
+    assert load.unanswered == []
 
 
 def is_where(real: Real, verb: str) -> None:

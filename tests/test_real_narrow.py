@@ -46,7 +46,7 @@ def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: Cluster,
         real.follow_the_order(start="master1 narrow")
         load.wait_for(100)
     print(load.summary(), real.seconds(), sep="\n")
-    assert load.lost() == [] and (load.timeouts == [] or cluster.spec.endpoint == "none")
+    assert load.lost() == [] and (load.unanswered == [] or cluster.spec.endpoint == "none")
     assert {m.name: containers(real, m.name) for m in real.roster} == before
     for member in real.roster:
         for port in (2379, 2380, 6443):

@@ -44,7 +44,7 @@ def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster
         real.follow_the_order(start="master3 move")
         load.wait_for(100)
     print(load.summary(), *load.failed, real.seconds(), sep="\n")
-    assert (load.lost(), load.timeouts) == ([], [])
+    assert (load.lost(), load.unanswered) == ([], [])
     assert min(load.largest_gap(), slow.largest_gap()) < GAP
     state.the_change_is_whole(cluster, real)
     state.virtual_ip_pod_has(cluster, "master1", "192.168.110.10")

@@ -44,7 +44,7 @@ def test_every_line_ends_well_and_the_cluster_works(cluster: Cluster, tmp_path: 
     print(load.summary(), real.seconds(), sep="\n")
     assert load.lost() == []
     if len(spec.nodes) > 1 and spec.endpoint == "lb":
-        assert load.timeouts == []
+        assert load.unanswered == []
     state.the_change_is_whole(cluster, real)
     state.old_addresses_are_off(cluster, real)
     state.its_owner_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")

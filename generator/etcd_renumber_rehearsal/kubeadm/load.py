@@ -31,7 +31,7 @@ WRITERS, PAUSE, LIMIT = 4, 0.02, 10.0
 
 
 class Load:
-    """What was acknowledged (name, monotonic seconds), what was sent in vain (seconds, why), `timeouts` those of it that ran
+    """What was acknowledged (name, monotonic seconds), what was sent in vain (seconds, why), `unanswered` those of it that ran
     into the time limit, `refused` attempts to connect; `changes` are what the watcher saw: (kind, seconds, who, what).
     """
 
@@ -39,7 +39,7 @@ class Load:
         self.cluster, self.writers, self.pause = cluster, writers, pause
         self.acked: list[tuple[str, float]] = []
         self.failed: list[tuple[float, str]] = []
-        self.timeouts: list[tuple[float, str]] = []
+        self.unanswered: list[tuple[float, str]] = []
         self.refused: list[tuple[float, str]] = []
         self.changes: list[tuple[str, float, str, str]] = []
         self.began = self.stopped = 0.0
@@ -118,7 +118,7 @@ class Load:
             elif kind in ("failed", "timeout"):
                 self.failed.append((float(at), rest))
                 if kind == "timeout":
-                    self.timeouts.append((float(at), rest))
+                    self.unanswered.append((float(at), rest))
             else:
                 who, _, what = rest.partition(" ")
                 self.changes.append((kind, float(at), who, what))
@@ -156,6 +156,11 @@ class Load:
             reader.join(5)
 
     # -- what it says
+
+    @property
+    def timeouts(self) -> list[tuple[float, str]]:
+        """The failed ones that a writer gave up, and those that etcd gave up: they get an answer, a 500 after 7 s."""
+        return [one for one in self.failed if one in self.unanswered or "etcdserver: request timed out" in one[1]]
 
     def gaps(self, since: float | None = None, until: float | None = None) -> list[tuple[float, float]]:
         """Every time without an acknowledgement (when it began, seconds), the longest first, edges included."""
@@ -199,10 +204,9 @@ class Load:
 
     def summary(self) -> str:
         """For people."""
-        dropped = sum("etcdserver: request timed out" in why for _, why in self.failed)
         lines = [
             f"{len(self.acked)} acknowledged, largest gap {self.largest_gap():.2f} s, {len(self.failed)} failed, "
-            f"{len(self.timeouts)} of them time-outs, {dropped} timed out in etcd, {len(self.refused)} refused connections"
+            f"{len(self.timeouts)} of them time-outs, {len(self.refused)} refused connections"
         ]
         for node in self.cluster.spec.control_plane:
             api, etcd = (", ".join(f"{s:.1f}" for s in self.away(k, node.name)) or "0" for k in ("ready", "etcd"))
