@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import sys
 
-from bench import control_plane, crash, phases, rehearsal, rendering, rolling
+from bench import change, control_plane, crash, phases, rehearsal, rendering, rolling
 
 TABLES = {
+    "change": change.table,
     "rendering": rendering.table,
     "rolling": rolling.table,
     "crash": crash.table,

@@ -9,6 +9,7 @@ from pathlib import Path
 from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
 from etcd_renumber_rehearsal.kubeadm import configs
 from etcd_renumber_rehearsal.kubeadm.cluster import CONFIG, Cluster
+from etcd_renumber_rehearsal.kubeadm.programs import programs_for
 from etcd_renumber_rehearsal.subnets import bits
 from tests.real import Real
 
@@ -28,15 +29,15 @@ def article(real: Real) -> None:
     for name in names:
         cluster[name].wait_for(lambda n=name: not _running(cluster, n), 120, "etcd and kube-apiserver are gone")  # type: ignore[misc]
     whole = ",".join(f"{m.name}=https://{m.new}:2380" for m in real.roster)
-    tools = f"{real.state}/tools"
-    tool = f"{tools}/etcdutl" if Path(first.path(f"{tools}/etcdutl")).exists() else f"{tools}/etcdctl"
+    tool = programs_for(cluster.spec, print).etcd / "etcdutl"
     for member in real.roster:
         host = cluster[member.name]
         if member.name != names[0]:
             shutil.copyfile(kept, host.path("/root/article.db"))
         words = ["snapshot", "restore", "/root/article.db", f"--name={member.name}", f"--initial-cluster={whole}"]
         words += [f"--initial-advertise-peer-urls=https://{member.new}:2380", "--data-dir=/root/restored"]
-        host.must([tool, *words])
+        shutil.copy(tool, host.path("/root/etcdutl"))
+        host.must(["/root/etcdutl", *words])
         host.must(["mv", f"{DATA}/member", "/root/member.old"])
         host.must(["mv", "/root/restored/member", f"{DATA}/member"])
     for name in names:

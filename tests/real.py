@@ -41,6 +41,12 @@ def named(spec: Spec) -> str:
     return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{without}{apart}"
 
 
+def sums(cluster: Cluster) -> set[tuple[str, str]]:
+    """Host and line of sha256sum, for /etc and kubelet's folder. Not pods/ in it: each container that starts gets files there."""
+    find = "find /etc /var/lib/kubelet -xdev -path /var/lib/kubelet/pods -prune -o -type f -exec sha256sum {} +"
+    return {(n.name, line) for n in cluster.spec.machines for line in cluster[n.name].must(find.split()).splitlines()}
+
+
 # For `pytestmark`: every test of a file on one cluster of today, then on one of the old version.
 ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD)], indirect=True, ids=named)
 

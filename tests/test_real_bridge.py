@@ -12,18 +12,13 @@ from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
 from etcd_renumber_rehearsal.replica import FOLDER
 from tests import real_state as state
-from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.real import Real, cluster, named, sums  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
 
 SHAPES = [
     pytest.param(Spec(NOW, workers=(worker(1),)), marks=pytest.mark.sample),
     pytest.param(Spec(OLD, workers=(worker(1),)), marks=pytest.mark.real),
 ]
-SUMS = "find /etc /var/lib/kubelet/*.yaml /var/lib/kubelet/*.env -xdev -type f -exec sha256sum {} + | sort -k 2"
-
-
-def files(cluster: Cluster) -> dict[str, str]:  # noqa: F811
-    return {node.name: cluster[node.name].must(["bash", "-c", SUMS]) for node in cluster.spec.machines}
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
@@ -33,12 +28,12 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tm
     with Load(cluster) as load:
         load.wait_for(200)
         real.everybody_moves(crash=True)
-        untouched = files(cluster)
+        untouched = sums(cluster)
         began, known = time.monotonic(), len(load.acked)
         real.follow_the_order(until="master1 preflight")
         load.wait_for(100)
         first = load.acked[known][1]
-        assert files(cluster) == untouched
+        assert sums(cluster) == untouched
         real.follow_the_order(start="master1 preflight", until="master2 move")
         cluster["master2"].must(["bash", f"{FOLDER}/reconnect.sh", "off"])  # a real reboot does so
         real.reboot("master2")

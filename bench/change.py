@@ -1,0 +1,71 @@
+"""A whole change of a real control plane under load: `rolling`, and `bridge` after everything was killed."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.load import Load
+from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
+from tests.real import Real, sums
+from tests.versions import NOW, OLD
+
+PAUSE = float(os.environ.get("PAUSE", "0.1"))  # of each writer; with 0.02 the load alone can fill two cores
+
+
+def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
+    """Every master dies and comes up with its new address; `reconnect.sh on` on one host after another, the worker last."""
+    hosts = [real[node.name] for node in real.cluster.spec.machines]
+    for host in hosts:
+        host.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
+    real.everybody_moves(crash=True)
+    before = sums(real.cluster)
+    began, known = time.monotonic(), len(load.acked)
+    for host in hosts:
+        host.must(["bash", "/root/reconnect.sh", "on"])
+    load.wait_for(100)
+    changed = {(host, line.split(maxsplit=1)[1]) for host, line in before ^ sums(real.cluster)}
+    return {"first write": f"{load.acked[known][1] - began:.1f} s", "files changed": str(len(changed))}
+
+
+def measured(version: str, method: str) -> dict[str, str]:
+    """Title to cell. Times and failures of the lines count from the first `preflight` on, with every API ready."""
+    row = {"Kubernetes": version}
+    spec = Spec(version, workers=(worker(1),) if method == "bridge" else ())
+    with tempfile.TemporaryDirectory() as tmp, Cluster(spec) as cluster:
+        real = Real(cluster, Path(tmp), method=method)
+        with Load(cluster, pause=PAUSE) as load:
+            load.wait_for(200)
+            if method == "bridge":
+                row |= killed_and_reconnected(real, load)
+            cluster.wait_healthy(60)
+            began = time.monotonic()
+            real.follow_the_order(start="master1 preflight")
+        row["all lines"] = f"{sum(ran.seconds for *_, ran in real.told):.1f} s"
+        for phase in ("move", "release"):
+            row[f"each `{phase}`"] = _range([ran.seconds for said, _, ran in real.told if f"apply {phase}" in said])
+        for title, kind in (("its etcd down", "etcd"), ("its API down", "ready")):
+            row[title] = _range([sum(load.away(kind, node.name, began)) for node in spec.nodes])
+        return row | {
+            "largest gap": f"{load.largest_gap(began):.2f} s",
+            "time-outs": str(sum(at > began for at, _ in load.timeouts)),
+            "acknowledged": f"{len(load.acked):,}",
+            "lost": str(len(load.lost())),
+        }
+
+
+def table() -> Iterator[str]:
+    """Markdown: a table a method, a row a version."""
+    for method in ("rolling", "bridge"):
+        rows = [measured(version, method) for version in (NOW, OLD)]
+        yield f"{method}\n\n| {' | '.join(rows[0])} |\n|{'---|' * len(rows[0])}"
+        yield from (f"| {' | '.join(row.values())} |" for row in rows)
+        yield ""
+
+
+def _range(seconds: Sequence[float]) -> str:
+    return f"{min(seconds):.1f} to {max(seconds):.1f} s"
