@@ -15,6 +15,7 @@ from tests.real import Real, sums
 from tests.versions import NOW, OLD
 
 PAUSE = float(os.environ.get("PAUSE", "0.1"))  # of each writer; with 0.02 the load alone can fill two cores
+BOOT = 30  # seconds after the boot: every kubelet has tried its pods, and backs off
 
 
 def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
@@ -23,6 +24,7 @@ def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
     for host in hosts:
         host.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
     real.everybody_moves(crash=True)
+    time.sleep(BOOT)
     before = sums(real.cluster)
     began, known = time.monotonic(), len(load.acked)
     for host in hosts:
@@ -33,7 +35,7 @@ def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
 
 
 def measured(version: str, method: str) -> dict[str, str]:
-    """Title to cell. Times and failures of the lines count from the first `preflight` on, with every API ready."""
+    """Title to cell. Times and failures of the lines count from the first `preflight` on."""
     row = {"Kubernetes": version}
     spec = Spec(version, workers=(worker(1),) if method == "bridge" else ())
     with tempfile.TemporaryDirectory() as tmp, Cluster(spec) as cluster:

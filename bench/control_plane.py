@@ -48,6 +48,11 @@ WAYS: dict[str, Callable[[Real], None]] = {
 }
 
 
+def all_are_ready(load: Load) -> bool:
+    """While one API takes writes, another may not have read its roles yet, and forbids everything."""
+    return "no" not in {who: what for kind, _, who, what in list(load.changes) if kind == "ready"}.values()
+
+
 def measured(version: str, way: str) -> Figures:
     """One cluster of its own, one way."""
     with tempfile.TemporaryDirectory() as tmp, Cluster(Spec(version=version)) as cluster:
@@ -63,6 +68,7 @@ def measured(version: str, way: str) -> Figures:
             WAYS[way](real)
             load.wait_for(50, PATIENCE)
             end = time.monotonic()
+            cluster["master1"].wait_for(lambda: all_are_ready(load), PATIENCE, "every API is ready")
             time.sleep(3)
         lost = len(load.lost())
         return Figures(end - began, load.largest_gap(began), len(load.failed), len(load.timeouts), lost)

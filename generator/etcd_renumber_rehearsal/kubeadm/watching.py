@@ -1,4 +1,4 @@
-"""The watching process: Leases, each host's /readyz, each host's etcd, as they are every half second.
+"""The watching process: Leases, each host's /readyz, each host's etcd.
 
     python -m etcd_renumber_rehearsal.kubeadm.watching OPTIONS    in a network namespace that reaches the API and the hosts
 
@@ -22,6 +22,7 @@ from typing import Any
 from etcd_renumber_rehearsal.testbed.load_output import context, say
 
 EVERY, LIMIT, ETCD_EVERY = 0.5, 2.0, 0.1
+LEASES_EVERY = 1.5  # none is renewed more often than every 2 s
 LEASES = {
     "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases": ("kube-controller-manager", "kube-scheduler"),
     "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases": (),
@@ -85,9 +86,10 @@ def watch_etcd(host: str, namespace: str) -> Callable[[], None]:
 
 
 def _etcd(namespace: str) -> int:
+    """The link first: reading a file of every process would take processor time from the very start that is measured."""
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         try:
-            if _comm(int(pid)) == "etcd" and os.readlink(f"/proc/{pid}/ns/net") == namespace:
+            if os.readlink(f"/proc/{pid}/ns/net") == namespace and _comm(int(pid)) == "etcd":
                 return int(pid)
         except OSError:
             continue
@@ -114,7 +116,7 @@ def again(look: Callable[[], None], seconds: float, done: threading.Event) -> No
 def main(options: dict[str, Any]) -> None:
     """Look until standard input ends."""
     tls, port = context(options["client"]), options["port"]
-    looks = [(watch_leases(options["addresses"], port, tls), EVERY)]
+    looks = [(watch_leases(options["addresses"], port, tls), LEASES_EVERY)]
     for host, said in options["hosts"].items():
         if said["addresses"]:
             looks.append((watch_ready(host, said["addresses"], 6443, tls), EVERY))
