@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 8bd5e2a41a45. Do not edit: change the mapping and render again.
+# CHG-1042, digest 03fee0861ab3. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8bd5e2a41a45
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 8408cb26b7ea5ecb1026fe73df53e2234fac2bcbdefddac329cdd1b0ec1df819 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 9c697b2bedfd5d5dedb2f1fcbcad6caa452049f949be143d6b8d64088ffc305a /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 dd5c71b33d4d8c283d0156ab732baa6593d956f780de5e6f004f260b3a512635 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 30685ce2add9e14319bc76a0a247ddf1a1dbe5b7c4f17c40d212ac9dd961a629 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 a2ccbeec0425e3a4f762c8f243d4ec63a715f75b6cf326a227043dad346f4e63 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 99232f2c00d4c5254beb677d7866dd5a12ee3258d815b0168ccc6bd8832c435c /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'

@@ -97,8 +97,8 @@ refuse() { # plan and verify only say it, and go on
   unmet=$((unmet + 1))
 }
 
-wait_for() { # SECONDS WHAT PREDICATE...: after a change it must hold twice in a row: a process that ends soon after each start would pass once.
-  local until=$(($(seconds_up) + $1)) what=$2 held=0 looks=$((changed ? 2 : 1)) said=''
+wait_for() { # SECONDS WHAT PREDICATE...: must hold twice in a row after a change: a process in a crash loop would pass once. looks=1: none was started.
+  local until=$(($(seconds_up) + $1)) what=$2 held=0 looks=${looks:-$((changed ? 2 : 1))} said=''
   [[ $MODE != plan ]] || return 0
   [[ $MODE != verify ]] || until=$(($(seconds_up) + 20)) # whether a Lease is renewed takes two looks
   shift 2

@@ -45,7 +45,7 @@ prepare() { # changes nothing that runs: copies of what will change, one snapsho
   step "Add $NEW to the certificates. etcd and kube-apiserver read them without a restart"
   for file in "${CERTIFICATES[@]}"; do reissue "$file"; done
   put_drafts_in_place
-  wait_for 60 "every member is healthy, and etcd here shows a certificate with $NEW" shows_new_address
+  looks=1 wait_for 60 "every member is healthy, and etcd here shows a certificate with $NEW" shows_new_address
 }
 
 undo_prepare() {
@@ -184,7 +184,7 @@ release() { # after the old address was removed: closes what still uses it
     run ss -Kt state established src "$(in_brackets "$OLD")"
   fi
   #: !apiservers {
-  wait_for 60 "the Node does not report $OLD" node_left "$OLD"
+  looks=1 wait_for 60 "the Node does not report $OLD" node_left "$OLD"
   if pods_report "$OLD"; then
     step 'Restart kubelet: a pod of the host keeps the address that the Node had when kubelet first saw the pod'
     run systemctl restart kubelet
@@ -200,6 +200,6 @@ finish() { # on every host after the last release: removes the routes of this ch
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off
-  wait_for 60 'every member is healthy' members_are_well all
+  looks=1 wait_for 60 'every member is healthy' members_are_well all
   bash "$HERE/check.sh" ticket 9>&-
 }

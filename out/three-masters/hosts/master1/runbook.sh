@@ -5,7 +5,7 @@
 #         Only apply and undo change anything; plan prints what apply would do. RUNBOOK.md has the order of all hosts.
 #         --without NAME: that member is lost for good. --accept-outage: nobody can write meanwhile.
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, nothing was changed. 4 not what was reviewed. 5 changed, and a check failed.
-# CHG-1042, digest 8bd5e2a41a45. Do not edit: change the mapping and render again.
+# CHG-1042, digest 03fee0861ab3. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 077
 unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT
@@ -19,7 +19,7 @@ readonly -a REVIEWED=(
   '47a9edb9601335bf19c72c57884d605a099596640df84ee35eba5347db2e1a5f  /etc/kubernetes/manifests/kube-apiserver.yaml'
   '42063633f124682cd895d2d85d809839eaf4b92b0b1b45343538fab4befeef5d  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8bd5e2a41a45
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
@@ -74,7 +74,7 @@ prepare() { # changes nothing that runs: copies of what will change, one snapsho
   step "Add $NEW to the certificates. etcd and kube-apiserver read them without a restart"
   for file in "${CERTIFICATES[@]}"; do reissue "$file"; done
   put_drafts_in_place
-  wait_for 60 "every member is healthy, and etcd here shows a certificate with $NEW" shows_new_address
+  looks=1 wait_for 60 "every member is healthy, and etcd here shows a certificate with $NEW" shows_new_address
 }
 
 undo_prepare() {
@@ -158,7 +158,7 @@ release() { # after the old address was removed: closes what still uses it
     step "Close what still calls from $OLD: it would notice only after 45 s. Some kernels cannot, and say nothing"
     run ss -Kt state established src "$(in_brackets "$OLD")"
   fi
-  wait_for 60 "the Node does not report $OLD" node_left "$OLD"
+  looks=1 wait_for 60 "the Node does not report $OLD" node_left "$OLD"
   if pods_report "$OLD"; then
     step 'Restart kubelet: a pod of the host keeps the address that the Node had when kubelet first saw the pod'
     run systemctl restart kubelet
@@ -173,7 +173,7 @@ finish() { # on every host after the last release: removes the routes of this ch
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off
-  wait_for 60 'every member is healthy' members_are_well all
+  looks=1 wait_for 60 'every member is healthy' members_are_well all
   bash "$HERE/check.sh" ticket 9>&-
 }
 
@@ -264,8 +264,8 @@ refuse() { # plan and verify only say it, and go on
   unmet=$((unmet + 1))
 }
 
-wait_for() { # SECONDS WHAT PREDICATE...: after a change it must hold twice in a row: a process that ends soon after each start would pass once.
-  local until=$(($(seconds_up) + $1)) what=$2 held=0 looks=$((changed ? 2 : 1)) said=''
+wait_for() { # SECONDS WHAT PREDICATE...: must hold twice in a row after a change: a process in a crash loop would pass once. looks=1: none was started.
+  local until=$(($(seconds_up) + $1)) what=$2 held=0 looks=${looks:-$((changed ? 2 : 1))} said=''
   [[ $MODE != plan ]] || return 0
   [[ $MODE != verify ]] || until=$(($(seconds_up) + 20)) # whether a Lease is renewed takes two looks
   shift 2
