@@ -99,18 +99,6 @@ def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_writ
     ]
 
 
-def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
-    made = load()
-    made.failed = [
-        (12.0, "w-1 RemoteDisconnected Remote end closed connection without response"),
-        (19.0, """w-2 500 b'{"status":"Failure","message":"etcdserver: request timed out","code":500}'"""),
-        (29.0, "w-3 The read operation timed out"),
-    ]
-    made.unanswered = made.failed[2:]
-    assert made.timeouts == made.failed[1:]
-    assert "3 failed, 2 of them time-outs" in made.summary()
-
-
 def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
     made = load()
     made.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]

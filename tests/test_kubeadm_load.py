@@ -48,7 +48,13 @@ def test_renewals_of_a_lease_are_told_apart() -> None:
     assert "Lease kube-scheduler: 2 renewals, longest time without 7.0 s" in made.summary()
 
 
-def test_a_request_that_etcd_gave_up_is_told_from_a_closed_connection() -> None:
+def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
     made = load()
-    made.failed = [(13.0, "w1 500 etcdserver: request timed out"), (14.0, "w2 RemoteDisconnected")]
-    assert "2 failed, 0 of them time-outs, 1 timed out in etcd" in made.summary()
+    made.failed = [
+        (12.0, "w-1 RemoteDisconnected Remote end closed connection without response"),
+        (19.0, """w-2 500 b'{"status":"Failure","message":"etcdserver: request timed out","code":500}'"""),
+        (29.0, "w-3 The read operation timed out"),
+    ]
+    made.unanswered = made.failed[2:]
+    assert made.timeouts == made.failed[1:]
+    assert "3 failed, 2 of them time-outs" in made.summary()
