@@ -148,6 +148,8 @@ def test_what_the_environment_says_to_bash_openssl_and_etcdctl_does_not_count(tm
     (tmp_path / "elsewhere" / folder).mkdir(parents=True)
     names = {"CDPATH": f"{tmp_path}/elsewhere", "POSIXLY_CORRECT": "1", "OPENSSL_CONF": "/x", "OPENSSL_MODULES": "/x"}
     names |= {"https_proxy": "http://192.0.2.1:1", "ETCDCTL_ENDPOINTS": "x"} if folder.startswith("hosts") else {}
+    # What the script sets for one call, or by an option: exported by whoever calls it, it would hold for every call.
+    names |= dict.fromkeys(("accept_outage", "may_fail", "into", "looks", "as", "cut_at", "leaving", "unsigned"), "yes")
     at_its_end = 'trap \'printf "%s\\n" "$HERE"; env\' EXIT'  # this machine is no worker: their files end before they have a phase
     words = ["bash", "-c", f"{at_its_end}; . {folder}/runbook.sh phases"]
     ran = subprocess.run(words, cwd=made.folder, env=os.environ | names, capture_output=True, text=True, check=False)

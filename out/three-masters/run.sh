@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 03fee0861ab3. Do not edit: change the mapping and render again.
+# CHG-1042, digest 6c80aa7f24a2. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
-unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
+unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6c80aa7f24a2
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 30685ce2add9e14319bc76a0a247ddf1a1dbe5b7c4f17c40d212ac9dd961a629 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 a2ccbeec0425e3a4f762c8f243d4ec63a715f75b6cf326a227043dad346f4e63 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 99232f2c00d4c5254beb677d7866dd5a12ee3258d815b0168ccc6bd8832c435c /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 38ffb84e3dec4e3c72fce4e44ec2967dd9ad6a30a2c7af45d6bd34aa016db393 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 929730cb445e86227c7ac685810c1bf3892a24e1785b69e707b84343f785b700 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 1bf563c01ed3e2b52918d935fcd77cba5980bbefed1fbf9c755a3219efa037ef /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'

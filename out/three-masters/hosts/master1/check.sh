@@ -4,7 +4,7 @@
 # Exit:   0 it has looked. 2 usage. 4 this machine is another one.
 # shellcheck disable=SC2034 # the values are those of runbook.sh
 set -o nounset -o pipefail
-unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT
+unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT as cut_at above
 # --- values: the only lines that differ between hosts ---
 readonly HOST=master1 OLD=192.168.100.10 NEW=192.168.110.10 SNAPSHOT=yes
 readonly ORDER='1:preflight 4:prepare 7:add 10:move 11:remove 12:release 19:finish'
@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   '47a9edb9601335bf19c72c57884d605a099596640df84ee35eba5347db2e1a5f  /etc/kubernetes/manifests/kube-apiserver.yaml'
   '42063633f124682cd895d2d85d809839eaf4b92b0b1b45343538fab4befeef5d  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6c80aa7f24a2
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

@@ -4,7 +4,7 @@
 # Exit:   0 it has looked. 2 usage. 4 this machine is another one.
 # shellcheck disable=SC2034 # the values are those of runbook.sh
 set -o nounset -o pipefail
-unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT
+unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT as cut_at above
 # --- values: the only lines that differ between hosts ---
 readonly HOST=master2 OLD=192.168.100.11 NEW=192.168.110.11 SNAPSHOT=no
 readonly ORDER='2:preflight 5:prepare 8:add 13:move 14:remove 15:release 20:finish'
@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   'eba43a79737706ddee31af7894a07c5bff7452b9a33ed7666949d47de5e1f1a4  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'd45a4588da65d1eafcef1bda77e8d129fa31068e434cd15155561e1c3a1d4c79  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6c80aa7f24a2
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

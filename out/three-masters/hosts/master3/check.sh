@@ -4,7 +4,7 @@
 # Exit:   0 it has looked. 2 usage. 4 this machine is another one.
 # shellcheck disable=SC2034 # the values are those of runbook.sh
 set -o nounset -o pipefail
-unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT
+unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT as cut_at above
 # --- values: the only lines that differ between hosts ---
 readonly HOST=master3 OLD=192.168.100.12 NEW=192.168.110.12 SNAPSHOT=no
 readonly ORDER='3:preflight 6:prepare 9:add 16:move 17:remove 18:release 21:finish'
@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   'be4d2c367eb5603eb15de9a4ebae07841459320b8a0cfcaa4de4558d15a78537  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'add2487b14b50df48fc0938986bde141e48d1f4891d33f67d72024148e4f4a74  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=03fee0861ab3
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6c80aa7f24a2
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
