@@ -35,6 +35,6 @@ def measured(tree: Path, way: str, version: str, mebibytes: int) -> list[str]:
     """The figures of crash_alone.py, by a process that finds its packages there."""
     env = {**os.environ, "PYTHONPATH": f"{tree}/generator:{tree}"}
     words = [sys.executable, str(ROOT / "bench" / "crash_alone.py"), way, version, str(mebibytes)]
-    ran = subprocess.run(words, env=env, cwd=tree, capture_output=True, text=True, check=True)
+    ran = subprocess.run(words, env=env, cwd=tree, stdout=subprocess.PIPE, text=True, check=True)
     acked, lost, back, commands, files = json.loads(ran.stdout.splitlines()[-1])
     return [str(acked), str(lost), f"{back} s", str(commands), str(files)]

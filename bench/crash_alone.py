@@ -72,10 +72,23 @@ def reconnect(rig: Counting) -> None:
         rig.count += sum(line.startswith("# ") for line in said.splitlines())
 
 
+def restore(rig: Counting) -> None:
+    """As docs/restore.md has it after a crash: each etcd runs once more, with its old address on loopback, to complete its database."""
+    for member in rig.made.members:
+        rig.must(member.name, "ip", "address", "add", f"{member.old}/32", "dev", "lo")
+        rig.must(member.name, "systemctl", "restart", "kubelet")
+    for member in rig.made.members:
+        rig[member.name].wait_for(rig[member.name].etcd_pid, 60, "etcd runs")
+    rig.follow_the_order(until="master1 replace")
+    for member in rig.made.members:
+        rig.must(member.name, "ip", "address", "del", f"{member.old}/32", "dev", "lo")
+    rig.follow_the_order(start="master1 restore")
+
+
 WAYS: dict[str, tuple[dict[str, object], Callable[[Counting], None]]] = {
     "article": ({"method": "bridge"}, article),
     "reconnect": ({"method": "bridge"}, reconnect),
-    "restore": ({"method": "restore", "accept_loss": True}, lambda rig: rig.follow_the_order(until="master1 finish")),
+    "restore": ({"method": "restore", "accept_loss": True}, restore),
     "bridge of before": ({"method": "bridge"}, lambda rig: rig.follow_the_order(until="master1 settle")),
 }
 
