@@ -16,8 +16,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from etcd_renumber_rehearsal.replica import commands
-from tests.rig import Rig, ca_pem
+from tests.rig import Rig, ca_pem, commands  # not from its own module, which 0.2.0 has elsewhere
 from tests.scenario import hosts, scenario
 
 WRITERS, RATE = 16, 320
@@ -73,7 +72,7 @@ def reconnect(rig: Counting) -> None:
 
 
 def restore(rig: Counting) -> None:
-    """As docs/restore.md has it after a crash: each etcd runs once more, with its old address on loopback, to complete its database."""
+    """As in docs/restore.md: each killed etcd runs once more, with its old address on loopback, to complete its database."""
     for member in rig.made.members:
         rig.must(member.name, "ip", "address", "add", f"{member.old}/32", "dev", "lo")
         rig.must(member.name, "systemctl", "restart", "kubelet")
