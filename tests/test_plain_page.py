@@ -71,7 +71,7 @@ def test_the_hashes_are_those_of_the_files(made: dict[str, Scenario], name: str)
 
 
 DOWN = {
-    "three hosts": "one host at a time: its etcd for 2 s, its API for 15 s.",
+    "three hosts": "one host at a time: its etcd for 3 s, its API for 17 s.",
     "five on IPv6": "one host at a time",
     "two hosts": "**all writes to etcd for 3 to 5 s, and the API with them, in each `move`**",
     "one host alone": "**all writes to etcd for 3 to 5 s",

@@ -19,8 +19,8 @@ class Figures:
     api_away: int
 
 
-# What docs/figures.md says of busy days, rounded up.
-MEASURED = Figures(change=100, move=21, undo=21, api_gap=0.2, etcd_away=2, api_away=15)
+# The slowest runs of docs/figures.md, rounded.
+MEASURED = Figures(change=100, move=24, undo=24, api_gap=0.3, etcd_away=3, api_away=17)
 
 # What a line of the order does, what one sees when it is right, how to go back. {old} and {new} are its host's. With a method
 # before its name, or a key that a mapping asks for: in such a change.
