@@ -1,5 +1,7 @@
 """Addresses exchanged where they stand, and the proof that nothing else changed."""
 
+import random
+from difflib import unified_diff
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -7,9 +9,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcd_renumber.change_folder.rendering.diffs import diff
 from etcd_renumber.manifests.container import process
 from etcd_renumber.manifests.pod_form import not_a_pod
-from etcd_renumber.manifests.renumber import addresses_in, manifests_of, prove, renumber
+from etcd_renumber.manifests.renumber import (
+    addresses_in,
+    manifests_of,
+    only_digits_differ,
+    prove,
+    renumber,
+    with_new_addresses,
+)
 from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Address, Facts, Member
 from etcd_renumber.model.errors import Refused
@@ -198,3 +208,39 @@ def test_every_manifest_that_cannot_be_proved_is_named_at_once() -> None:
 def test_a_no_break_space_is_named_with_its_place() -> None:
     first = not_a_pod("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
     assert "NO-BREAK SPACE" in first.fact and first.place == "etcd.yaml:1:12"
+
+
+PIECES = (
+    "192.168.100.10", "192.168.100.1", "192.168.110.10", "2001:db8::1", "2001:DB8::10", "192.168.\\x3100.10", "1", ".", "a", "é",
+    ": ", ":", "- ", "? ", "\n", "\n  ", "\nb: ", "\nimage: ", "'", '"', "[", "]", "{", "}", ", ", " #", "&x ", "*x", "|\n ",
+    "!!int ", "\n---\n", "--oidc-issuer-url=", "=/",
+)  # fmt: skip
+LONGER = MOVES | {ip_address("192.168.100.1"): ip_address("10.0.0.1")}
+
+
+def test_the_short_proof_holds_only_where_the_whole_one_does() -> None:
+    chance, short = random.Random(0), 0
+    for _ in range(20_000):
+        old = "a: " + "".join(chance.choices(PIECES, k=chance.randrange(1, 8))) + "\n"
+        for new in {old, renumber(old, LONGER), with_new_addresses(old, LONGER)}:
+            if only_digits_differ(old, new, LONGER):
+                assert prove(old, new, LONGER, "f") == [], (old, new)
+                short += new != old
+    assert short > 200
+
+
+@pytest.mark.parametrize(("name", "old", "new", "place"), BROKEN, ids=[c[0] for c in BROKEN])
+def test_the_short_proof_passes_nothing_that_is_broken(name: str, old: str, new: str | None, place: str) -> None:
+    assert not only_digits_differ(old, renumber(old, MOVES) if new is None else new, MOVES)
+
+
+def test_what_kubeadm_writes_needs_no_second_parse() -> None:
+    for path in (folder("examples") / "three-masters/facts/master1/manifests").iterdir():
+        assert only_digits_differ(path.read_text(), with_new_addresses(path.read_text(), LONGER), LONGER), path
+
+
+@given(st.lists(st.sampled_from("ab"), max_size=12), st.sets(st.integers(0, 11)))
+def test_a_diff_has_every_changed_line_and_three_behind_the_last(lines: list[str], changed: set[int]) -> None:
+    before = [f"{line}{n}\n" for n, line in enumerate(lines)]
+    after = ["new " * (n in changed) + line for n, line in enumerate(before)]
+    assert diff("f", "".join(before), "".join(after)) == "".join(unified_diff(before, after, "old/f", "new/f"))

@@ -44,9 +44,8 @@ def lint(files: dict[str, str], seen: set[str] | None = None) -> list[Problem]:
     clean = set() if seen is None else seen
     problems: list[Problem] = []
     bodies: dict[str, tuple[str, str]] = {}
-    for path, text in files.items():
-        if not path.endswith(".sh"):
-            continue
+    scripts = {text: path for path, text in reversed(files.items()) if path.endswith(".sh")}  # equal ones by the first
+    for text, path in reversed(scripts.items()):
         blank, wrong = blanked(text, path)
         problems += wrong
         bodies.setdefault(sha256(blank), (path, blank))

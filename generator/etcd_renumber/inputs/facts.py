@@ -72,7 +72,7 @@ def has_key(content: bytes) -> bool:
 def _holds_key(path: str) -> bool:
     try:
         with open(path, "rb") as file:
-            return has_key(file.read(located_yaml.LARGEST))
+            return has_key(file.read(min(os.path.getsize(path), located_yaml.LARGEST)))
     except OSError:
         return False  # reading it for real says why
 

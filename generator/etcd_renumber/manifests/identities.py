@@ -84,21 +84,23 @@ class Kept:
 @dataclass(frozen=True)
 class Reading:
     """The scalars of a manifest that may hold an address, each once, in the order of the text; and those that stay as a whole, by
-    the id of their node, with (name, why)."""
+    the id of their node, with (name, why). `has_key`: one of the scalars is a key."""
 
     scalars: list[Any]
     whole: Mapping[int, tuple[str, str]]
+    has_key: bool
 
 
 def reading(documents: list[Any], lists: Mapping[Address, Address]) -> Reading:
     """Of these YAML documents. `lists` are the moves in a pod of another program than the control plane's: a text of it that
     holds both addresses of a member is a list that was prepared."""
-    scalars, whole = {}, {}
+    scalars, whole, has_key = {}, {}, False
     for node, parent, before in _scalars(documents):
         scalars[id(node)] = node
+        has_key |= before is None and isinstance(parent, yaml.MappingNode)
         if stays := _as_a_whole(node, parent, before, lists):
             whole[id(node)] = stays
-    return Reading(sorted(scalars.values(), key=lambda n: n.start_mark.index), whole)
+    return Reading(sorted(scalars.values(), key=lambda n: n.start_mark.index), whole, has_key)
 
 
 def _as_a_whole(node: Any, parent: Any, before: Any, lists: Mapping[Address, Address]) -> tuple[str, str] | None:

@@ -6,6 +6,7 @@ move too: a comment that names an address is meant to be true), quoting, order a
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from itertools import chain
@@ -23,6 +24,7 @@ from etcd_renumber.model.change import Address, Facts, Manifest, Member, Problem
 from etcd_renumber.model.errors import Refused
 
 __all__ = ["addresses_in", "manifests_of", "prove", "renumber"]
+DIGITS = re.compile("[0-9]+")
 
 
 def manifests_of(facts: Facts, member: Member, moves: dict[Address, Address]) -> tuple[Manifest, ...]:
@@ -57,8 +59,26 @@ def _proved(
     file: str, old: str, moves: tuple[tuple[Address, Address], ...], place: str
 ) -> tuple[Manifest, tuple[Problem, ...]]:
     """One manifest before and after, with all that `prove` finds in it."""
-    new = with_new_addresses(old, dict(moves))
-    return Manifest(file, old, new), tuple(prove(old, new, dict(moves), place))
+    to = dict(moves)
+    new = with_new_addresses(old, to)
+    return Manifest(file, old, new), () if only_digits_differ(old, new, to) else tuple(prove(old, new, to, place))
+
+
+def only_digits_differ(old: str, new: str, moves: Mapping[Address, Address]) -> bool:
+    """True where `prove` can find nothing, which is known without parsing the new text: each address stands in a value that is
+    written as it reads, as kubeadm writes them, and other digits there are the same to YAML. `review` proves in full."""
+    read = parsed(old)
+    if read.error or [type(node) for node in read.documents] != [yaml.MappingNode]:
+        return False
+    parts, done, found = [], 0, _read(old, moves)
+    for node in found.scalars:
+        start, end = node.start_mark.index, node.end_mark.index
+        value = node.value if id(node) in found.whole else exchanged_value(node.value, moves)
+        if old[start:end] != node.value or DIGITS.split(value) != DIGITS.split(node.value):
+            return False
+        parts += [old[done:start], value]
+        done = end
+    return not found.has_key and new == "".join([*parts, old[done:]])
 
 
 def with_new_addresses(text: str, moves: Mapping[Address, Address]) -> str:
