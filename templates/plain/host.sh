@@ -77,7 +77,7 @@ nothing_listens_on_old() { # of the control plane
 
 set_routes() { # ADDRESS: to the other members, and to what the kubeconfigs call: a load balancer, too.
   local peer way=()
-  # Calls to its own address, too: in one subnet they leave from the first one. The kernel's route stays: without it an address outlives its removal.
+  # Calls to itself, too: in one subnet they leave from the first address. `prepend` keeps the kernel's own route, without which ADDRESS would outlive its removal.
   [[ $(ip -o route get "$1") == *" src $1 "* ]] || run ip route prepend local "$1" dev "$(ip -o address show to "$1" | cut -d ' ' -f 2)" table local scope host src "$1" proto 147
   for peer in $(addresses_of_others) $(called_addresses); do
     read -ra way < <(ip -o route get "$peer") || continue # no way there: whoever asks that member will say so
@@ -86,11 +86,12 @@ set_routes() { # ADDRESS: to the other members, and to what the kubeconfigs call
     run ip route replace "$peer" "${way[@]}" src "$1" proto 147
   done
 }
+undo_routes() { remove_routes "$2" && if [[ $1 == "$NEW" && -n $(members_at "$1") ]]; then set_routes "$1"; fi; } # FROM TO: an undo has replaced those of its move
 called_addresses() {
   sed -nE "s#^[ -]*server: *[\"']?https://([^/\"']+).*#\1#p" "$KUBERNETES"/{kubelet,controller-manager,scheduler}.conf | sed -E 's/:[0-9]+$//; s/[][]//g' |
     xargs -r getent "ahostsv$FAMILY" | sed -n 's/ *STREAM.*//p' | sort -u
 }
-remove_routes() { # ADDRESS: finish keeps a route without which calls would leave from another address, but never one to an old address.
+remove_routes() { # ADDRESS: ours have protocol 147. finish puts one back where calls then leave from another address, unless it leads to an old one.
   local route=()
   while read -ra route; do
     run ip route del "${route[@]}" proto 147
@@ -134,7 +135,6 @@ files_of_kubelet() {
   printf '%s\n' $units $files $(grep -ohsE -- "--config[= ][^ \"']+" $units $files | cut -c 10-) | sort -u
 }
 change_server() { printf 's#^([ -]*server: *["'\'']?https://)%s([:/"'\'']|$)#\\1%s\\2#I' "$(in_brackets "$1" | sed 's/[].[]/\\&/g')" "$(in_brackets "$2")"; }
-drafts='' # new files that wait beside the old ones
 draft() { # FILE COMMAND...: what the command prints becomes FILE in put_drafts_in_place. Where it prints what is there, nothing is done.
   local file draft
   [[ -f $1 ]] || return 0

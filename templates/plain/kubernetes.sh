@@ -18,7 +18,6 @@ calls_no_other_member() { # whoever calls another member's old address is cut of
 renewed='' NODE=$HOST # the Leases as they were at the first look
 #: unit
 NODE=$(openssl x509 -noout -subject -in /var/lib/kubelet/pki/kubelet-client-current.pem | sed 's/.*system:node://')
-
 renewals() { # ADDRESS: NAME TIME of each Lease that somebody on this host, or the leader, renews every 2 to 10 s.
   local lease
   for lease in kube-system/leases/kube-controller-manager kube-system/leases/kube-scheduler "kube-node-lease/leases/$NODE"; do

@@ -1,7 +1,7 @@
 # ============================================================ verbs
 MODE='' PHASE='' QUOTE="'\\''"
-why='' chosen=''  # what the last question found wrong; the exit status, where this script chose it
-unmet=0 changed=0 # conditions that do not hold, in plan and verify; commands that were carried out
+why='' chosen=''            # what the last question found wrong; the exit status, where this script chose it
+unmet=0 changed=0 drafts='' # conditions that do not hold, in plan and verify; commands that were carried out; new files that wait beside the old ones
 
 main() {
   local words=() signal

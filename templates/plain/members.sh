@@ -34,7 +34,7 @@ members_are_well() {
   ! is_recorded "$HOST" "$NEW" || own=$NEW
   answering='' endpoints=''
   why="a member is in no plan, was never started, or is a learner: $(grep -vE "\],\"name\":\"($(printf '%s|' "${MEMBERS[@]%% *}"))\"" <<<"$list")"
-  [[ $why == *': ' ]] || return 1 # nothing after the colon: all is well
+  [[ $why == *': ' ]] || return 1 # nobody is named after the colon
   for entry in "${members[@]}"; do
     read -r name old new <<<"$entry"
     at=$new
@@ -75,6 +75,6 @@ go_back() { # FROM TO: etcd of this host was not stopped.
   remove_drafts
   #: !no_kubelet
   run systemctl start kubelet
-  [[ -n $(members_at "$2") ]] || { record_address "$1" && remove_routes "$2"; } # else it was on TO before, and stays there
+  [[ -n $(members_at "$2") ]] || { record_address "$1" && undo_routes "$1" "$2"; } # else it was on TO before, and stays there
   stop 5 "$reason. This phase was undone" 'repair that member; if somebody moves another host just now, one after the other'
 }

@@ -15,15 +15,15 @@ need_ready() {
   need 3 'repair that member first; bash check.sh shows all of them. If a host lost its old address before its move: bash reconnect.sh on, on every host' members_are_well all
 }
 
-prepare() { # changes nothing that runs: copies of what will change, one snapshot, certificates that hold both addresses.
+prepare() { # changes nothing that runs: backups, one snapshot, certificates that hold both addresses.
   local file
   need_ready
-  step 'Copy what will change, and etcdctl, which is needed while etcd is down'
+  step 'Copy manifests and certificates, and etcdctl, which is needed while etcd is down'
   #: restore
   [[ ! -x ${ETCDCTL%ctl}utl || -x $STATE/etcdutl ]] || run install "${ETCDCTL%ctl}utl" "$STATE/etcdutl"
   if [[ ! -x $STATE/etcdctl ]]; then
     run cp "$ETCDCTL" "$STATE/.etcdctl"
-    run sync "$STATE/.etcdctl" # an empty one would end with 0, too
+    run sync "$STATE/.etcdctl" # else a power loss may leave it empty, and an empty script ends with 0
     run mv "$STATE/.etcdctl" "$STATE/etcdctl"
   fi
   if [[ ! -d $BACKUP ]]; then
@@ -62,7 +62,7 @@ undo_prepare() {
   [[ ! -d $BACKUP ]] || run mv "$BACKUP" "$BACKUP.$(date +%s)" # the next prepare copies what is there then
 }
 
-# move: this host leaves OLD for NEW; undo_move is the same, exchanged. Meanwhile etcd is away for some 2 s, the API here for some 15 s.
+# move: this host leaves OLD for NEW; undo_move is the same, exchanged. Meanwhile etcd and the API of this host are down for seconds.
 move() { change_address "$OLD" "$NEW" "$HERE/manifests"; }
 undo_move() { change_address "$NEW" "$OLD" "$BACKUP/manifests"; }
 #: replace
@@ -95,14 +95,14 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
   step "Let calls of this host leave from $to: those from $from break when that address goes, and etcd 3.5 notices only after minutes"
   ! has_address "$to" || set_routes "$to"
   if ! asked_again members_are_well others; then
-    ! changes || [[ -n $(members_at "$to") ]] || remove_routes "$to"
+    ! changes || [[ -n $(members_at "$to") ]] || undo_routes "$from" "$to"
     refuse 3 "asked from $to: $why" 'check routes, rp_filter and firewalls between the hosts, and the certificate of that member'
   fi
   [[ $(ip -o address show to "$to") != *' secondary '* || $(sysctl -n net.ipv4.conf.all.promote_secondaries) == 1 ]] ||
     run sysctl -qw net.ipv4.conf.all.promote_secondaries=1 # else the kernel deletes it together with the first address of its subnet
   step 'Write the new files beside the old ones while everything runs: a full disk then stops nothing'
   draft_files
-  if [[ $MODE != verify && (-n $drafts || $(asked_again etcd_is_on "$to" "$from" || echo no) == no) ]]; then
+  if [[ $MODE != verify && (-n $drafts || $(asked_again etcd_is_on "$to" "$from" || echo no) == no) ]]; then # else all is in place and runs
     #: !no_kubelet {
     if [[ -n $(pids_of etcd) ]]; then
       step 'Restart kubelet: one that cannot start must be found while etcd runs'
@@ -121,7 +121,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     renewed=$(renewals "$from" | sed -n '/node-lease/p') # the Node's Lease: its renewal proves that kubelet is back. verify and release check the others
     end_processes 5 kube-apiserver
     #: }
-    # Two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
+    # A last look at the others: two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
     ! changes || [[ -z $(pids_of etcd) ]] || asked_again members_are_well others || go_back "$from" "$to"
     #: !unit
     end_processes 30 etcd
@@ -131,7 +131,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     has_address "$to" || { note "NOW $HOST must leave $from for $to. Its etcd, its API and kubelet are down until the next line" && return 0; }
     step "Put the new files in place, and start everything on $to"
     put_drafts_in_place
-    ! is_reconnected || run bash "$HERE/reconnect.sh" again # what comes for NEW goes to where etcd listens
+    ! is_reconnected || run bash "$HERE/reconnect.sh" again # its NAT must lead to the address on which etcd listens from now on
     run systemctl daemon-reload
     #: unit {
     run systemctl reset-failed "$UNIT"
@@ -161,6 +161,7 @@ draft_files() { # of change_address, whose from, to and manifests it reads
   #: hosts_file
   draft /etc/hosts sed -E "s#^([[:space:]]*)${from//./\\.}([[:space:]])#\\1$to\\2#I" /etc/hosts
   #: !no_kubelet {
+  [[ $MODE == verify || $(systemctl show kubelet -p NeedDaemonReload) != *=yes ]] || run systemctl daemon-reload # else a unit that was edited is first tried when etcd is down
   for file in $(files_of_kubelet); do
     draft "$file" sed -E "s#(--(node-ip|address)[= ]|^(address|healthzBindAddress): *)([\"']?([^ \"']*,)?)${from//./\\.}([ ,\"']|\$)#\\1\\4$to\\6#gI" "$file"
   done
@@ -173,7 +174,7 @@ release() { # after the old address was removed: closes what still uses it
   need 3 'first: bash runbook.sh apply move' runs_on "$NEW"
   #: old_stays
   need 3 "let it listen on $NEW, and restart it" nothing_listens_on_old
-  [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo
+  [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo # reconnect.sh has put it there
   local calls && calls=$(ss -Htn state established src "$(in_brackets "$OLD")")
   #: old_stays
   [[ $OLD_STAYS == no ]] || calls=''
@@ -196,7 +197,7 @@ release() { # after the old address was removed: closes what still uses it
 finish() { # on every host after the last release: removes the routes of this change
   need 3 'carry out the lines of that member first' all_have_moved
   need 3 'remove it, then: bash runbook.sh apply release' has_no_address "$OLD"
-  set_routes "$NEW" # back after a reboot, so that remove_routes can tell which must stay
+  set_routes "$NEW" # a reboot drops them, and remove_routes tells which must stay by removing each
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off

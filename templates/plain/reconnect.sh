@@ -35,7 +35,7 @@ switch_on() {
   for entry in "${MEMBERS[@]}"; do
     read -r name from to <<<"$entry"
     [[ $name != "$host" ]] || { there=$((there + 1)) && continue; }
-    ! has "$from" || stop 3 "$from, the old address of $name, is on this host: give it another address first"
+    ! has "$from" || stop 3 "$from, the old address of $name, is on this host: give it another address first. Left on lo by a wrong MEMBERS? ip address del $from/$BITS dev lo"
     run ip neigh flush to "$from" # this host may still remember who had it
     if is_there "$to" || { is_there "$from" && to=$from; }; then there=$((there + 1)); else printf '  nobody answers on %s, the new address of %s: is it up? Once it is, on its old one: here off, then on\n' "$to" "$name"; fi
     [[ $from == "$to" || -z $(way_to "$to") ]] || moved+="$from $to"$'\n'

@@ -64,6 +64,7 @@ COMMANDS: dict[str, tuple[Command, ...]] = {
         Command("sed -E SCRIPT DIR/FILE >DIR/.FILE.etcd-renumber"),
         Command("cat HERE/manifests/FILE >DIR/.FILE.etcd-renumber", always=True),
         Command(EDIT[1], always=True),
+        Command("systemctl daemon-reload", "Where kubelet's unit was edited since systemd read it", key="!no_kubelet"),
         Command("systemctl restart kubelet", "See that kubelet can start, while etcd still runs", key="!no_kubelet"),
         Command(
             "ETCDCTL member update ID --peer-urls=https://{at_new}:{peer_port}", "Record the new address", always=True
@@ -119,7 +120,11 @@ UNDO: dict[str, tuple[Command, ...]] = {
         Command("ip route del ROUTE proto 147"),
         Command("mv {state}/backup {state}/backup.NUMBER"),
     ),
-    "move": COMMANDS["move"],
+    # One that is refused sets the routes of its move again.
+    "move": (
+        *COMMANDS["move"],
+        *(Command(c.line.replace("{new}", "{old}")) for c in COMMANDS["move"] if " src " in c.line),
+    ),
     **{phase: tuple(Command(*line) for line in lines) for phase, lines in (more.UNDO | restore_commands.UNDO).items()},
 }
 

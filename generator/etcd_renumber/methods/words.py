@@ -36,7 +36,11 @@ WORDS: dict[str, tuple[str, str, str]] = {
         "`apply prepare on {host}: done`",
         "`bash runbook.sh undo prepare`",
     ),
-    "add": ("the host has both addresses", "`ip address` shows both", "`ip address del {new}/PREFIX dev INTERFACE`"),
+    "add": (
+        "the host has both addresses; write {new} into its network configuration, too, for the next boot",
+        "`ip address` shows both",
+        "`ip address del {new}/PREFIX dev INTERFACE`",
+    ),
     "move": (
         "etcd, API and kubelet go to {new}",
         "`apply move on {host}: done`",
@@ -52,9 +56,13 @@ WORDS: dict[str, tuple[str, str, str]] = {
         "`apply leave on {host}: done`; the next two lines at once",
         "`bash runbook.sh undo leave`",
     ),
-    "replace": ("the host leaves {old} for {new}", "`ip address` shows {new} only", "change it back"),
+    "replace": (
+        "the host leaves {old} for {new}, in its network configuration, too",
+        "`ip address` shows {new} only",
+        "change it back",
+    ),
     "remove": (
-        "the old address goes, once nothing needs it",
+        "the old address goes, once nothing needs it; take it out of the network configuration, too",
         "`ip address` shows {new} only",
         "`ip address add {old}/PREFIX dev INTERFACE`",
     ),
@@ -87,6 +95,7 @@ WORDS: dict[str, tuple[str, str, str]] = {
     **more.WORDS,
 }
 SNAPSHOT = "; a snapshot"
+PLUGIN = "; then restart the network plugin, see below the table"
 # What people type where the order asks them for an address.
 TYPED = {
     "add": "ip address add {new}/PREFIX dev INTERFACE",

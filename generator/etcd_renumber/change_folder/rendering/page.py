@@ -13,7 +13,7 @@ from etcd_renumber.methods import beside, commands
 from etcd_renumber.methods.command import CAPITALS, Command, Values, shown
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import RESTART
-from etcd_renumber.methods.words import EXIT_CODES, MEASURED, SNAPSHOT, TYPED, WORDS
+from etcd_renumber.methods.words import EXIT_CODES, MEASURED, PLUGIN, SNAPSHOT, TYPED, WORDS
 from etcd_renumber.model.change import Change, Line, Member
 from etcd_renumber.planning.method import asked_for
 from etcd_renumber.planning.shape import shape_of
@@ -106,6 +106,7 @@ def words(change: Change, line: Line) -> tuple[str, str, str]:
     kinds = (change.method.name, *sorted(change.method.asked))
     known = next((WORDS[f"{kind} {name}"] for kind in kinds if f"{kind} {name}" in WORDS), WORDS[name])
     does, seen, back = (text.format_map(_known(change, line)) for text in known)
+    does += PLUGIN * (name == "release" and "apiservers" not in change.method.asked)
     return does + SNAPSHOT * (name == "prepare" and takes_snapshot(change, line.host)), seen, back
 
 

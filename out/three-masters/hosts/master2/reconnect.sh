@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # reconnect.sh -- the hosts of cluster three-masters answer on their old addresses again, over the new ones
 # For a cluster that stopped when its hosts got other addresses. Carry it out on one after another, workers too; the file is the same.
-# It changes no file: it adds an address, routes and NAT, restarts kubelet, and an API without its etcd. After a reboot run it again.
-# Usage:  bash reconnect.sh [status | on | off]     status only reads
+# It changes no file: it adds an address, routes and NAT, restarts kubelet and an API without its etcd, and starts an enabled unit of etcd, k3s, rke2 or k0s. After a reboot run it again.
+# Usage:  bash reconnect.sh [status | on | off]     status only reads. runbook.sh calls `again`, which renews the NAT
 # Exit:   0 done. 1 a command failed. 2 usage. 3 it cannot work here, and nothing was changed.
 set -o errexit -o nounset -o pipefail
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
-# --- values: names and addresses of the members ---
+# --- values: 'NAME OLD NEW' of each member of etcd; OLD twice where it has not moved ---
 readonly FAMILY=4 BITS=32 IP=ip PORTS=2379,2380 API_PORT=6443 MARK=etcd_renumber ROUTES=148
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
@@ -52,7 +52,7 @@ switch_on() {
   for entry in "${MEMBERS[@]}"; do
     read -r name from to <<<"$entry"
     [[ $name != "$host" ]] || { there=$((there + 1)) && continue; }
-    ! has "$from" || stop 3 "$from, the old address of $name, is on this host: give it another address first"
+    ! has "$from" || stop 3 "$from, the old address of $name, is on this host: give it another address first. Left on lo by a wrong MEMBERS? ip address del $from/$BITS dev lo"
     run ip neigh flush to "$from" # this host may still remember who had it
     if is_there "$to" || { is_there "$from" && to=$from; }; then there=$((there + 1)); else printf '  nobody answers on %s, the new address of %s: is it up? Once it is, on its old one: here off, then on\n' "$to" "$name"; fi
     [[ $from == "$to" || -z $(way_to "$to") ]] || moved+="$from $to"$'\n'

@@ -5,7 +5,7 @@
 #         Only apply and undo change anything; plan prints what apply would do. RUNBOOK.md has the order of all hosts.
 #         --without NAME: that member is lost for good. --accept-outage: nobody can write meanwhile.
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, nothing was changed. 4 not what was reviewed. 5 changed, and a check failed.
-# CHG-1042, digest 0867f224d20d. Do not edit: change the mapping and render again.
+# CHG-1042, digest 65989d5fd89d. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 077
 unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT accept_outage may_fail into looks as cut_at leaving unsigned
@@ -19,7 +19,7 @@ readonly -a REVIEWED=(
   'be4d2c367eb5603eb15de9a4ebae07841459320b8a0cfcaa4de4558d15a78537  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'add2487b14b50df48fc0938986bde141e48d1f4891d33f67d72024148e4f4a74  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=0867f224d20d
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=65989d5fd89d
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
@@ -49,13 +49,13 @@ need_ready() {
   need 3 'repair that member first; bash check.sh shows all of them. If a host lost its old address before its move: bash reconnect.sh on, on every host' members_are_well all
 }
 
-prepare() { # changes nothing that runs: copies of what will change, one snapshot, certificates that hold both addresses.
+prepare() { # changes nothing that runs: backups, one snapshot, certificates that hold both addresses.
   local file
   need_ready
-  step 'Copy what will change, and etcdctl, which is needed while etcd is down'
+  step 'Copy manifests and certificates, and etcdctl, which is needed while etcd is down'
   if [[ ! -x $STATE/etcdctl ]]; then
     run cp "$ETCDCTL" "$STATE/.etcdctl"
-    run sync "$STATE/.etcdctl" # an empty one would end with 0, too
+    run sync "$STATE/.etcdctl" # else a power loss may leave it empty, and an empty script ends with 0
     run mv "$STATE/.etcdctl" "$STATE/etcdctl"
   fi
   if [[ ! -d $BACKUP ]]; then
@@ -89,7 +89,7 @@ undo_prepare() {
   [[ ! -d $BACKUP ]] || run mv "$BACKUP" "$BACKUP.$(date +%s)" # the next prepare copies what is there then
 }
 
-# move: this host leaves OLD for NEW; undo_move is the same, exchanged. Meanwhile etcd is away for some 2 s, the API here for some 15 s.
+# move: this host leaves OLD for NEW; undo_move is the same, exchanged. Meanwhile etcd and the API of this host are down for seconds.
 move() { change_address "$OLD" "$NEW" "$HERE/manifests"; }
 undo_move() { change_address "$NEW" "$OLD" "$BACKUP/manifests"; }
 
@@ -104,14 +104,14 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
   step "Let calls of this host leave from $to: those from $from break when that address goes, and etcd 3.5 notices only after minutes"
   ! has_address "$to" || set_routes "$to"
   if ! asked_again members_are_well others; then
-    ! changes || [[ -n $(members_at "$to") ]] || remove_routes "$to"
+    ! changes || [[ -n $(members_at "$to") ]] || undo_routes "$from" "$to"
     refuse 3 "asked from $to: $why" 'check routes, rp_filter and firewalls between the hosts, and the certificate of that member'
   fi
   [[ $(ip -o address show to "$to") != *' secondary '* || $(sysctl -n net.ipv4.conf.all.promote_secondaries) == 1 ]] ||
     run sysctl -qw net.ipv4.conf.all.promote_secondaries=1 # else the kernel deletes it together with the first address of its subnet
   step 'Write the new files beside the old ones while everything runs: a full disk then stops nothing'
   draft_files
-  if [[ $MODE != verify && (-n $drafts || $(asked_again etcd_is_on "$to" "$from" || echo no) == no) ]]; then
+  if [[ $MODE != verify && (-n $drafts || $(asked_again etcd_is_on "$to" "$from" || echo no) == no) ]]; then # else all is in place and runs
     if [[ -n $(pids_of etcd) ]]; then
       step 'Restart kubelet: one that cannot start must be found while etcd runs'
       run systemctl restart kubelet
@@ -124,12 +124,12 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     end_processes 5 kube-controller kube-scheduler
     renewed=$(renewals "$from" | sed -n '/node-lease/p') # the Node's Lease: its renewal proves that kubelet is back. verify and release check the others
     end_processes 5 kube-apiserver
-    # Two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
+    # A last look at the others: two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
     ! changes || [[ -z $(pids_of etcd) ]] || asked_again members_are_well others || go_back "$from" "$to"
     end_processes 30 etcd
     step "Put the new files in place, and start everything on $to"
     put_drafts_in_place
-    ! is_reconnected || run bash "$HERE/reconnect.sh" again # what comes for NEW goes to where etcd listens
+    ! is_reconnected || run bash "$HERE/reconnect.sh" again # its NAT must lead to the address on which etcd listens from now on
     run systemctl daemon-reload
     run systemctl start kubelet
   fi
@@ -142,6 +142,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
 draft_files() { # of change_address, whose from, to and manifests it reads
   local script && script=$(change_server "$from" "$to")
   for file in "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler,kubelet}.conf; do draft "$file" sed -E "$script" "$file"; done
+  [[ $MODE == verify || $(systemctl show kubelet -p NeedDaemonReload) != *=yes ]] || run systemctl daemon-reload # else a unit that was edited is first tried when etcd is down
   for file in $(files_of_kubelet); do
     draft "$file" sed -E "s#(--(node-ip|address)[= ]|^(address|healthzBindAddress): *)([\"']?([^ \"']*,)?)${from//./\\.}([ ,\"']|\$)#\\1\\4$to\\6#gI" "$file"
   done
@@ -151,7 +152,7 @@ draft_files() { # of change_address, whose from, to and manifests it reads
 release() { # after the old address was removed: closes what still uses it
   need 3 "once bash runbook.sh verify move ends with 0: ip address del $OLD/PREFIX dev INTERFACE" has_no_address "$OLD"
   need 3 'first: bash runbook.sh apply move' runs_on "$NEW"
-  [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo
+  [[ -z $(old_on_lo) ]] || run ip address del "$OLD" dev lo # reconnect.sh has put it there
   local calls && calls=$(ss -Htn state established src "$(in_brackets "$OLD")")
   if [[ -n $calls ]]; then
     renewed=$(renewals "$NEW") # remember the Leases: their holders must renew them after the cut
@@ -169,7 +170,7 @@ release() { # after the old address was removed: closes what still uses it
 finish() { # on every host after the last release: removes the routes of this change
   need 3 'carry out the lines of that member first' all_have_moved
   need 3 'remove it, then: bash runbook.sh apply release' has_no_address "$OLD"
-  set_routes "$NEW" # back after a reboot, so that remove_routes can tell which must stay
+  set_routes "$NEW" # a reboot drops them, and remove_routes tells which must stay by removing each
   step 'Remove the routes of this change'
   remove_routes "$NEW"
   ! is_reconnected || run bash "$HERE/reconnect.sh" off
@@ -179,8 +180,8 @@ finish() { # on every host after the last release: removes the routes of this ch
 
 # ============================================================ verbs
 MODE='' PHASE='' QUOTE="'\\''"
-why='' chosen=''  # what the last question found wrong; the exit status, where this script chose it
-unmet=0 changed=0 # conditions that do not hold, in plan and verify; commands that were carried out
+why='' chosen=''            # what the last question found wrong; the exit status, where this script chose it
+unmet=0 changed=0 drafts='' # conditions that do not hold, in plan and verify; commands that were carried out; new files that wait beside the old ones
 
 main() {
   local words=() signal
@@ -354,7 +355,7 @@ has_no_address() {
 
 set_routes() { # ADDRESS: to the other members, and to what the kubeconfigs call: a load balancer, too.
   local peer way=()
-  # Calls to its own address, too: in one subnet they leave from the first one. The kernel's route stays: without it an address outlives its removal.
+  # Calls to itself, too: in one subnet they leave from the first address. `prepend` keeps the kernel's own route, without which ADDRESS would outlive its removal.
   [[ $(ip -o route get "$1") == *" src $1 "* ]] || run ip route prepend local "$1" dev "$(ip -o address show to "$1" | cut -d ' ' -f 2)" table local scope host src "$1" proto 147
   for peer in $(addresses_of_others) $(called_addresses); do
     read -ra way < <(ip -o route get "$peer") || continue # no way there: whoever asks that member will say so
@@ -363,11 +364,12 @@ set_routes() { # ADDRESS: to the other members, and to what the kubeconfigs call
     run ip route replace "$peer" "${way[@]}" src "$1" proto 147
   done
 }
+undo_routes() { remove_routes "$2" && if [[ $1 == "$NEW" && -n $(members_at "$1") ]]; then set_routes "$1"; fi; } # FROM TO: an undo has replaced those of its move
 called_addresses() {
   sed -nE "s#^[ -]*server: *[\"']?https://([^/\"']+).*#\1#p" "$KUBERNETES"/{kubelet,controller-manager,scheduler}.conf | sed -E 's/:[0-9]+$//; s/[][]//g' |
     xargs -r getent "ahostsv$FAMILY" | sed -n 's/ *STREAM.*//p' | sort -u
 }
-remove_routes() { # ADDRESS: finish keeps a route without which calls would leave from another address, but never one to an old address.
+remove_routes() { # ADDRESS: ours have protocol 147. finish puts one back where calls then leave from another address, unless it leads to an old one.
   local route=()
   while read -ra route; do
     run ip route del "${route[@]}" proto 147
@@ -407,7 +409,6 @@ files_of_kubelet() {
   printf '%s\n' $units $files $(grep -ohsE -- "--config[= ][^ \"']+" $units $files | cut -c 10-) | sort -u
 }
 change_server() { printf 's#^([ -]*server: *["'\'']?https://)%s([:/"'\'']|$)#\\1%s\\2#I' "$(in_brackets "$1" | sed 's/[].[]/\\&/g')" "$(in_brackets "$2")"; }
-drafts='' # new files that wait beside the old ones
 draft() { # FILE COMMAND...: what the command prints becomes FILE in put_drafts_in_place. Where it prints what is there, nothing is done.
   local file draft
   [[ -f $1 ]] || return 0
@@ -548,7 +549,7 @@ members_are_well() {
   ! is_recorded "$HOST" "$NEW" || own=$NEW
   answering='' endpoints=''
   why="a member is in no plan, was never started, or is a learner: $(grep -vE "\],\"name\":\"($(printf '%s|' "${MEMBERS[@]%% *}"))\"" <<<"$list")"
-  [[ $why == *': ' ]] || return 1 # nothing after the colon: all is well
+  [[ $why == *': ' ]] || return 1 # nobody is named after the colon
   for entry in "${members[@]}"; do
     read -r name old new <<<"$entry"
     at=$new
@@ -588,7 +589,7 @@ go_back() { # FROM TO: etcd of this host was not stopped.
   local reason=$why
   remove_drafts
   run systemctl start kubelet
-  [[ -n $(members_at "$2") ]] || { record_address "$1" && remove_routes "$2"; } # else it was on TO before, and stays there
+  [[ -n $(members_at "$2") ]] || { record_address "$1" && undo_routes "$1" "$2"; } # else it was on TO before, and stays there
   stop 5 "$reason. This phase was undone" 'repair that member; if somebody moves another host just now, one after the other'
 }
 
@@ -606,7 +607,6 @@ calls_no_other_member() { # whoever calls another member's old address is cut of
 }
 
 renewed='' NODE=$HOST # the Leases as they were at the first look
-
 renewals() { # ADDRESS: NAME TIME of each Lease that somebody on this host, or the leader, renews every 2 to 10 s.
   local lease
   for lease in kube-system/leases/kube-controller-manager kube-system/leases/kube-scheduler "kube-node-lease/leases/$NODE"; do
