@@ -31,7 +31,7 @@ exchange() { # STAGE. One apiserver after another, and kubelet stopped meanwhile
   draft "$MANIFEST" cat "$HERE/$HOST/kube-apiserver.$1.yaml"
   if [[ -n $drafts ]] || ! kubelet_runs; then
     run systemctl stop kubelet
-    end_processes 5 kube-apiserver
+    end_processes 3 kube-apiserver
     put_drafts_in_place
     run systemctl start kubelet
   fi

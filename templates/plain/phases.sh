@@ -119,7 +119,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     #: !apiservers {
     end_processes 5 kube-controller kube-scheduler
     renewed=$(renewals "$from" | sed -n '/node-lease/p') # the Node's Lease: its renewal proves that kubelet is back. verify and release check the others
-    end_processes 5 kube-apiserver
+    end_processes 3 kube-apiserver                       # requests under way end by then; an older one would wait a minute for its watches
     #: }
     # A last look at the others: two people may move two hosts at once. Where etcd is down already, a run was killed: there is no way but on.
     ! changes || [[ -z $(pids_of etcd) ]] || asked_again members_are_well others || go_back "$from" "$to"

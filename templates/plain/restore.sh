@@ -151,7 +151,7 @@ stop_control_plane() {
   step 'Stop kubelet, so that nothing is started again; the API before its etcd; and hide their manifests, also from the next boot'
   run systemctl stop kubelet
   end_processes 5 kube-controller kube-scheduler
-  end_processes 5 kube-apiserver
+  end_processes 3 kube-apiserver
   end_processes 60 etcd
   [[ -d $STOPPED ]] || run install -d "$STOPPED"
   for name in "${PODS[@]}"; do [[ ! -e $MANIFESTS/$name ]] || run mv "$MANIFESTS/$name" "$STOPPED/"; done
