@@ -85,6 +85,18 @@ def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> Non
     goes_back(real)
 
 
+def test_so_is_one_whose_unit_was_broken_since_systemd_read_it(real: Real) -> None:
+    machine, drop_in = real[HOST], "/etc/systemd/system/kubelet.service.d/99-broken.conf"
+    pid = machine.etcd_pid()
+    machine.write_text(drop_in, "[Service]\nEnvironment=KUBELET_CONFIG_ARGS=--no-such-flag=yes\n")
+    try:
+        assert "not so in time: kubelet runs and listens" in real.apply(HOST, "move", expect=5).text
+        assert machine.etcd_pid() == pid
+    finally:
+        machine.path(drop_in).unlink()
+    goes_back(real)
+
+
 def test_an_apiserver_that_cannot_start_leaves_the_way_back(real: Real) -> None:
     """A certificate that it needs cannot be read: exit 5, and the way back is named and works."""
     machine = real[HOST]

@@ -19,7 +19,7 @@ class Figures:
     api_away: int
 
 
-# The slowest runs of docs/figures.md, rounded.
+# Those of a slow machine, as docs/figures.md says.
 MEASURED = Figures(change=100, move=24, undo=24, api_gap=0.3, etcd_away=3, api_away=17)
 
 # What a line of the order does, what one sees when it is right, how to go back. {old} and {new} are its host's. With a method
