@@ -15,7 +15,7 @@ OLD6, NEW6 = "fd00:100::a", "fd00:110::a"
 FRAME = """
 draft() {{ [[ ! -f $1 ]] || {{ "${{@:2}}" >"$1.new" && mv "$1.new" "$1"; }}; }}
 files_of_kubelet() {{ echo {0}/etc/default/kubelet {0}/var/lib/kubelet/config.yaml; }}
-KUBERNETES={0}/etc/kubernetes OLD={1} NEW={2} REVIEWED=(none)
+MODE=verify KUBERNETES={0}/etc/kubernetes OLD={1} NEW={2} REVIEWED=(none)
 from={1} to={2} manifests=/nonexistent
 draft_files
 """

@@ -71,9 +71,9 @@ FOUND: dict[str, tuple[Callable[[Paper], None], str]] = {
         lambda p: ran(p, "master2", "release", "ss -Kt state established src 192.168.100.10"),
         "master2: apply release ran what is not on the page: ss -Kt state established src 192.168.100.10",
     ),
-    "one that belongs to the way there, on the way back": (
-        lambda p: ran(p, "master1", "move", "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147", "undo"),
-        "master1: undo move ran what is not on the page: ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147",
+    "one that belongs to the way back, on the way there": (
+        lambda p: ran(p, "master1", "move", "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147"),
+        "master1: apply move ran what is not on the page: ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147",
     ),
     "a command that every run needs and that is missing": (
         lambda p: less(p, "master3", "systemctl daemon-reload"),
