@@ -44,8 +44,11 @@ def lint(files: dict[str, str], seen: set[str] | None = None) -> list[Problem]:
     clean = set() if seen is None else seen
     problems: list[Problem] = []
     bodies: dict[str, tuple[str, str]] = {}
-    scripts = {text: path for path, text in reversed(files.items()) if path.endswith(".sh")}  # equal ones by the first
-    for text, path in reversed(scripts.items()):
+    scripts: dict[str, str] = {}  # text to the first path that has it
+    for path, text in files.items():
+        if path.endswith(".sh"):
+            scripts.setdefault(text, path)
+    for text, path in scripts.items():
         blank, wrong = blanked(text, path)
         problems += wrong
         bodies.setdefault(sha256(blank), (path, blank))

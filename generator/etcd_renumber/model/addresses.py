@@ -17,8 +17,7 @@ from etcd_renumber.model.etcd_on_host import Address
 QUAD = r"\d{1,3}(?:\.\d{1,3}){3}"
 BEFORE = r"(?<![\w.%])(?<![A-Za-z_]-)"
 AFTER = r"(?![\w%]|\.\w|-(?!\d+\.|[0-9A-Fa-f]*:))"
-# BEFORE and QUAD, with the first digit in front: `re` then skips all other signs at once.
-V4 = re.compile(rf"[0-9](?<![\w.%].)(?<![A-Za-z_]-.)\d{{0,2}}(?:\.\d{{1,3}}){{3}}{AFTER}", re.ASCII)
+V4 = re.compile(rf"(?=\d){BEFORE}{QUAD}{AFTER}", re.ASCII)
 V6 = re.compile(rf"{BEFORE}(?<!:)(?:[0-9A-Fa-f]{{0,4}}:){{2,}}(?:{QUAD}|[0-9A-Fa-f]{{0,4}}){AFTER}(?!:)", re.ASCII)
 # What every address has. These begin with a fixed sign, and are found ten times as fast as V4 and V6.
 OF_V4, OF_V6 = re.compile(r"\.[0-9]+\.[0-9]+\.[0-9]"), re.compile(r":(?::|(?:[0-9A-Fa-f]+:){5})")
