@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.change_folder.rendering.page import values_of
-from etcd_renumber.methods.commands import exchanged, matches
+from etcd_renumber.methods.commands import is_on_the_page
 from etcd_renumber.model.change import Change
 from etcd_renumber_rehearsal.replica import commands
 from etcd_renumber_rehearsal.testbed.process import Ran
@@ -18,5 +18,4 @@ def strange(change: Change, host: str, words: tuple[str, ...], ran: Ran) -> list
         return []
     verb, phase = words[0], FORMERLY.get(words[1], words[1])
     values = values_of(change, member)
-    there = exchanged(values) if verb == "undo" and phase in ("move", "leave", "quiesce") else values
-    return [line for line in commands(ran) if not matches(phase, there, line, verb)]
+    return [line for line in commands(ran) if not is_on_the_page(phase, values, line, verb, done=ran.exit == 0)]

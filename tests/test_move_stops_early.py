@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from tests.on_the_page import strange
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
 
@@ -32,6 +33,21 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
         assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.12"])
         rig.remove_old("master1")
         rig.verify("master1", "release")
+
+
+def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master2 move")
+        one = rig["master1"]
+        rig.add_old("master1")
+        running = rig.start("master1", "undo", "move")
+        one.wait_for(lambda: "# systemctl stop kubelet" in running.text, 60, "it stops kubelet")
+        rig["master3"].stop_kubelet()
+        rig["master3"].kill_etcd()
+        ran = running.wait(120)
+        assert ran.exit == 5 and "This phase was undone" in ran.text, ran.text
+        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.11"])
+        assert strange(rig.made.change, "master1", ("undo", "move"), ran) == []
 
 
 def test_after_finish_the_way_back_needs_the_old_address_on_every_host(tmp_path: Path) -> None:

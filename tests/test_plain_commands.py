@@ -90,7 +90,7 @@ def test_not_on_the_page_is(case: str) -> None:
 def test_the_way_back_is_the_same_with_the_addresses_exchanged() -> None:
     line = f"{CTL} member update 8e9e --peer-urls=https://10.0.0.1:2380"
     assert matches("move", exchanged(HERE), line, "undo")
-    assert not matches("move", exchanged(HERE), "ip route replace 10.0.0.2 dev eth0 src 10.9.0.1 proto 147", "undo")
+    assert not matches("move", exchanged(HERE), "ip route replace 10.0.0.2 dev eth0 src 10.1.0.1 proto 147", "undo")
     assert not matches("move", HERE, "ip route replace 10.0.0.2 dev eth0 src 10.0.0.1 proto 147")
     assert matches("prepare", HERE, f"mv {STATE}/backup {STATE}/backup.1893553200", "undo")
 

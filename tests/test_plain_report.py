@@ -15,6 +15,7 @@ from tests.paper import NAMES, START, Paper, add, report, serious, stamp
 from tests.scenario import hosts, scenario
 
 EXACTLY = "On the hosts exactly the commands of RUNBOOK.md were carried out."
+ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
 KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "HERE": "/root/CHG-1", "PID": "479 490", "ID": "8e9e05c5"}
 
 
@@ -27,6 +28,18 @@ def ran(p: Paper, host: str, phase: str, line: str, verb: str = "apply") -> None
     """A command in the journal of a host, as runbook.sh writes it."""
     data = {"at": stamp(START + timedelta(hours=1)), "event": "run", "verb": verb, "phase": phase, "step": line}
     add(p.top / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
+
+
+def undone(p: Paper, *ends: int | None) -> None:
+    """Runs of `undo move` on master1, by their exit codes; None: killed. The first sets a route from the new address."""
+    for number, code in enumerate(ends):
+        for event in ("begin", "run", "end"):
+            data = {"at": stamp(START + timedelta(hours=1)), "event": event, "verb": "undo", "phase": "move"}
+            if event == "run" and number == 0:
+                ran(p, "master1", "move", ROUTE, "undo")
+            elif event == "begin" or (event == "end" and code is not None):
+                said = {"step": "", "result": "", "exit": code if event == "end" else 0}
+                add(p.top / "master1" / "journal.jsonl", json.dumps(data | said))
 
 
 def line_of(p: Paper, host: str, line: str) -> str:
@@ -55,6 +68,15 @@ def test_exactly_the_commands_of_the_page_is_said_in_one_sentence(paper: Paper) 
 
 def test_journals_without_commands_say_nothing_about_it(paper: Paper) -> None:
     assert serious(paper) == [] and EXACTLY not in report(paper) and "command of" not in report(paper)
+
+
+@pytest.mark.parametrize(("ends", "named"), [((0,), True), ((0, 3), True), ((3, 0), False), ((None, 0), False)])
+def test_only_an_undo_that_did_not_go_through_sets_routes_from_the_new_address(
+    paper: Paper, ends: tuple[int | None, ...], named: bool
+) -> None:
+    everything(paper)
+    undone(paper, *ends)
+    assert (f"master1: undo move ran what is not on the page: {ROUTE}" in "\n".join(serious(paper))) is named
 
 
 def less(p: Paper, host: str, line: str) -> None:

@@ -120,11 +120,7 @@ UNDO: dict[str, tuple[Command, ...]] = {
         Command("ip route del ROUTE proto 147"),
         Command("mv {state}/backup {state}/backup.NUMBER"),
     ),
-    # One that is refused sets the routes of its move again.
-    "move": (
-        *COMMANDS["move"],
-        *(Command(c.line.replace("{new}", "{old}")) for c in COMMANDS["move"] if " src " in c.line),
-    ),
+    "move": COMMANDS["move"],
     **{phase: tuple(Command(*line) for line in lines) for phase, lines in (more.UNDO | restore_commands.UNDO).items()},
 }
 
@@ -143,6 +139,14 @@ def exchanged(values: Values) -> Values:
 def matches(phase: str, values: Values, carried_out: str, verb: str = "apply") -> bool:
     """Whether a line of the journal of this host is one of the page's."""
     return any(is_like(command, values, carried_out) for command in of(phase, values, verb))
+
+
+def is_on_the_page(phase: str, values: Values, carried_out: str, verb: str, *, done: bool) -> bool:
+    """The same with the values of the way there. An undo that was not `done` may have set the routes of its `move` again."""
+    if verb != "undo" or phase not in ("move", "leave", "quiesce"):
+        return matches(phase, values, carried_out, verb)
+    again = not done and carried_out.startswith("ip route ") and matches(phase, values, carried_out, verb)
+    return again or matches(phase, exchanged(values), carried_out, verb)
 
 
 def of(phase: str, values: Values, verb: str = "apply") -> tuple[Command, ...]:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.change_folder.rendering.page import values_of
 from etcd_renumber.methods.command import Values, is_like, shown
-from etcd_renumber.methods.commands import exchanged, matches, of
+from etcd_renumber.methods.commands import is_on_the_page, of
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.plan import from_json, moved_before
@@ -21,7 +21,8 @@ def compared(change_json: str, digest: str, ran: list[Ran]) -> tuple[bool, list[
     if change is None or not ran:
         return False, []
     values = {m.name: values_of(change, m) for m in change.cluster.mapping.members}
-    strange = [r for r in ran if r.host in values and not _is_on_the_page(r, values[r.host])]
+    known = [r for r in ran if r.host in values]
+    strange = [r for r in known if not is_on_the_page(r.phase, values[r.host], r.line, r.verb, done=r.done)]
     problems = [
         Problem(
             f"{r.host}: {r.verb} {r.phase} ran what is not on the page: {r.line}",
@@ -43,11 +44,6 @@ def _change(text: str, digest: str) -> Change | None:
     except (Refused, KeyError, TypeError, ValueError):  # of another release
         return None
     return change
-
-
-def _is_on_the_page(ran: Ran, values: Values) -> bool:
-    there = exchanged(values) if ran.verb == "undo" and ran.phase in ("move", "leave", "quiesce") else values
-    return matches(ran.phase, there, ran.line, ran.verb)
 
 
 def _missing(host: str, phase: str, values: Values, ran: list[Ran]) -> list[Problem]:
