@@ -41,6 +41,11 @@ def script(rig: Rig, host: str, *words: str, expect: int = 0) -> Ran:
     return ran
 
 
+def patient(text: str) -> str:
+    """The script for a machine that is busy with other tests."""
+    return text.replace("{1..25}", "{1..250}").replace("read -rt 0.3", "read -rt 1.2")
+
+
 def sums(rig: Rig, host: str) -> str:
     return rig[host].must(["bash", "-c", "find /etc/kubernetes /var/lib/kubelet -type f -exec sha256sum {} + | sort"])
 
@@ -124,8 +129,7 @@ def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
         one.stop_kubelet()
         one.must(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
         waiting = one.start(["/root/kube-apiserver", "100"])
-        text = reconnect_script(made.change.cluster.mapping)
-        one.write_text("/root/reconnect.sh", text.replace("{1..25}", "{1..250}"))  # this machine may be busy
+        one.write_text("/root/reconnect.sh", patient(reconnect_script(made.change.cluster.mapping)))
         assert "master1 on 192.168.100.10: etcd open" in script(rig, "master1", "on").out
         assert waiting.wait(5).exit in (137, -9)
         assert "kill" not in script(rig, "master1", "on").out
@@ -133,6 +137,26 @@ def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
             "/usr/local/sbin/systemctl", "#!/bin/sh\n[ $1 = is-active ] && echo active || echo disabled\n", 0o755
         )
         assert re.findall("restart --no-block (.*)", script(rig, "master1", "on").out) == ["kubelet"]
+
+
+@pytest.mark.full
+def test_an_api_is_open_only_when_it_answers_and_is_waited_for_only_with_a_majority(tmp_path: Path) -> None:
+    """As a kube-apiserver that starts, this one takes three calls without a word."""
+    late = '#!/bin/sh\necho >>/root/calls\n[ "$(wc -l </root/calls)" -gt 3 ] && echo HTTP/1.0 400 || sleep 9\n'
+    made = scenario(tmp_path, hosts(3), ca_pem())
+    text = patient(reconnect_script(made.change.cluster.mapping)).replace("API_PORT=6443", "API_PORT=16443")
+    with Rig(made, "3.5") as rig:
+        rig.everybody_crashes()
+        for name in ("master1", "master2"):
+            rig[name].write_text("/root/api", late, 0o755)
+            api = rig[name].start(["socat", "-d", "-d", "TCP-LISTEN:16443,fork", "EXEC:/root/api"])
+            rig[name].wait_for(lambda api=api: "listening" in api.text, 30, "the API listens")
+            rig[name].write_text("/root/reconnect.sh", text)
+        assert "master1 on 192.168.100.10: etcd open, API waiting" in script(rig, "master1", "on").out
+        assert script(rig, "master2", "on").out.splitlines()[-3:-1] == [
+            "  master1 on 192.168.100.10: etcd open, API waiting",
+            "  master2 on 192.168.100.11: etcd open, API open",
+        ]
 
 
 @pytest.mark.full

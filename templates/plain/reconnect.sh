@@ -1,29 +1,28 @@
 host='' old='' new='' moved='' # the member on this host, none on a worker; OLD NEW of each other one that has left its old address
 
 main() {
-  local entry name address from to unit pid way=() there=0
+  local entry name from to unit pid way=() there=0 running=0
   [[ ${1-} != @(-h|--help|help) ]] || exec sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
   [[ $EUID == 0 ]] || stop 2 "not root: sudo bash reconnect.sh ${1-}"
   find_this_host
   case ${1-status} in
     on) switch_on ;;
     again) find_routes && put_rules ;; # runbook.sh asks for it where etcd here changes its address: kubelet is stopped then
-    off) switch_off ;;
+    off) find_routes && switch_off ;;
     status) printf 'reconnect is %s here\n' "$([[ -n $(ip "-$FAMILY" route show proto "$ROUTES")$(own_on_lo) ]] && echo on || echo off)" ;;
     *) stop 2 "not understood: $*: bash reconnect.sh --help" ;;
   esac
-  [[ ${1-} == @(again|off) ]] || while read -r name address _; do
-    printf '  %s on %s: etcd %s, API %s\n' "$name" "$address" "$(knock "$address" "${PORTS##*,}")" "$(knock "$address" "$API_PORT")"
-  done < <(printf '%s\n' "${MEMBERS[@]}")
+  [[ ${1-} == @(again|off) ]] || for entry in "${MEMBERS[@]}"; do say_what_answers <<<"$entry" & done | sort
 }
+say_what_answers() { read -r name from _ && printf '  %s on %s: etcd %s, API %s\n' "$name" "$from" "$(knock "$from" "${PORTS##*,}")" "$(knock "$from" "$API_PORT")"; }
 stop() { printf 'reconnect.sh: %s\n' "$2" >&2 && exit "$1"; }
 run() { printf '# %s\n' "$*" && "$@"; }
 has() { [[ -n $(ip -o address show to "$1") ]]; }
 pids_of() { pgrep -x --ns 1 --nslist net "$1"; } # none of a container with a network of its own
 own_on_lo() { [[ $old == "$new" ]] || ip -o address show dev lo to "$old"; }
-# knock ADDRESS PORT -- a closed port shows that a host has the address.
-knock() { case $(timeout 2 bash -c "exec 3<>/dev/tcp/$1/$2 && echo open" 2>&1) in open) echo open ;; *refused*) echo closed ;; *) echo silent ;; esac }
-is_there() { [[ $(knock "$1" "${PORTS##*,}")$(knock "$1" "$API_PORT") != silentsilent ]]; } # a firewall may open one of them
+# knock ADDRESS PORT -- closed: a host has the address. waiting: it takes the call and `read` times out, as with an API that starts, or has no etcd.
+knock() { case $(timeout 2 bash -c "exec 3<>/dev/tcp/$1/$2 && echo open && printf 'GET / HTTP/1.0\n\n' >&3 && read -rt 0.3 <&3; echo \$?" 2>&1) in open*142) echo waiting ;; open*) echo open ;; *refused*) echo closed ;; *) echo silent ;; esac }
+is_there() { case $(knock "$1" "${PORTS##*,}") in open) running=$((running + 1)) ;; silent) [[ $(knock "$1" "$API_PORT") != silent ]] ;; esac } # counts etcds, too. A firewall may open one port only
 find_this_host() {
   for entry in "${MEMBERS[@]}"; do read -r host old new <<<"$entry" && ! has "$new" || return 0; done
   for entry in "${MEMBERS[@]}"; do read -r host old _ <<<"$entry" && new=$old && ! has "$old" || return 0; done # it has not moved
@@ -54,11 +53,12 @@ switch_on() {
   for unit in kubelet etcd k3s rke2-server k0scontroller; do
     [[ $unit:$(systemctl is-enabled "$unit" 2>/dev/null):$(systemctl is-active "$unit" 2>/dev/null) != @(kubelet:*:active|*:enabled:!(active)) ]] || run systemctl restart --no-block "$unit" # resets the back-off
   done
-  for _ in {1..25}; do [[ -n $host && $(knock "$old" "${PORTS##*,}") == closed ]] && sleep 0.2 || return 0; done # up to 5 s for etcd here: two that start at once stall each other
+  [[ -n $host ]] && comes_up "${PORTS##*,}" || return 0 # before the next host: two etcds that start at once stall each other
+  [[ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ]] || ((2 * (running + 1) <= ${#MEMBERS[@]})) || comes_up "$API_PORT" || true
 }
+comes_up() { for _ in {1..25}; do [[ $(knock "$old" "$1") == @(closed|waiting) ]] && sleep 0.2 || return 0; done && false; } # PORT of this host: 5 s to open, 12 s to answer. The API can once most etcds run
 find_routes() { for entry in "${MEMBERS[@]}"; do read -r _ from to <<<"$entry" && [[ -z $(ip "-$FAMILY" route show "$from" proto "$ROUTES") ]] || moved+="$from $to"$'\n'; done; }
-switch_off() {
-  find_routes # close translated connections: they would hang. Some kernels cannot
+switch_off() { # first closes translated connections: they would hang. Some kernels cannot
   while read -r from _; do [[ -z $from || -z $(ss -Htn state established dst "$from/$BITS") ]] || run ss -Kt state established dst "$from/$BITS" || true; done <<<"$moved"
   ! nft list table "$IP" "$MARK" &>/dev/null || run nft delete table "$IP" "$MARK"
   remove_by_iptables
