@@ -122,6 +122,23 @@ def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> No
         assert rig["master3"].must(["bash", "-c", LEFT]) == ""
 
 
+def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighbours(tmp_path: Path) -> None:
+    """By its ARP cache it reaches their old addresses, and their calls, which its etcd rejects, look like connections."""
+    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5", method="bridge")
+    with Rig(made, "3.5") as rig:
+        rig.everybody_crashes("master3")
+        rig.follow_the_order(until="master3 reconnect")
+        three = rig["master3"]
+        three.wait_for(lambda: ":2380 " in three.must(["ss", "-Hltn"]), 60, "its etcd listens")
+        for member in made.members[:2]:
+            mac = rig[member.name].must(["cat", "/sys/class/net/eth0/address"]).strip()
+            three.must(["ip", "neigh", "replace", member.old, "lladdr", mac, "dev", "eth0", "nud", "reachable"])
+            rig[member.name].start(["bash", "-c", "while cat </dev/tcp/192.168.100.12/2380; do :; done"])
+        rig.bed.wait_healthy(60)
+        assert "# bash /root/change/reconnect.sh on" in rig.apply("master3", "reconnect").text
+        rig.apply("master1", "preflight")
+
+
 @pytest.mark.chaos
 def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:

@@ -19,8 +19,9 @@ CHANGES = re.compile(
     r"|^sysctl (?!-n )|^ss -\w*K|^openssl .*-out |^sed .*(-i|--in-place)\b|^find .*-(delete|exec)"
     r"|^(?!run ).* member (update|add|remove)"
 )
-# They write into a folder of their own.
+# They write into a folder of their own, or empty a cache of the kernel.
 OWN = {
+    ("forget_neighbours", "ip"),
     ("write_signing_files", "rm"),
     ("write_signing_files", "install"),
     ("main", "install"),

@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 885d99049e03. Do not edit: change the mapping and render again.
+# CHG-1042, digest 4c8368c04708. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=885d99049e03
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=4c8368c04708
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 987ec06bf0c2eb6cdc5a15d2fd0d3a4b3c02c3cd8ff8ba3e73c05b27a8705e56 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 cc8ad83eaa5d940e2b16e96275fbd116c4592ef2909a3ca9c4d7aa6d009f4ed2 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 d71745bcd76fd1d48aff0e96df4f2000ee0060f90af786baad6bfa95691b199e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 3b3b642115637296ff5fb39869214e7cb80cfad1acefe9a303453d14d6ed9350 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 240b167ab3d87ca71e50a7d976841b32e5efcfe096582ef3c9a20b3b0c203116 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 a0b138c18463c63c1fbd4ab52acea5087cce4b69c6df5fabebe04fc1793e54b0 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'
