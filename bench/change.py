@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.bring_up import running
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
 from tests.real import Real, sums
@@ -38,7 +38,7 @@ def measured(version: str, method: str) -> dict[str, str]:
     """Title to cell. Times and failures of the lines count from the first `preflight` on."""
     row = {"Kubernetes": version}
     spec = Spec(version, workers=(worker(1),) if method == "bridge" else ())
-    with tempfile.TemporaryDirectory() as tmp, Cluster(spec) as cluster:
+    with tempfile.TemporaryDirectory() as tmp, running(spec) as cluster:
         real = Real(cluster, Path(tmp), method=method)
         with Load(cluster, pause=PAUSE) as load:
             load.wait_for(200)

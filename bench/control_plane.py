@@ -16,7 +16,7 @@ from pathlib import Path
 
 from bench.change import PAUSE
 from bench.other_ways import article, remove_and_join
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.bring_up import running
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests.real import Real
@@ -55,7 +55,7 @@ def all_are_ready(load: Load) -> bool:
 
 def measured(version: str, way: str) -> Figures:
     """One cluster of its own, one way."""
-    with tempfile.TemporaryDirectory() as tmp, Cluster(Spec(version=version)) as cluster:
+    with tempfile.TemporaryDirectory() as tmp, running(Spec(version=version)) as cluster:
         real = Real(cluster, Path(tmp))
         for member in real.roster:
             real.apply(member.name, "prepare")

@@ -8,9 +8,7 @@ from pathlib import Path
 
 from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
 from etcd_renumber_rehearsal.kubeadm import configs
-from etcd_renumber_rehearsal.kubeadm.cluster import CONFIG, Cluster
-from etcd_renumber_rehearsal.kubeadm.programs import programs_for
-from etcd_renumber_rehearsal.subnets import bits
+from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from tests.real import Real
 
 DATA = "/var/lib/etcd"
@@ -29,7 +27,7 @@ def article(real: Real) -> None:
     for name in names:
         cluster[name].wait_for(lambda n=name: not _running(cluster, n), 120, "etcd and kube-apiserver are gone")  # type: ignore[misc]
     whole = ",".join(f"{m.name}=https://{m.new}:2380" for m in real.roster)
-    tool = programs_for(cluster.spec, print).etcd / "etcdutl"
+    tool = cluster.programs.etcd / "etcdutl"
     for member in real.roster:
         host = cluster[member.name]
         if member.name != names[0]:
@@ -53,14 +51,14 @@ def _running(cluster: Cluster, name: str) -> bool:
 def remove_and_join(real: Real) -> None:
     """As every other guide says it: reset, delete the Node, change the address, join."""
     cluster = real.cluster
+    cluster.upload_certificates()
     for node in cluster.spec.nodes:
         host = cluster[node.name]
         other = next(n.name for n in cluster.spec.nodes if n.name != node.name)
         host.must(["kubeadm", "reset", "--force"], timeout=200)
         gone = cluster.kubectl("delete", "node", node.name, host=other)
         assert gone.exit == 0, gone.text
-        host.remove_address(f"{node.old}/{bits(node.old)}")
-        cluster.ways(host)
+        real.remove_old(node.name)
         moved = replace(node, old=node.new)
-        host.write_text(CONFIG, configs.join(cluster.spec, moved), 0o600)
-        host.must(["kubeadm", "join", "--config", CONFIG, "--ignore-preflight-errors=all"], timeout=300)
+        host.write_text(configs.CONFIG, configs.join(cluster.spec, moved), 0o600)
+        host.must(["kubeadm", "join", "--config", configs.CONFIG, "--ignore-preflight-errors=all"], timeout=300)

@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
 # What the tests need of this machine beside make. Exit 2: something is missing, and one message names all of it.
-# Usage: prerequisites.sh environment|bed|all|real [PYTHON]
+# Usage: prerequisites.sh environment|bed|all [PYTHON]
 #   environment  what `make demo` and `make test` cannot do without
 #   bed          that, and what a change on real etcd in namespaces needs; installs nothing
-#   all          that, and what `make test-all` needs
-#   real         that, and Docker for `make real`
+#   all          that, and what `make test-all`, `make chaos` and `make real` need
 # As root, where there is apt-get, the packages are installed and none of their services is started.
 set -o errexit -o nounset -o pipefail
 
-PATH+=:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/cni # an ordinary user's has none of these
+PATH+=:/usr/local/sbin:/usr/sbin:/sbin # an ordinary user's has none of these
 POLICY=/usr/sbin/policy-rc.d
 FORBID='#!/bin/sh
 # etcd-renumber, while it installs packages
@@ -42,27 +41,15 @@ ssh openssh-client
 ssh-keygen openssh-client
 chromium chromium
 "
-# Used by tests that run only as root, and in CI: sshd on the hosts of a bed, and a real control plane.
+# Used by tests that run only as root, and in CI: sshd on the hosts of a bed, and the image of the lab's nodes.
 ROOTS_TOOLS="
 sshd openssh-server
 sudo sudo
-containerd containerd
-ctr containerd
-runc runc
-host-local containernetworking-plugins
-haproxy haproxy
-conntrack conntrack
-ebtables ebtables
-ethtool ethtool
-socat socat
+debootstrap debootstrap
 "
 # Package and service: one that is new here is not started at the next boot either.
 SERVICES="
 openssh-server ssh
-containerd containerd
-haproxy haproxy
-docker.io docker.service
-docker.io docker.socket
 "
 
 missing=() packages=() too_old=''
@@ -106,13 +93,12 @@ look() {
   if [[ $1 != environment ]]; then
     look_for_tools "$BED_TOOLS"
   fi
-  if [[ $1 == all || $1 == real ]]; then
+  if [[ $1 == all ]]; then
     look_for_tools "$TOOLS"
     if ((EUID == 0)) || [[ -n ${CI-} ]]; then
       look_for_tools "$ROOTS_TOOLS"
     fi
   fi
-  [[ $1 != real ]] || look_for_tools 'dockerd docker.io'
 }
 
 # invoke-rc.d asks this program, as in an image of a container: 101 is "do not". An existing one is somebody's own.

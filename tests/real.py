@@ -10,11 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber_rehearsal import subnets
+from etcd_renumber_rehearsal.control_plane.cluster_replica import ClusterReplica
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
+from etcd_renumber_rehearsal.kubeadm.bring_up import running
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
-from etcd_renumber_rehearsal.replica import FOLDER, Replica
+from etcd_renumber_rehearsal.replica import FOLDER
 from etcd_renumber_rehearsal.testbed.process import Ran
 from tests.kills import killed_at_every_command
 from tests.on_the_page import strange
@@ -28,17 +30,32 @@ STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Three masters behind a load balancer; `SPEC` in the test file, or its parameter, asks for another one."""
-    if os.geteuid():
-        pytest.skip("a real control plane needs root: cgroups, containers and their mounts")
-    with Cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", Spec(NOW))) as made:
+    with lab_cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", Spec(NOW))) as made:
         yield made
+
+
+@contextmanager
+def lab_cluster(spec: Spec) -> Iterator[Cluster]:
+    """Provide a cluster for one test. It is booted from the cache if an earlier test has saved this topology."""
+    if os.geteuid():
+        pytest.skip("a lab cluster needs root: its nodes mount file systems and create cgroups")
+    with running(spec, print) as made:
+        yield made
+
+
+def on_workstation(cluster: Cluster, directory: Path, *words: object) -> str:
+    """Run a command in this directory with ssh access to the nodes, and return its output. It must succeed."""
+    ran = cluster.workstation.run(["env", "--chdir", directory, *words])
+    assert ran.exit == 0, f"{words}: exit {ran.exit}\n{ran.text[-8000:]}"
+    return ran.text
 
 
 def named(spec: Spec) -> str:
     """For a test's name."""
     without = "" if spec.node_ip else ", no --node-ip"
     apart = f", etcd on {len(spec.etcd_hosts)} of its own" if spec.etcd_hosts else ""
-    return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{without}{apart}"
+    service = ", etcd as a service" if spec.etcd_service else ""
+    return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{without}{apart}{service}"
 
 
 def sums(cluster: Cluster) -> set[tuple[str, str]]:
@@ -51,7 +68,7 @@ def sums(cluster: Cluster) -> set[tuple[str, str]]:
 ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD)], indirect=True, ids=named)
 
 
-class Real(Replica):
+class Real(ClusterReplica):
     """A change of a real cluster, from its own facts through the tool's own functions, its folders on the hosts.
 
     `told` is what the hosts were told, in order: "HOST VERB PHASE", when that began on the monotonic clock, what came of it.
@@ -64,15 +81,10 @@ class Real(Replica):
             mapping = {"apiservers": [{"name": n.name, "address": str(n.old)} for n in cluster.spec.nodes]} | mapping
         made = rendered(tmp, members, {}, **mapping)
         given = made.change.cluster.mapping
-        super().__init__(
-            made.change,
-            made.folder,
-            cluster,
-            subnets.bits,
-            ways=cluster.ways,
-            workers=[one.name for one in (*given.workers, *(given.apiservers or ()))],
-        )  # type: ignore[arg-type]
-        self.cluster, self.state = cluster, made.state
+        workers = [one.name for one in (*given.workers, *(given.apiservers or ()))]
+        super().__init__(made.change, made.folder, cluster, workers)
+        self.state = made.state
+        self.last_removal = time.monotonic()
         self.told: list[tuple[str, float, Ran]] = []
         for name in (*(m.name for m in self.roster), *self.workers):
             cluster[name].run(["rm", "-rf", FOLDER])
@@ -126,14 +138,11 @@ class Real(Replica):
             self.say(host, "verify", self.proof)
         super().person(host, action)
 
-    # --- the power ---
-
-    def reboot(self, *hosts: str) -> None:
-        """Killed, and switched on again: containerd and kubelet start, as enabled units do."""
-        for host in hosts:
-            self[host].down()
-        for host in hosts:
-            self[host].up()
+    def heard(self, host: str, phase: str, ran: Ran) -> None:
+        """These phases remove the last traces of an old address: one on lo, its routes, or reconnect's NAT."""
+        super().heard(host, phase, ran)
+        if phase in ("release", "finish", "reopen"):
+            self.last_removal = time.monotonic()
 
     # --- kills ---
 
@@ -156,7 +165,10 @@ class Real(Replica):
 
 @contextmanager
 def under_load(cluster: Cluster, tmp: Path, until: str) -> Iterator[tuple[Real, Load]]:
-    """Everything before that line is done, under a load that lasts as long as the block; nothing acknowledged is lost in it."""
+    """Everything before that line is done, under a load that lasts as long as the block; no write is lost.
+
+    The cluster must then pass the acceptance check, in the middle of its change.
+    """
     real = Real(cluster, tmp)
     with Load(cluster) as load:
         real.follow_the_order(until=until)
@@ -164,3 +176,4 @@ def under_load(cluster: Cluster, tmp: Path, until: str) -> Iterator[tuple[Real, 
         load.wait_for(100)
     print(load.summary())
     assert load.lost() == []
+    accept(cluster)

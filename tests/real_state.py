@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 
 from etcd_renumber_rehearsal.kubeadm.cluster import ADMIN, Cluster
+from etcd_renumber_rehearsal.replica import Replica
 from tests.real import Real
 
 LEASES = ("kube-controller-manager", "kube-scheduler")
@@ -133,7 +134,7 @@ def objects_with_old(cluster: Cluster) -> list[str]:
 def a_virtual_ip_pod_runs(cluster: Cluster, name: str) -> None:
     """On this host, beside the static pods of kubeadm."""
     node = next(n for n in cluster.spec.nodes if n.name == name)
-    image = next(ref for ref in cluster.programs.images if "/kube-proxy:" in ref)
+    image = cluster.programs.pause
     text = VIRTUAL_IP.format(image=image, address=node.old)
     cluster[name].write_text(f"{MANIFESTS}/kube-vip.yaml", text, 0o600)
     virtual_ip_pod_has(cluster, name, str(node.old))
@@ -149,7 +150,7 @@ def virtual_ip_pod_has(cluster: Cluster, name: str, address: str) -> None:
     wait_for(f"kube-vip with {address}", 60, lambda: said() == [f"bgp_routerid={address}"], lambda: str(said()))
 
 
-def no_draft_is_left(real: Real) -> None:
+def no_draft_is_left(real: Replica) -> None:
     for member in real.roster:
         ran = real[member.name].run(["bash", "-c", "find / -xdev -name '.*.etcd-renumber*' 2>/dev/null"])
         assert ran.out == ""
@@ -180,7 +181,7 @@ def a_node_can_be_drained(cluster: Cluster, name: str, deployment: str = "web") 
 
 
 def kubeadm_works(cluster: Cluster, name: str) -> None:
-    """Certificates asked for and renewed, an upgrade planned. CoreDNS is not in these clusters: kubeadm is told."""
+    """kubeadm checks and renews the certificates, and plans an upgrade."""
     for words in (
         ["certs", "check-expiration"],
         ["certs", "renew", "all"],
@@ -190,7 +191,7 @@ def kubeadm_works(cluster: Cluster, name: str) -> None:
         assert ran.exit == 0, f"kubeadm {' '.join(words)}: exit {ran.exit}\n{ran.text}"
 
 
-def the_change_is_whole(cluster: Cluster, real: Real) -> None:
+def the_change_is_whole(cluster: Cluster, real: Replica) -> None:
     """On new addresses only, and whoever must renew a Lease does."""
     assert real.old_connections() == []
     leases_are_renewed(cluster)
@@ -207,6 +208,7 @@ def its_owner_works(cluster: Cluster, drained: str = "") -> None:
         a_node_can_be_drained(cluster, drained)
     kubeadm_works(cluster, drained or cluster.spec.nodes[0].name)
     for further in cluster.spec.joining:
+        cluster.upload_certificates()
         cluster.join(further)
         cluster.wait_ready([n.name for n in (*cluster.spec.nodes, further)])
         if not cluster.spec.etcd_hosts:
@@ -214,7 +216,7 @@ def its_owner_works(cluster: Cluster, drained: str = "") -> None:
 
 
 def old_addresses_are_off(cluster: Cluster, real: Real, seconds: float = 120) -> None:
-    """For that long, with Leases renewed at its end as at its beginning."""
+    """The Leases are still renewed this long after the last old address was removed."""
     assert not [m.name for m in real.roster if real.has(m.name, m.old)]
-    time.sleep(seconds)
+    time.sleep(max(0.0, real.last_removal + seconds - time.monotonic()))
     leases_are_renewed(cluster)

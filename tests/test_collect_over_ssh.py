@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -10,11 +12,14 @@ import pytest
 from etcd_renumber.inputs.collect import flags_of_etcd, unpacked
 from etcd_renumber.model.about_host import about_host
 from etcd_renumber.model.assets import template
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm import manual_steps
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
+from etcd_renumber_rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from tests import real_state as state
 from tests import unit_shapes
+from tests.real import lab_cluster, on_workstation
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, rendered, scenario
 from tests.ssh import ADMIN, AS_ROOT, JUMP, at_desk, serve, ssh_config
@@ -46,16 +51,14 @@ esac
 """
 
 
-def as_readme_says(bed, desk, tmp: Path, *commands: str) -> None:
-    (keys := tmp / "keys").mkdir()
+def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp: Path, *commands: str) -> None:
+    """`operator` runs a command in `tmp`, with ssh access to the hosts, and returns its output."""
     secrets = [CANARY]
     for host in hosts(3):
-        serve(bed[host.name], keys)
         bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
         bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
         secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].must(["bash", "-c", PLANT]))
-    config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
-    at_desk(desk, config, "etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
+    operator("etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
     brought = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
     assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]
     said = (tmp / "prod/facts/master2/host.txt").read_text()
@@ -66,20 +69,24 @@ def as_readme_says(bed, desk, tmp: Path, *commands: str) -> None:
     assert about.reached == "192.168.100.11" and about.etcd.startswith("3.") and about.servers and about.data
     assert re.search(r"certificate\t.*peer.crt\t.*192.168.100.11", said) and "route\t192.168.100.0/24" in said
 
-    (tmp / "hook").write_text(HOOK)  # the network people
     mapping = tmp / "prod/mapping.yaml"
     text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())
-    mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: sh {tmp}/hook\n")
-    assert "warning" not in at_desk(desk, config, "etcd-renumber", "render", "prod")
+    mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {address_command}\n")
+    assert "warning" not in operator("etcd-renumber", "render", "prod")
     for command in commands:
-        at_desk(desk, config, "etcd-renumber", command, "out/prod")
-    at_desk(desk, config, "bash", "out/prod/run.sh", "apply", "--yes", "--wait", "120")
-    at_desk(desk, config, "etcd-renumber", "report", "out/prod")
+        operator("etcd-renumber", command, "out/prod")
+    operator("bash", "out/prod/run.sh", "apply", "--yes", "--wait", "120")
+    operator("etcd-renumber", "report", "out/prod")
 
 
 def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra=[JUMP], wide=True) as rig:
-        as_readme_says(rig, rig["jump"], tmp_path, "review")
+        (keys := tmp_path / "keys").mkdir()
+        for host in hosts(3):
+            serve(rig[host.name], keys)
+        config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
+        (tmp_path / "hook").write_text(HOOK)
+        as_readme_says(rig, partial(at_desk, rig["jump"], config), f"sh {tmp_path}/hook", tmp_path, "review")
         assert {name: m[1:] for name, m in rig.members("master1").items()} == rig.urls("new")
         rig["master2"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
         rig["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")
@@ -93,14 +100,18 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
 
 @pytest.mark.real
 def test_a_real_control_plane_from_collect_to_the_report(tmp_path: Path) -> None:
-    with Cluster(Spec(NOW)) as cluster:
+    with lab_cluster(Spec(NOW)) as cluster:
         with Load(cluster) as load:
-            as_readme_says(cluster, cluster.balancer, tmp_path, "review", "rehearse")
+            operator = partial(on_workstation, cluster, tmp_path)
+            as_readme_says(cluster, operator, ADDRESS_COMMAND, tmp_path, "review", "rehearse")
             load.wait_for(100)
         print(load.summary())
         assert load.lost() == []
         state.nodes_have(cluster, "new")
+        for node in cluster.spec.nodes:
+            manual_steps.restart_flannel(cluster, node.name)
         state.its_owner_works(cluster)
+        accept(cluster)
 
 
 @pytest.mark.parametrize("shape", unit_shapes.SHAPES)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -18,7 +19,6 @@ from etcd_renumber_rehearsal.control_plane import seen
 from etcd_renumber_rehearsal.control_plane.clock import bar
 from etcd_renumber_rehearsal.control_plane.said import unlike
 from etcd_renumber_rehearsal.control_plane.wanted import Wanted
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Node, Spec
 from etcd_renumber_rehearsal.replica_hosts import NOT_SHOWN, in_words
@@ -34,7 +34,7 @@ PLANE = ControlPlane(
     kubernetes="1.24.3", own_bytes=True, endpoint="api.cluster.test:6443", acked=9000, failed=3, timeouts=0, refused=2,
     lost_count=0, gap=0.21, gap_at=12.0, hosts=(HostSeen("master1", (8.5,), (2.1,), "192.168.110.10"),),
     leases=(Lease("kube-scheduler", 40, 12.0, True), Lease("master1", 9, 10.1, False)),
-    left=("ConfigMap kube-system/kubeadm-config",), unlike=("kube-proxy and CoreDNS: pods that only wait, or none",),
+    left=("ConfigMap kube-system/kubeadm-config",), unlike=("the pod network is flannel",),
 )  # fmt: skip
 LINE = Done(10, "master1", "phase", "move", 10.0, 9.0, gap=0.4, acked=90, term=3, api_gap=0.21, api_away=8.5)
 
@@ -80,7 +80,7 @@ def test_the_rehearsal_with_stand_ins_says_what_it_has_not_shown(planned: Scenar
 
 def load() -> Load:
     nodes = tuple(Node(f"m{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n}")) for n in (1, 2, 3))
-    made = Load(Cluster(Spec(nodes=nodes)))
+    made = Load(SimpleNamespace(spec=Spec(nodes=nodes)))
     made.began, made.stopped = 10.0, 30.0
     made.acked = [("a", 11.0), ("b", 29.0)]
     return made

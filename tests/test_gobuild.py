@@ -179,13 +179,23 @@ def test_the_numbers_of_a_version(said: str) -> None:
     assert toolchain.numbers("go1.26.0") < toolchain.numbers(said) == (1, 26, 8) < toolchain.numbers("go1.27")
 
 
-KUBERNETES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubeadm", "kubectl", "kubelet")
+KUBERNETES = (
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-proxy",
+    "kube-scheduler",
+    "kubeadm",
+    "kubectl",
+    "kubelet",
+)
 NAMES = {
     "cri-tools": ("crictl",),
     "etcd-3.6": ("etcd", "etcdctl", "etcdutl"),
     "etcd-3.7": ("etcd", "etcdctl", "etcdutl"),
+    "flannel": ("flannel",),
     "kubernetes-1.37.2": KUBERNETES,
     "pause": ("pause",),
+    "probe": ("probe",),
 }
 
 

@@ -1,13 +1,14 @@
 """The figures that come out of what writers and watcher said."""
 
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from types import SimpleNamespace
+
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 
 
 def load() -> Load:
     """From 10 to 20 s, acknowledged at 11, 12, 12.5 and 16."""
-    made = Load(Cluster(Spec()))
+    made = Load(SimpleNamespace(spec=Spec()))
     made.began, made.stopped = 10.0, 20.0
     made.acked = [("a", 11.0), ("c", 12.5), ("b", 12.0), ("d", 16.0)]
     return made

@@ -9,7 +9,8 @@ import pytest
 import yaml
 
 from etcd_renumber.model.errors import Refused
-from etcd_renumber_rehearsal.kubeadm import configs, files, holder, places
+from etcd_renumber_rehearsal.kubeadm import configs, endpoint, external, files, netplan, requirements
+from etcd_renumber_rehearsal.kubeadm import spec as specs
 from etcd_renumber_rehearsal.kubeadm.spec import Node, Spec, usual
 
 TODAY, OLDEST = Spec(), Spec(version="1.24.3")
@@ -35,15 +36,15 @@ def test_flags_have_the_form_that_the_version_wants(spec: Spec, version: str, fl
 
 
 @pytest.mark.parametrize(
-    "endpoint, wanted, who",
+    "kind, wanted, who",
     [
         ("lb", "api.cluster.test:6443", "192.168.100.254"),
         ("dns", "master1.cluster.test:6443", "192.168.100.10"),
         ("none", "", ""),
     ],
 )
-def test_an_endpoint_has_a_name_and_everybody_knows_it(endpoint: Any, wanted: str, who: str) -> None:
-    spec = replace(TODAY, endpoint=endpoint)
+def test_an_endpoint_has_a_name_and_everybody_knows_it(kind: Any, wanted: str, who: str) -> None:
+    spec = replace(TODAY, endpoint=kind)
     said = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]
     assert said.get("controlPlaneEndpoint", "") == wanted
     known = files.hosts(spec.known_as())
@@ -65,7 +66,7 @@ def test_a_users_flags_reach_their_component_and_no_other() -> None:
 
 
 def test_the_balancer_has_both_addresses_of_every_host_and_its_own_in_each_network() -> None:
-    text = files.haproxy(replace(TODAY, joining=usual(4, 4)))
+    text = endpoint.external_haproxy(replace(TODAY, joining=usual(4, 4)))
     assert text.count(" check\n") == 8
     for line in (
         "bind 192.168.100.254:6443",
@@ -83,10 +84,35 @@ def test_the_balancers_address_is_nobody_elses() -> None:
 
 def test_a_cluster_in_a_file_is_the_same_cluster() -> None:
     spec = Spec("1.24.3", usual(1, 1), usual(2, 2), "none", node_ip=False, arguments={"etcd": {"name": "x"}})
-    assert holder._spec(holder._words(spec)) == spec
+    for one in (spec, replace(spec, etcd_hosts=specs.etcd_hosts(), etcd_service=True, docker=True)):
+        assert specs.from_json(specs.to_json(one)) == one
+
+
+def test_the_gateway_and_the_vip_avoid_the_addresses_of_nodes() -> None:
+    nodes = tuple(Node(f"n{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n + 1}")) for n in range(1, 5))
+    spec = Spec(nodes=nodes, endpoint="vip")
+    assert spec.gateways == ["192.0.2.5/24", "198.51.100.1/24"]
+    assert spec.control_plane_endpoint == "192.0.2.6:8443"
+
+
+def test_the_default_route_follows_the_first_address() -> None:
+    both = ["192.168.100.10/24", "192.168.110.10/24"]
+    assert netplan.default_gateway(both, TODAY.gateways) == "192.168.100.1"
+    assert netplan.default_gateway(both[1:], TODAY.gateways) == "192.168.110.1"
+    assert netplan.default_gateway([], TODAY.gateways) == ""
+    assert netplan.addresses(netplan.render(both, "192.168.100.1")) == both
+
+
+def test_kubeadm_treats_an_etcd_service_on_its_own_nodes_as_external() -> None:
+    spec = replace(TODAY, etcd_service=True)
+    etcd = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]["etcd"]
+    assert etcd["external"]["endpoints"] == [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
+    assert (
+        "ETCD_LISTEN_PEER_URLS=https://192.168.100.11:2380\n" in external.service_files(spec, spec.nodes[1])["etcd.env"]
+    )
 
 
 def test_an_ordinary_user_is_told_that_it_takes_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match="needs root, this is user 1000"):
-        places.may()
+        requirements.check()

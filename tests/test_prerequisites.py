@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber_rehearsal.kubeadm import places
+from etcd_renumber_rehearsal.kubeadm import requirements
 from etcd_renumber_rehearsal.testbed import namespaces
 from tests.conftest import ROOT, none_left_out
 
@@ -26,7 +26,7 @@ POLICY = "/usr/sbin/policy-rc.d"
 # In a mount namespace of its own: nothing of this machine's is found, and its policy is not touched.
 MOUNT = shutil.which("mount") or "/usr/bin/mount"
 HIDDEN = (
-    "for folder in /usr/sbin /usr/local/sbin /usr/lib/cni; do "
+    "for folder in /usr/sbin /usr/local/sbin; do "
     f"[[ ! -d $folder ]] || {MOUNT} -t tmpfs tmpfs $folder || exit 99; done; "
     "[[ $(echo /usr/sbin/*) == '/usr/sbin/*' ]] || exit 99; "
 )
@@ -115,15 +115,15 @@ def test_where_nothing_is_missing_nothing_is_said_and_nothing_done(tmp_path: Pat
 
 
 def test_as_root_all_that_is_missing_is_installed_at_once_and_no_service_starts(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("socat", "haproxy", "ip", "ss", "venv"))
+    machine = Machine(tmp_path, ("sshd", "debootstrap", "ip", "ss", "venv"))
     ran = machine.run()
     assert ran.returncode == 0, ran.stderr
     assert machine.log == [
         "apt-get --quiet update ",
-        f"{INSTALL} python3-venv iproute2 haproxy socat 101",
-        "systemctl disable haproxy",
+        f"{INSTALL} python3-venv iproute2 openssh-server debootstrap 101",
+        "systemctl disable ssh",
     ]
-    assert ran.stdout == "not on this machine, apt-get installs: python3-venv iproute2 haproxy socat\n"
+    assert ran.stdout == "not on this machine, apt-get installs: python3-venv iproute2 openssh-server debootstrap\n"
     assert machine.run().returncode == 0 and len(machine.log) == 3
 
 
@@ -131,14 +131,14 @@ def test_as_root_all_that_is_missing_is_installed_at_once_and_no_service_starts(
 def test_a_policy_of_somebody_else_stays_and_one_that_a_killed_run_left_goes(
     tmp_path: Path, before: str, after: str
 ) -> None:
-    ran = Machine(tmp_path, ("socat",), before=before).run()
-    assert (ran.returncode, ran.stdout.partition("socat\n")[2]) == (0, after)
+    ran = Machine(tmp_path, ("debootstrap",), before=before).run()
+    assert (ran.returncode, ran.stdout.partition("debootstrap\n")[2]) == (0, after)
 
 
 def test_an_archive_that_does_not_answer_is_no_reason_to_stop(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("socat",), update=100)
+    machine = Machine(tmp_path, ("debootstrap",), update=100)
     assert machine.run().returncode == 0
-    assert machine.log[1:] == [f"{INSTALL} socat 101"]
+    assert machine.log[1:] == [f"{INSTALL} debootstrap 101"]
 
 
 CANNOT = {
@@ -171,10 +171,10 @@ def test_tools_of_roots_tests_are_asked_of_root_and_in_ci(tmp_path: Path) -> Non
 
 
 def test_a_python_that_is_too_old_is_said_with_all_the_rest_and_nothing_is_installed(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("socat",), python="3.9")
+    machine = Machine(tmp_path, ("debootstrap",), python="3.9")
     ran = machine.run()
     assert (ran.returncode, machine.log) == (2, [])
-    wanted = "not on this machine: python3 3.10 or newer (this one is 3.9.0; another: make PYTHON=...), socat (socat)\n"
+    wanted = "not on this machine: python3 3.10 or newer (this one is 3.9.0; another: make PYTHON=...), debootstrap (debootstrap)\n"
     assert ran.stderr.startswith(wanted)
 
 
@@ -216,7 +216,7 @@ def test_make_test_all_ends_with_2_before_it_makes_anything(tmp_path: Path) -> N
 
 def test_every_tool_of_a_bed_and_of_a_real_control_plane_is_asked_for() -> None:
     assert {*namespaces.NEEDED} - {*TOOLS} == {"pivot_root"}  # of util-linux, as unshare
-    assert {*places.TOOLS.items()} - {*TOOLS.items()} == set()
+    assert {*requirements.PROGRAMS.items()} - {*TOOLS.items()} == {("pivot_root", "util-linux")}
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("true", "failed"), ("", "skipped")])

@@ -7,18 +7,16 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
-from etcd_renumber_rehearsal.replica import FOLDER
 from tests import real_state as state
 from tests.real import Real, cluster, named, sums  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
 
-SHAPES = [
-    pytest.param(Spec(NOW, workers=(worker(1),)), marks=pytest.mark.sample),
-    pytest.param(Spec(OLD, workers=(worker(1),)), marks=pytest.mark.real),
-]
+pytestmark = pytest.mark.real
+SHAPES = [Spec(version, workers=(worker(1),)) for version in (NOW, OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
@@ -35,8 +33,7 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tm
         first = load.acked[known][1]
         assert sums(cluster) == untouched
         real.follow_the_order(start="master1 preflight", until="master2 move")
-        cluster["master2"].must(["bash", f"{FOLDER}/reconnect.sh", "off"])  # a real reboot does so
-        real.reboot("master2")
+        cluster.reboot("master2")
         real.apply("master2", "reconnect")
         real.follow_the_order(start="master2 move")
         load.wait_for(100)
@@ -45,13 +42,13 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tm
     assert load.lost() == []
     assert {name: m[0] for name, m in real.members("master1").items()} == {name: m[0] for name, m in before.items()}
     state.the_change_is_whole(cluster, real)
-    state.old_addresses_are_off(cluster, real, seconds=60)
     cluster.wait_ready(["worker1"])
     state.a_deployment_gets_its_pods(cluster)
     state.kubeadm_works(cluster, "master1")
+    state.old_addresses_are_off(cluster, real, seconds=60)
+    accept(cluster)
 
 
-@pytest.mark.real
 @pytest.mark.parametrize(
     "cluster", [Spec(NOW, nodes=usual(1, 1), workers=(worker(1),), endpoint="none")], indirect=True, ids=named
 )
@@ -74,3 +71,4 @@ def test_a_worker_that_calls_the_old_address_of_its_master_comes_back(cluster: C
     at.must(["bash", "/root/reconnect.sh", "off"])
     state.leases_are_renewed(cluster)
     assert f"server: https://{new}:6443" in at.read_text("/etc/kubernetes/kubelet.conf")
+    accept(cluster)

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests import real_state as state
-from tests.real import Real
+from tests.real import Real, lab_cluster
 
 pytestmark = pytest.mark.real
 SPEC = Spec(version="1.20.3", docker=True)
@@ -18,7 +18,7 @@ SPEC = Spec(version="1.20.3", docker=True)
 
 @pytest.mark.parametrize("method", ["rolling", "restore"])
 def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
-    with Cluster(SPEC) as cluster:
+    with lab_cluster(SPEC) as cluster:
         real = Real(cluster, tmp_path, method=method, objects="kubeadm")
         with Load(cluster) as load:
             load.wait_for(100)
@@ -38,6 +38,7 @@ def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
         print(load.summary(), real.seconds(), sep="\n")
         assert load.lost() == []
         state.the_change_is_whole(cluster, real)
-        state.old_addresses_are_off(cluster, real)
         state.a_deployment_gets_its_pods(cluster)
         state.kubeadm_works(cluster, "master1")
+        state.old_addresses_are_off(cluster, real)
+        accept(cluster)

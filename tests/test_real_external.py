@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, etcd_hosts, staying
@@ -86,5 +87,6 @@ def test_the_members_move_and_the_api_is_never_away(cluster: Cluster, tmp_path: 
     assert state.files_with(cluster, "old") == []
     state.no_draft_is_left(real)
     assert state.objects_with_old(cluster) == []
-    state.old_addresses_are_off(cluster, real)
     state.its_owner_works(cluster)
+    state.old_addresses_are_off(cluster, real)
+    accept(cluster)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
@@ -57,7 +58,7 @@ def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_pa
     assert all(count > 0 for what, count in met.items() if not what.endswith(MAY_ONLY_LOOK)), met
     state.leases_are_renewed(cluster, A_MINUTE)
     state.the_change_is_whole(cluster, real)
-    state.a_deployment_gets_its_pods(cluster)
+    accept(cluster)
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
@@ -81,3 +82,4 @@ def test_restore_goes_on_after_each_and_goes_back(cluster: Cluster, tmp_path: Pa
     state.the_change_is_whole(cluster, real)
     assert cluster.kubectl("scale", "deployment", "web", "--replicas=5").exit == 0
     state.pods_are_ready(cluster, 5)
+    accept(cluster)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from tests import real_state as state
@@ -18,9 +19,12 @@ OLD, NEW = str(SPEC.nodes[0].old), str(SPEC.nodes[0].new)
 FLAGS, CONFIG = "/etc/kubernetes/kubelet.env", "/etc/kubernetes/kubelet-config.yaml"
 UNIT = f"""[Service]
 EnvironmentFile=-{FLAGS}
-ExecStart=/usr/local/bin/kubelet $KUBELET_ADDRESS $KUBELET_ARGS
+ExecStart=/usr/bin/kubelet $KUBELET_ADDRESS $KUBELET_ARGS
 Restart=always
 RestartSec=10
+
+[Install]
+WantedBy=multi-user.target
 """
 ENV = f"""KUBELET_ADDRESS="--node-ip={OLD}"
 KUBELET_ARGS="--config={CONFIG} --kubeconfig=/etc/kubernetes/kubelet.conf"
@@ -33,7 +37,7 @@ def test_its_kubelet_follows_and_goes_back(cluster: Cluster, tmp_path: Path) -> 
     for path, text in {**files, "/etc/systemd/system/kubelet.service": UNIT}.items():
         host.write_text(path, text)
     host.must(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
-    host.must(["bash", "-c", "systemctl daemon-reload && systemctl restart kubelet"])
+    host.must(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
     real = Real(cluster, tmp_path)
     real.follow_the_order(until="master1 remove")
     real.undo("master1", "move")
@@ -42,4 +46,4 @@ def test_its_kubelet_follows_and_goes_back(cluster: Cluster, tmp_path: Path) -> 
     assert {path: host.read_text(path) for path in files} == {p: text.replace(OLD, NEW) for p, text in files.items()}
     assert f"{NEW}:10250" in host.must(["ss", "-Hltn"])
     state.the_change_is_whole(cluster, real)
-    state.a_deployment_gets_its_pods(cluster)
+    accept(cluster)

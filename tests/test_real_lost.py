@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
-from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
 
@@ -53,13 +53,11 @@ def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path
     cluster.wait_ready(names)
     cluster.wait_healthy(120)
     assert len(real.members("master1")) == len(names)
-    state.a_deployment_gets_its_pods(cluster)
+    accept(cluster)
 
 
 def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
     new = {m.name: str(m.new) for m in real.roster}
-    for name, way in (("master1", "master2"), (host, "master1")):  # without a default route kubeadm knows no address
-        real[name].run(["ip", "route", "add", "default", "via", new[way]])
     typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[2:]]).replace("NAME", host)
     typed = typed.replace(
         "kubectl delete", "until kubectl get nodes; do sleep 1; done\nkubectl delete"

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
@@ -56,8 +57,9 @@ def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: Cluster,
         said = real.undo(member.name, "move", expect=3)
         assert "first: bash runbook.sh undo " in said.text and commands(said) == []
     state.the_change_is_whole(cluster, real)
-    state.old_addresses_are_off(cluster, real)
     state.its_owner_works(cluster)  # renews all certificates of master1, which keeps the SANs that are there
     for name in ("apiserver", "etcd/server", "etcd/peer"):
         words = ["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", f"/etc/kubernetes/pki/{name}.crt"]
         assert re.findall(ADDRESS, real["master1"].must(words)) == [str(real.member("master1").new)], name
+    state.old_addresses_are_off(cluster, real)
+    accept(cluster)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Node, Spec, worker
-from etcd_renumber_rehearsal.testbed.host import Host
 from tests import real_state as state
 from tests.real import Real, cluster, named, sums  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
@@ -55,30 +55,18 @@ def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
     assert load.lost() == []
     state.the_change_is_whole(cluster, real)
     cluster.wait_ready([host.name for host in hosts])
-    state.a_deployment_gets_its_pods(cluster)
-
-
-def by_the_router(host: Host) -> None:
-    """The balancer has an address in every subnet: all else is behind it."""
-    own = host.must(["ip", "-4", "-o", "address", "show", "eth0"]).split()[3]
-    host.must(["ip", "route", "flush", "proto", "static"])
-    host.must(["ip", "route", "replace", "default", "via", own.rpartition(".")[0] + ".254"])
+    accept(cluster)
 
 
 @on(Spec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
 def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
     """And `on` of one host, killed after each of its commands, with `off` before each."""
-    router, three = cluster.balancer, cluster["master3"]
-    assert router
-    for key, value in (("ip_forward", "1"), ("conf.all.send_redirects", "0"), ("conf.eth0.send_redirects", "0")):
-        router.sysctl(f"net.ipv4.{key}", value)
+    three = cluster["master3"]
     for host in cluster.hosts.values():
         host.write_text("/usr/local/sbin/nft", "#!/bin/sh\nexit 1\n", 0o755)
-        by_the_router(host)
     real = Real(cluster, tmp_path, method="bridge")
-    real.ways = lambda host: by_the_router(host) if real.has(host.name, real.member(host.name).new) else None
     with reconnected(real, lambda: real.everybody_moves(crash=True)):
-        assert " via 192.168.113.254 " in three.must(["ip", "route", "get", "192.168.100.11"])
+        assert " via 192.168.113.1 " in three.must(["ip", "route", "get", "192.168.100.11"])
         assert "etcd_renumber" in three.must(["iptables", "-w", "-t", "nat", "-S"])
         after, killed = 0, True
         while killed:
@@ -95,9 +83,8 @@ def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: Cluster, tm
 
 @on(Spec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
 def test_five_hosts_in_their_old_subnet_where_an_old_address_is_taken(cluster: Cluster, tmp_path: Path) -> None:  # noqa: F811
-    """The balancer takes that of master1."""
-    real, stranger = Real(cluster, tmp_path, method="bridge"), cluster.balancer
-    assert stranger
+    """The gateway takes that of master1."""
+    real, stranger = Real(cluster, tmp_path, method="bridge"), cluster.gateway
 
     def die() -> None:
         real.everybody_moves(crash=True)

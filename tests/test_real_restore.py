@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import shutil
 import time
 from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests import real_state as state
-from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
+from tests.real import Real, cluster, lab_cluster, named  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
 
 pytestmark = pytest.mark.real
@@ -39,17 +41,18 @@ def test_nothing_of_before_the_snapshot_is_lost(cluster: Cluster, tmp_path: Path
     print(load.summary(), real.seconds(), sep="\n")
     assert load.lost() == []
     state.the_change_is_whole(cluster, real)
-    state.old_addresses_are_off(cluster, real)
     scaled = cluster.kubectl("scale", "deployment", "web", "--replicas=5")
     assert scaled.exit == 0, scaled.text
     state.pods_are_ready(cluster, 5)
     state.kubeadm_works(cluster, "master1")
+    state.old_addresses_are_off(cluster, real)
+    accept(cluster)
 
 
 @pytest.mark.parametrize("version", [NOW, OLD])
 def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path: Path) -> None:
     """Two of three disks are lost under load. What that host did not yet know to be committed may be missing."""
-    with Cluster(Spec(version)) as made:
+    with lab_cluster(Spec(version)) as made:
         real = Real(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
         with Load(made) as load:
             load.wait_for(200, 120)
@@ -58,9 +61,10 @@ def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path
                 host.down()
             load.tell("pause")
             for host in lost:
-                host.must(["mkdir", f"{state.MANIFESTS}.stopped"])  # as RUNBOOK.md says
-                host.must(["mv", f"{state.MANIFESTS}/etcd.yaml", f"{state.MANIFESTS}.stopped/"])
-                host.must(["rm", "-r", "/var/lib/etcd/member"])
+                stopped = host.path(f"{state.MANIFESTS}.stopped")  # as RUNBOOK.md says
+                stopped.mkdir()
+                host.path(f"{state.MANIFESTS}/etcd.yaml").rename(stopped / "etcd.yaml")
+                shutil.rmtree(host.path("/var/lib/etcd/member"))
                 host.copy_in(made.programs.etcd, "/opt/etcd")
                 host.up()
             last = {name for name, _ in load.acked[-4:]}  # one of each writer
@@ -72,3 +76,4 @@ def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path
         assert set(load.lost()) <= last
         state.the_change_is_whole(made, real)
         state.its_owner_works(made)
+        accept(made)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
@@ -14,7 +15,7 @@ from tests import real_state as state
 from tests.real import START, STOP, Real, cluster  # noqa: F401 -- the fixture
 from tests.versions import NOW
 
-pytestmark = pytest.mark.sample
+pytestmark = pytest.mark.real
 SPEC = Spec(NOW, joining=usual(4, 4))
 GAP = 5.0  # seconds; what it is on a quiet machine `make real` and `make bench` say
 
@@ -51,3 +52,4 @@ def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster
     for member in real.roster:
         assert commands(real.say(member.name, "apply", "move")) == []
     state.its_owner_works(cluster, drained="master2")
+    accept(cluster)

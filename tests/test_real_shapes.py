@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
@@ -17,6 +18,7 @@ pytestmark = pytest.mark.real
 SHAPES = [
     Spec(NOW, joining=usual(4, 4)),
     Spec(OLD, joining=usual(4, 4)),
+    Spec(NOW, endpoint="vip", node_ip=False),
     Spec(NOW, endpoint="dns"),
     Spec(OLD, endpoint="dns"),
     Spec(NOW, endpoint="first"),
@@ -46,5 +48,6 @@ def test_every_line_ends_well_and_the_cluster_works(cluster: Cluster, tmp_path: 
     if len(spec.nodes) > 1 and spec.endpoint == "lb":
         assert load.unanswered == []
     state.the_change_is_whole(cluster, real)
-    state.old_addresses_are_off(cluster, real)
     state.its_owner_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")
+    state.old_addresses_are_off(cluster, real)
+    accept(cluster)

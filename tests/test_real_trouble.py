@@ -40,7 +40,7 @@ def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
     """Up again on the old files: the member answers on its old address, and the same line goes on."""
     assert real.killed(HOST, "apply", "move", before="kill -TERM").exit == 137
     assert "kubelet here: does not run" in real.status(HOST)
-    real.reboot(HOST)
+    real.cluster.reboot(HOST)
     real.cluster.wait_healthy(120)
     real.cluster.wait_ready([HOST])
     assert state.files_with(real.cluster, "new", HOST) == []
@@ -51,7 +51,7 @@ def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
 def test_the_power_goes_when_everything_is_renamed(real: Real) -> None:
     """Up again on the new files: the same line finds it done and asks the gates."""
     assert real.killed(HOST, "apply", "move", before=START).exit == 137
-    real.reboot(HOST)
+    real.cluster.reboot(HOST)
     real.cluster.wait_healthy(120)
     assert state.files_with(real.cluster, "old", HOST) == []
     real.apply(HOST, "move")
@@ -63,7 +63,7 @@ def test_the_power_goes_in_the_middle_of_the_renames(real: Real) -> None:
     rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"  # that of kubelet may call a load balancer
     assert real.killed(HOST, "apply", "move", before=rename).exit == 137
     assert state.files_with(real.cluster, "new", HOST) and state.files_with(real.cluster, "old", HOST)
-    real.reboot(HOST)
+    real.cluster.reboot(HOST)
     real.cluster.wait_healthy(120)
     goes_back(real)
     state.no_draft_is_left(real)

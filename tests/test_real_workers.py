@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
-from etcd_renumber_rehearsal.testbed.process import Running
 from tests import real_state as state
 from tests.real import Real, cluster, named  # noqa: F401 -- the fixture
 from tests.versions import NOW, OLD
@@ -66,7 +66,7 @@ def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_pat
     now = state.ready_since(cluster)[WORKER]
     assert now and (now == ready or cluster.spec.minor < SAYS_READY_AT_ONCE), "it was Ready all through"
     assert container(cluster) == before
-    state.a_deployment_gets_its_pods(cluster)
+    accept(cluster)
 
 
 @pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named, scope="function")
@@ -77,6 +77,7 @@ def test_with_an_endpoint_there_is_nothing_to_do(cluster: Cluster, tmp_path: Pat
     said = [ran.text for words, _, ran in real.told if words == f"{WORKER} apply move"]
     assert len(said) == 1 and "nothing to do: kubelet calls https://api.cluster.test:6443" in said[0]
     assert cluster[WORKER].read_text(CONF) == conf
+    accept(cluster)
 
 
 PROXY = """defaults
@@ -95,12 +96,13 @@ def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Clust
     """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
     worker1, (master,) = cluster[WORKER], cluster.spec.nodes
 
-    def balance(*addresses: object) -> Running:
+    def balance(*addresses: object) -> None:
         servers = "".join(f"  server {n} {address}:6443 check\n" for n, address in enumerate(addresses))
         worker1.write_text("/etc/haproxy/haproxy.cfg", PROXY + servers)
-        return worker1.start(["haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg"])
+        worker1.must(["systemctl", "restart", "haproxy"])
 
-    proxy = balance(master.old)
+    worker1.enable("haproxy")
+    balance(master.old)
     worker1.write_text("/etc/hosts", worker1.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
     worker1.must(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
     worker1.must(["systemctl", "restart", "kubelet"])
@@ -109,12 +111,10 @@ def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Clust
         real.follow_the_order(until=f"{WORKER} move")
         refused = real.say(WORKER, "apply", "move", expect=3).text
         assert f"/etc/haproxy/haproxy.cfg leads to {master.old}, and not to {master.new}" in refused
-        proxy.kill_all()
-        proxy = balance(master.old, master.new)
+        balance(master.old, master.new)
         real.follow_the_order(start=f"{WORKER} move")
         load.wait_for(100)
     assert load.lost() == []
     state.the_change_is_whole(cluster, real)
     state.old_addresses_are_off(cluster, real)
-    state.leases_are_renewed(cluster)
-    proxy.kill_all()
+    accept(cluster)

@@ -35,6 +35,10 @@ def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
     assert [h.internal_ip for h in run.control_plane.hosts] == [f"192.168.110.{10 + n}" for n in range(3)]
     assert all(lease.at_the_end for lease in run.control_plane.leases)
     assert all(d.exit == 0 for d in run.lines)
+    traffic = run.control_plane.traffic
+    assert traffic and set(traffic.by_kind()) == {"pod", "service", "dns", "api", "nodeport"}
+    assert all(path.attempts > path.failed for path in traffic.paths)
+    assert traffic.restarted == ()
 
 
 @pytest.mark.real

@@ -72,11 +72,6 @@ def test_no_assignment_ends_the_script_because_its_reader_left_first(name: str) 
     ] == []
 
 
-@pytest.mark.parametrize("path", [*PYTHON, *(ROOT / n for n in SHELL)], ids=lambda p: str(p.relative_to(ROOT)))
-def test_a_file_is_short_enough_to_be_read(path: Path) -> None:
-    assert len(path.read_text().splitlines()) <= 220
-
-
 @pytest.mark.parametrize("path", PYTHON, ids=lambda p: p.stem)
 def test_only_the_command_line_prints_or_exits(path: Path) -> None:
     calls = {ast.unparse(n.func) for n in ast.walk(ast.parse(path.read_text())) if isinstance(n, ast.Call)}

@@ -170,7 +170,7 @@ class Replica:
 
     def has(self, host: str, address: Address) -> bool:
         """Whether the host has this address now; on lo it is that of reconnect.sh."""
-        return bool(re.search(rf"(?m)^\d+: (?!lo ).* {address}/", self.bed[host].must(["ip", "-o", "address"])))
+        return self.bed[host].has_address(str(address))
 
     def add_new(self, host: str) -> None:
         """NEW goes on, beside whatever is there."""

@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass, field, fields
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
-from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
+from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease, Outage, PathResult, Traffic
 
 T = TypeVar("T")
 FORMAT = 1
@@ -154,7 +154,14 @@ def _control_plane(data: Mapping[str, Any] | None) -> ControlPlane | None:
     if not data:
         return None
     hosts, leases = (tuple(_made(kind, d) for d in data[key]) for key, kind in (("hosts", HostSeen), ("leases", Lease)))
-    return _made(ControlPlane, {**data, "hosts": hosts, "leases": leases})
+    return _made(ControlPlane, {**data, "hosts": hosts, "leases": leases, "traffic": _traffic(data.get("traffic"))})
+
+
+def _traffic(data: Mapping[str, Any] | None) -> Traffic | None:
+    if not data:
+        return None
+    paths = [_made(PathResult, {**p, "outages": [_made(Outage, o) for o in p["outages"]]}) for p in data["paths"]]
+    return _made(Traffic, {**data, "paths": paths})
 
 
 def _made(kind: type[T], data: Mapping[str, Any]) -> T:

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from etcd_renumber.model.control_plane_run import Outage
 from etcd_renumber.model.run import Done, Load, Run
+from etcd_renumber.reports import traffic
 
 CHART, TOP, CHARACTER = 150.0, 20.0, 6.4  # heights, and about the width of a small letter
 READS = ("preflight", "release", "finish")
@@ -68,12 +70,13 @@ def picture(run: Run, width: float) -> Picture:
     """The picture `width` pixels wide. Below 600, hosts' names stand over their lanes instead of before them."""
     narrow = width < 600
     hosts = hosts_of(run)
-    left = 34.0 if narrow else max(70.0, 8 + CHARACTER * max(map(len, hosts)))
+    probes = traffic.lanes(run)
+    left = 34.0 if narrow else max(70.0, 8 + CHARACTER * max(map(len, [*hosts, *probes])))
     lane, lead = (20.0, 16.0) if narrow else (22.0, 6.0)
-    seconds = max(run.seconds, 1.0)
+    seconds = max(traffic.end_of(run), 1.0)
     scale = (width - left - 6) / seconds
     bottom = TOP + CHART if run.load else 2.0
-    tops = {name: bottom + 26 + lead + n * (lane + lead) for n, name in enumerate(hosts)}
+    tops = {name: bottom + 26 + lead + n * (lane + lead) for n, name in enumerate([*hosts, *probes])}
 
     def x(at: float) -> float:
         return round(left + at * scale, 1)
@@ -82,6 +85,8 @@ def picture(run: Run, width: float) -> Picture:
         d for d in run.lines if d.kind == "phase" and d.host in tops
     ]  # a line that was never begun may have no host yet
     blocks = [_block(d, x(d.at), tops[d.host], d.seconds * scale) for d in phases]
+    for name, outages in probes.items():
+        blocks += [_outage(name, outage, x(outage.at), tops[name], outage.seconds * scale) for outage in outages]
     marks = [
         Mark(x(d.at + d.seconds), tops.get(d.host, bottom) + lane / 2, d.kind, d.what, _title(d))
         for d in run.lines
@@ -91,6 +96,7 @@ def picture(run: Run, width: float) -> Picture:
         _nice(seconds / (4 if narrow else 10) / 60) * 60 if seconds >= 600 else _nice(seconds / (4 if narrow else 10))
     )
     top = _top(run.load)
+    legend = {kind: ", ".join(dict.fromkeys(d.what for d in phases if _kind(d) == kind)) for kind in map(_kind, phases)}
     return Picture(
         width=width,
         height=max(tops.values()) + lane + 8,
@@ -106,9 +112,7 @@ def picture(run: Run, width: float) -> Picture:
             Mark(x(n * step), bottom, "tick", _clock(n * step, seconds)) for n in range(int(seconds / step) + 1)
         ),
         gap=(x(run.load.gap_at), max(run.load.gap * scale, 1.5)) if run.load else (0.0, 0.0),
-        legend={
-            kind: ", ".join(dict.fromkeys(d.what for d in phases if _kind(d) == kind)) for kind in map(_kind, phases)
-        },
+        legend=legend | ({"outage": "a probed path is down"} if probes else {}),
     )
 
 
@@ -121,6 +125,13 @@ def _block(d: Done, x: float, y: float, width: float) -> Block:
     kind = _kind(d) if as_expected and not d.expected else "drill" if as_expected else "bad"
     label = next((text for text in (d.what, str(d.line or "")) if width > CHARACTER * len(text) + 2), "")
     return Block(x, y, round(max(width, 2.0), 1), kind, label, _title(d))
+
+
+def _outage(lane: str, outage: Outage, x: float, y: float, width: float) -> Block:
+    duration = f"{outage.seconds:.0f} s"
+    label = duration if width > CHARACTER * len(duration) + 2 else ""
+    title = f"{lane}: at least one path was down for {outage.seconds:.1f} s, from {outage.at:.1f} s"
+    return Block(x, y, round(max(width, 2.0), 1), "outage", label, title)
 
 
 def _title(d: Done) -> str:
@@ -159,9 +170,10 @@ def _nice(value: float) -> float:
 def spark(run: Run, load: Load, columns: int = 72) -> list[str]:
     """The same in letters, for a ticket that takes no pictures: writes, then a row a host, then what the letters mean."""
     names = list(dict.fromkeys(d.what for d in run.lines if d.kind == "phase"))
+    probes = traffic.lanes(run)
     letters = {name: "abcdefghijklmnopqrstuvwxyz"[n % 26] for n, name in enumerate(names)}
-    width = max(map(len, ["writes", *hosts_of(run)]))
-    per = max(run.seconds, 1.0) / columns
+    width = max(map(len, ["writes", *hosts_of(run), *probes]))
+    per = max(traffic.end_of(run), 1.0) / columns
     sums = [0.0] * columns
     for n, count in enumerate(load.rate):
         sums[min(int(n * load.bin / per), columns - 1)] += count
@@ -174,4 +186,8 @@ def spark(run: Run, load: Load, columns: int = 72) -> list[str]:
                 first, last = int(d.at / per), max(int((d.at + d.seconds) / per), int(d.at / per) + 1)
                 row[first:last] = letters[d.what] * len(row[first:last])
         rows.append(f"{name:<{width}}  {''.join(row)}".rstrip())
-    return [*rows, "", f"one column is {per:.1f} s; " + ", ".join(f"{letters[n]} {n}" for n in names)]
+    for name, outages in probes.items():
+        down = {column for o in outages for column in range(int(o.at / per), int((o.at + o.seconds) / per) + 1)}
+        rows.append(f"{name:<{width}}  " + "".join("X" if column in down else "-" for column in range(columns)))
+    key = [f"{letters[name]} {name}" for name in names] + (["X a probed path is down"] if probes else [])
+    return [*rows, "", f"one column is {per:.1f} s; {', '.join(key)}"]

@@ -7,6 +7,7 @@ import re
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.model.control_plane_run import ControlPlane
 from etcd_renumber.model.run import Run
+from etcd_renumber.reports import traffic
 from etcd_renumber.reports.chart import picture, spark
 from etcd_renumber.reports.lines import cells_of, columns_of, kind_of
 
@@ -24,6 +25,7 @@ def reports(run: Run) -> dict[str, str]:
         "seats": seats(run),
         "rows": rows,
         "real": what_was_real(run),
+        "paths": traffic.rows(run),
     }
     text = (
         environment()
@@ -55,6 +57,7 @@ def page(run: Run, rehearsal: Run | None = None) -> str:
             figures=figures(run),
             pictures=[(r, (picture(r, WIDE), picture(r, NARROW))) for r in runs],
             seats=seats(run),
+            paths=traffic.rows(run),
             columns=columns_of(run),
             rows=[(kind_of(d), cells) for d, cells in zip(run.lines, cells_of(run, rehearsal), strict=True)],
             ran_on=run if run.kind == "rehearsal" else rehearsal,
@@ -70,6 +73,8 @@ def verdict(run: Run) -> str:
     text = f"passed: {run.load.acked:,} writes acknowledged, none lost, largest gap {run.load.gap:.2f} s"
     if plane := run.control_plane:
         text += f"; on Kubernetes {plane.kubernetes} {plane.acked:,} through the API, none lost, largest gap {plane.gap:.2f} s"
+        if plane.traffic:
+            text += f"; {plane.traffic.failed:,} of {plane.traffic.attempts:,} probe connections failed"
         text += "" if plane.own_bytes else "; rendered again, not the folder's own bytes"
     return text
 
@@ -99,7 +104,9 @@ def figures(run: Run) -> list[tuple[str, str]]:
             ("lines run more than once", f"{sum(d.tries > 1 for d in run.lines)}"),
             ("by", ", ".join(people) or "?"),
         ]
+    probed = traffic.traffic_of(run)
     return [
+        *(traffic.figures(probed) if probed else ()),
         *(through_the_api(run.control_plane) if run.control_plane else ()),
         ("acknowledged writes", f"{load.acked:,}"),
         ("lost", f"{load.lost_count:,}"),

@@ -1,4 +1,4 @@
-"""The load on etcd itself, from the balancer's place in the network, beside the one through the API."""
+"""The load on etcd itself, from the gateway, beside the one through the API."""
 
 from __future__ import annotations
 
@@ -23,11 +23,10 @@ def url(address: str) -> str:
 @contextmanager
 def etcd_writer(cluster: Cluster, writers: int, rate: float) -> Iterator[Writer]:
     """Numbered keys to all members, `rate` a second in all, until the block ends. Begins once it works."""
-    assert cluster.balancer
     machines = [cluster[node.name] for node in cluster.spec.members]
     crt, key = (machines[0].read_text(f"{ETCD_PKI}/healthcheck-client.{kind}") for kind in ("crt", "key"))
     urls = [url(str(node.old)) for node in cluster.spec.members]
-    writer = Writer(cluster.balancer.place, urls, "/v3", writers, rate, Pair(crt, key))
+    writer = Writer(cluster.gateway.place, urls, "/v3", writers, rate, Pair(crt, key))
     writer.ask = lambda words: next((r for m in machines if (r := m.etcdctl(*words)).exit == 0), None)
     for machine in machines:
         machine.met = partial(_met, writer)

@@ -12,6 +12,7 @@ from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
 from etcd_renumber.manifests.etcd import container_of
 from etcd_renumber.model.change import Change
 from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, manifest_of
+from etcd_renumber_rehearsal.kubeadm import acceptance
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.machine import STATIC, Machine
 from etcd_renumber_rehearsal.kubeadm.programs import component
@@ -92,3 +93,4 @@ def wait_ready(cluster: Cluster, seconds: float = LIMIT) -> None:
                 raise TimeoutError(f"{node.name}: its API is not ready within {seconds:g} s: {ran.text[-300:]}")
             time.sleep(0.5)
     cluster.wait_ready([node.name for node in cluster.spec.nodes], max(10.0, deadline - time.monotonic()))
+    acceptance.wait_until_working(cluster)

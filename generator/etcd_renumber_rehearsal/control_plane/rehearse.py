@@ -16,20 +16,21 @@ from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import FILE, Run, to_json
 from etcd_renumber.reports.run_report import reports
-from etcd_renumber_rehearsal import subnets
 from etcd_renumber_rehearsal.build_record import Options, record
 from etcd_renumber_rehearsal.control_plane import said, seen
 from etcd_renumber_rehearsal.control_plane.again import refuse_other_templates, rendered_again, same_but_for_values
 from etcd_renumber_rehearsal.control_plane.clock import Clock, expected
+from etcd_renumber_rehearsal.control_plane.cluster_replica import ClusterReplica
 from etcd_renumber_rehearsal.control_plane.loads import etcd_writer
 from etcd_renumber_rehearsal.control_plane.own_bytes import put_in_place
 from etcd_renumber_rehearsal.control_plane.wanted import Wanted, version_of, wanted
 from etcd_renumber_rehearsal.drills import Drills, drills
 from etcd_renumber_rehearsal.etcd_binaries.choose import Chosen
 from etcd_renumber_rehearsal.etcd_binaries.download import TOOLS
-from etcd_renumber_rehearsal.kubeadm import places
+from etcd_renumber_rehearsal.kubeadm import bring_up, probes, requirements
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
+from etcd_renumber_rehearsal.kubeadm.probes import Probes
 from etcd_renumber_rehearsal.open_change import opened
 from etcd_renumber_rehearsal.output_folder import put, results
 from etcd_renumber_rehearsal.progress import Tell
@@ -38,6 +39,8 @@ from etcd_renumber_rehearsal.replica import Replica
 from etcd_renumber_rehearsal.replica_hosts import show_reviewed_ca
 
 CA = "/etc/kubernetes/pki/etcd/ca.crt"
+# After the last line, flannel's and kube-proxy's pods may still be starting.
+RECOVERY_SECONDS = 180
 
 
 @dataclass(frozen=True)
@@ -54,14 +57,14 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
     change = opened(folder)
     asked = drills(list(options.fail), change)
     _fits(change, options)
-    places.may()
+    requirements.check()
     with results(folder) as scratch, ExitStack() as up:
         with Clock(tell, expected(version_of(change)[0])) as clock:
             want = wanted(change, options.endpoint, clock.say)
             if want.against:
                 refuse_other_templates(change, folder)
             try:
-                cluster = up.enter_context(Cluster(want.spec, clock.say))
+                cluster = up.enter_context(bring_up.running(want.spec, clock.say, reuse=False))
                 made = _furnished(cluster, want, change, folder, scratch)
             except (RuntimeError, TimeoutError, subprocess.SubprocessError) as error:
                 raise _does_not_come_up(error, folder) from None
@@ -104,7 +107,7 @@ def _furnished(cluster: Cluster, want: Wanted, change: Change, folder: Path, scr
         ours, there = rendered_again(change, scratch / "facts", scratch / "again")
         _refuse_other_bodies(change, folder, ours, there)
     beside = [*(w.name for w in want.spec.workers), *(a.name for a in change.cluster.mapping.apiservers or ())]
-    replica = Replica(ours, there, cluster, subnets.bits, ways=cluster.ways, workers=beside)
+    replica = ClusterReplica(ours, there, cluster, beside)
     replica.copy_folders()
     for member in replica.roster:
         machine = cluster[member.name]
@@ -138,18 +141,24 @@ def _carried_out(
     asked: Drills,
     tell: Tell,
 ) -> Run:
-    """The order under both loads, then what is there."""
+    """Run the plan under the probes and both kinds of writers, then inspect the cluster."""
     (change, folder), began = asked_for, datetime.now(timezone.utc)
     with (
+        Probes(cluster) as running_probes,
         Load(cluster, options.writers) as load,
         etcd_writer(cluster, options.writers, RATE * options.writers) as writer,
     ):
         stage, of_etcd, faults = carried_out(made.replica, writer, options, asked, tell, load)
         leases = seen.wait_for_leases(cluster, load)
+        broken = {} if stage.faults else running_probes.wait_until_working(RECOVERY_SECONDS)
     stage.done = seen.with_api(stage.done, stage.zero, load)
     hosts, lost = seen.hosts(cluster, load), load.lost()
     if not stage.faults:
         faults += seen.faults(cluster, load, change.method, hosts, leases, lost)
+    if broken:
+        faults.append(
+            f"{len(broken)} paths are down {RECOVERY_SECONDS} s after the last line: {probes.describe(broken)}"
+        )
     unlike = said.unlike(want, made.own, made.why_not, change, made.replica.change)
     plane = seen.control_plane(cluster, load, made.own, (hosts, leases, lost), unlike, stage.zero)
     why = "your minor" if made.own else f"the one of Kubernetes {want.spec.version}"
@@ -157,9 +166,9 @@ def _carried_out(
     run = record(stage, of_etcd, tuple(faults), options, chosen, began)
     return replace(
         run,
-        control_plane=plane,
+        control_plane=replace(plane, traffic=running_probes.traffic(stage.zero)),
         digest=change.digest,
         folder_sha256=hashlib.sha256((folder / SUMS).read_bytes()).hexdigest(),
         versions={**run.versions, "Kubernetes": f"{want.spec.version}: {want.why}"},
-        assumed=said.assumed(want.spec),
+        assumed=said.assumed(want.spec, cluster.programs.has_dns),
     )

@@ -39,7 +39,11 @@ def unlike(wanted: Wanted, own: bool, why_not: list[str], yours: Change, ours: C
         "kubelet has --node-ip, which the facts do not show; the Nodes have no taints; at most two workers of the mapping are there"
     )
     found += without_workers(yours, [w.name for w in spec.workers])
-    found.append("kube-proxy and CoreDNS: pods that only wait, or none")
+    found.append("the pod network is flannel with VXLAN and kube-proxy uses iptables, whatever your cluster has")
+    found.append(
+        "the lab carried out the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
+        "flannel on each moved node, and replaced an old address in kube-proxy's ConfigMap"
+    )
     return found
 
 
@@ -64,13 +68,12 @@ def _endpoint(spec: Spec) -> str:
     )
 
 
-def assumed(spec: Spec) -> tuple[str, ...]:
-    """What it ran on."""
+def assumed(spec: Spec, has_dns: bool) -> tuple[str, ...]:
+    """Return what the rehearsal ran on."""
+    dns = "CoreDNS" if has_dns else "no cluster DNS, because CoreDNS is not available on this machine"
     return (
-        f"network: one link with {', '.join(spec.subnets)}; every host has a route to each of them, as through a router; "
-        "no firewall; promote_secondaries on",
-        "kubeadm, kubelet, kube-apiserver, kube-controller-manager, kube-scheduler, etcd, containerd, runc: real ones, each host "
-        "in namespaces of this machine",
-        "systemctl, journalctl: stand-ins that start kubelet and containerd as their units say",
-        "data: a new cluster with what the writers wrote; etcd's data is in memory",
+        f"network: one link with {', '.join(spec.subnets)} and a router between them; no firewall; promote_secondaries on",
+        "nodes: Debian 12 with systemd, netplan and containerd, each in namespaces of this machine and on its kernel",
+        f"Kubernetes: kubeadm, kubelet, the control plane, etcd, kube-proxy, flannel, {dns}",
+        "data: a new cluster with the probe pods and what the writers wrote; the nodes' disks are in memory",
     )

@@ -19,6 +19,7 @@ from etcd_renumber_rehearsal.kubeadm.spec import ETCD, Node, Spec, free
 from etcd_renumber_rehearsal.subnets import bits
 
 WORKERS = 2  # of the mapping, at most: each is one more kubelet and containerd
+POD_NETWORKS = ("10.244.0.0/16", "172.30.0.0/16", "100.96.0.0/16", "198.18.0.0/16")
 NODE = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")  # what the API takes as a Node's name
 
 
@@ -125,13 +126,18 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
     known = {name: known_of(folder / name) for name in COMPONENTS if (folder / name).exists()}
     etcd = _etcd(change, version, why)
     reasons = against(change, version, images_of(change), known, etcd)
+    networks = _networks(change)
+    pods = pod_network(networks.get("pods", ""), (*members(change), *nodes(change)), networks.get("services", ""))
+    if networks.get("pods", pods) != pods:
+        reasons.append(f"the lab's flannel cannot use the pod network {networks['pods']}; it uses {pods}")
+    networks["pods"] = pods
     spec = Spec(
         version,
         nodes(change),
         etcd=etcd,
         etcd_hosts=members(change) if change.cluster.mapping.apiservers else (),
         workers=workers(change),
-        **_networks(change),
+        **networks,
         **how,
     )
     if not reasons:
@@ -168,6 +174,19 @@ def _networks(change: Change) -> dict[str, Any]:
     etcd = change.cluster.facts[change.cluster.mapping.members[0].name].etcd
     data = {"data_dir": etcd.data_dir} if etcd else {}
     return data | {key: value for key, value in found.items() if _is_network(value)}
+
+
+def pod_network(given: str, hosts: Iterable[Node], services: str) -> str:
+    """Return the user's pod network if flannel can route it, or else another one.
+
+    flannel needs a /24 for each node, and a network that overlaps neither the hosts' subnets nor the Services.
+    """
+    taken = [ip_network(f"{a}/{bits(a)}", strict=False) for host in hosts for a in (host.old, host.new)]
+    taken.append(ip_network(services or Spec.services))
+    for candidate in map(ip_network, filter(None, (given, *POD_NETWORKS))):
+        if candidate.prefixlen <= 20 and not any(candidate.overlaps(other) for other in taken):
+            return str(candidate)
+    raise Refused(Problem(f"all of {', '.join(POD_NETWORKS)} are in use", hint="rehearse without --control-plane"))
 
 
 def _is_network(text: str) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -33,6 +34,9 @@ ASK = {
     "etcdctl": ("version",), "etcdutl": ("version",), "pause": ("-v",),
     "kubeadm": ("version", "-o", "short"), "kubectl": ("version", "--client"),
 }  # fmt: skip
+# Plug-ins that a program's main.go imports and the lab does not use. flannel's UDP backend would need a C compiler, and
+# its Tencent Cloud backend a large SDK.
+OMITTED_IMPORTS = {"github.com/flannel-io/flannel": ("/pkg/backend/udp", "/pkg/backend/tencentvpc")}
 
 
 def built(
@@ -126,6 +130,8 @@ def _linker(here: Path, package: str) -> str:
             values |= {f"{where}.{key}": value for key, value in said.items()}
     elif package.startswith("sigs.k8s.io/cri-tools/"):
         values["sigs.k8s.io/cri-tools/pkg/version.Version"] = version
+    elif package == "github.com/flannel-io/flannel":
+        values[f"{package}/pkg/version.Version"] = f"v{version}"
     return " ".join(["-s -w", *(f"-X {key}={value}" for key, value in values.items())])
 
 
@@ -152,13 +158,23 @@ def _build(here: Path, folder: Path, tell: Callable[[str], None], at: Callable[[
             seconds = f"{time.monotonic() - began:.0f} s so far"
             tell(f"{here.name}: building {program}, program {n + 1} of {len(packages)}, {seconds}")
             words = ["build", "-trimpath", "-buildvcs=false", "-ldflags", _linker(here, package)]
-            run([go, *words, "-o", str(found / program), package], module, environment(work))
+            target = _without_imports(go, module, work, package) if package in OMITTED_IMPORTS else package
+            run([go, *words, "-o", str(found / program), target], module, environment(work))
             version = _version(here, package)
             said = run([str(found / program), *ASK.get(program, ("--version",))], work)
             if version not in said:
                 raise RuntimeError(f"{program} is not {version}: {said.strip()[:200]}")
         at(len(packages), len(packages))
         found.rename(folder)
+
+
+def _without_imports(go: str, module: Path, work: Path, package: str) -> str:
+    """Copy the program's main.go into `module` without its OMITTED_IMPORTS, and return the package to build."""
+    source = json.loads(run([go, "mod", "download", "-json", package], module, environment(work)))["Dir"]
+    omitted = {f'_ "{package}{name}"' for name in OMITTED_IMPORTS[package]}
+    lines = Path(source, "main.go").read_text().splitlines(keepends=True)
+    (module / "main.go").write_text("".join(line for line in lines if line.strip() not in omitted))
+    return "."
 
 
 def shown(name: str) -> Path:

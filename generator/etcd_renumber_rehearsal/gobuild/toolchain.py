@@ -63,4 +63,4 @@ def run(argv: list[str], cwd: Path, env: dict[str, str] | None = None) -> str:
         said = [s for s in (ran.stderr + ran.stdout).splitlines() if not s.startswith("go: downloading ")]
         words = "\n".join(said).strip()[-1500:] or f"ended with {ran.returncode}"
         raise RuntimeError(f"{Path(argv[0]).name} {argv[1]} {argv[-1]}: {words}")
-    return ran.stdout
+    return ran.stdout or ran.stderr  # flannel prints its version to stderr

@@ -1,100 +1,187 @@
-"""A real control plane for hand and eye.
-
-python -m etcd_renumber_rehearsal.kubeadm up [--version 1.34.3] [--endpoint lb|dns|first|none] [--no-node-ip] [--fourth] [--docker]
-python -m etcd_renumber_rehearsal.kubeadm enter HOST [COMMAND...]
-python -m etcd_renumber_rehearsal.kubeadm facts FOLDER
-python -m etcd_renumber_rehearsal.kubeadm down
-"""
+"""A complete Kubernetes cluster on this machine, for trying runbooks by hand. See docs/lab.md."""
 
 from __future__ import annotations
 
-import argparse
 import os
+import signal
 import sys
-from pathlib import Path
+import threading
+from enum import Enum
+from typing import Annotated, cast
 
+import typer
+
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
-from etcd_renumber_rehearsal.kubeadm import holder, places
-from etcd_renumber_rehearsal.kubeadm.machine import EVERYTHING
-from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
+from etcd_renumber_rehearsal.kubeadm import acceptance, bring_up, holder, manual_steps, releases, requirements
+from etcd_renumber_rehearsal.kubeadm import spec as specs
+from etcd_renumber_rehearsal.kubeadm.cluster import ADMIN, Cluster
+from etcd_renumber_rehearsal.kubeadm.load import Load
+from etcd_renumber_rehearsal.kubeadm.machine import Machine
+from etcd_renumber_rehearsal.kubeadm.probes import Probes
+from etcd_renumber_rehearsal.kubeadm.programs import programs_for
+from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from etcd_renumber_rehearsal.testbed.host import ENVIRONMENT
 
+PROGRAM = "python -m etcd_renumber_rehearsal.kubeadm"
+MOST_WORKERS = 200  # their addresses run from 192.168.100.51 upwards
+PASS_THROUGH = {"allow_interspersed_args": False}
+Name = Annotated[str, typer.Option(help="The cluster's name, if several run at a time.")]
+Command = Annotated[list[str] | None, typer.Argument(help="The command. The default is a shell.")]
+Endpoint = Enum("Endpoint", {name: name for name in ("vip", "lb", "dns", "first", "none")})  # type: ignore[misc]
+Action = Enum("Action", {name: name for name in ("add", "remove", "replace")})  # type: ignore[misc]
 
-def spec_of(asked: argparse.Namespace) -> Spec:
-    """What was asked for, with the usual names and addresses."""
-    masters = 1 if asked.endpoint == "none" else 3
-    joining = usual(masters + 1, masters + 1) if asked.fourth else ()
-    workers = tuple(worker(n + 1) for n in range(asked.workers))
-    node_ip = not asked.no_node_ip
-    return Spec(
-        asked.version,
-        usual(1, masters),
-        joining,
-        asked.endpoint,
+app = typer.Typer(help=__doc__, add_completion=False, pretty_exceptions_enable=False, no_args_is_help=True)
+
+
+def tell(line: str) -> None:
+    """Print a line at once."""
+    print(line, flush=True)
+
+
+@app.command()
+def up(
+    version: Annotated[str, typer.Option(help="The Kubernetes version.")] = Spec.version,
+    endpoint: Annotated[Endpoint, typer.Option(help="The control plane endpoint.")] = Endpoint["vip"],
+    control_planes: Annotated[int | None, typer.Option(min=1, max=9, help="Default: 3, or 1 with no endpoint.")] = None,
+    workers: Annotated[int, typer.Option(min=0, max=MOST_WORKERS)] = 2,
+    node_ip: Annotated[bool, typer.Option(help="Give kubelet --node-ip.")] = True,
+    etcd_service: Annotated[bool, typer.Option(help="Run etcd as a systemd service.")] = False,
+    docker: Annotated[bool, typer.Option(help="Use Docker instead of containerd.")] = False,
+    name: Name = "cluster",
+) -> None:
+    """Start a cluster. It runs until `down`."""
+    spec = Spec(
+        version,
+        specs.usual(1, control_planes or (1 if endpoint.value == "none" else 3)),
+        endpoint=cast(specs.Endpoint, endpoint.value),
         node_ip=node_ip,
-        workers=workers,
-        docker=asked.docker,
+        workers=tuple(specs.worker(number + 1) for number in range(workers)),
+        etcd_service=etcd_service,
+        docker=docker,
     )
+    _check(spec)
+    requirements.check()
+    holder.up(spec, name, tell)
+    for node in spec.machines:
+        tell(f"  {node.name:10} {node.old}")
+    tell(f"API: {spec.control_plane_endpoint or spec.nodes[0].old}")
+    tell(f"Next: {sys.executable} -m {__package__} --help. To remove the cluster: make cluster-down")
 
 
-def words_of(pid: int) -> list[str]:
-    """The words before a command on the host whose first process is `pid`."""
-    plain = [f"{key}={value}" for key, value in ENVIRONMENT.items() if key != "TERM"]
-    plain += [f"TERM={os.environ.get('TERM', 'dumb')}", "KUBECONFIG=/etc/kubernetes/admin.conf"]
-    return ["nsenter", "-t", str(pid), *(f"--{kind}" for kind in EVERYTHING), "env", "-i", *plain]
+def _check(spec: Spec) -> None:
+    problems = []
+    if spec.version not in releases.versions():
+        hint = f"choose one of {', '.join(releases.versions())}"
+        problems.append(Problem(f"Kubernetes {spec.version} is not available", hint=hint))
+    elif spec.docker and spec.minor >= (1, 24):
+        problems.append(Problem(f"kubelet {spec.version} does not support Docker", hint="add --version 1.20.3"))
+    if spec.endpoint == "none" and len(spec.nodes) > 1:
+        fact = f"kubeadm cannot join {len(spec.nodes)} control plane nodes without an endpoint"
+        problems.append(Problem(fact, hint="choose another --endpoint, or --control-planes 1"))
+    if problems:
+        raise Refused(*problems)
 
 
-def how_to_enter(hosts: dict[str, int]) -> list[str]:
-    """For people: a line for each host."""
-    return [f"  {name:10} {' '.join(words_of(pid))} bash" for name, pid in hosts.items()]
+@app.command()
+def down(name: Name = "cluster") -> None:
+    """Remove the cluster."""
+    tell("The cluster has been removed." if holder.down(name) else "No cluster was running.")
 
 
-def main(argv: list[str]) -> None:
-    """One verb. Raises Refused."""
-    parser = argparse.ArgumentParser(prog="python -m etcd_renumber_rehearsal.kubeadm")
-    parser.add_argument("verb", choices=("up", "hold", "enter", "facts", "down"))
-    parser.add_argument("rest", nargs=argparse.REMAINDER)
-    verb, rest = (parsed := parser.parse_args(argv)).verb, parsed.rest
-    options = argparse.ArgumentParser(prog=f"python -m etcd_renumber_rehearsal.kubeadm {verb}")
-    options.add_argument("--name", default="cluster", help="of several at a time")
-    if verb in ("up", "hold"):
-        options.add_argument("--version", default=Spec.version)
-        options.add_argument("--endpoint", choices=("lb", "dns", "first", "none"), default="lb")
-        options.add_argument("--no-node-ip", action="store_true", help="kubeadm itself writes none")
-        options.add_argument("--workers", type=int, default=0, help="how many join without a control plane")
-        options.add_argument("--docker", action="store_true", help="in place of containerd, before 1.24")
-        options.add_argument("--fourth", action="store_true", help="prepare one more host, that has not joined")
-    if verb in ("enter", "facts"):
-        options.add_argument("what")
-        options.add_argument("words", nargs=argparse.REMAINDER)
-    asked = options.parse_args(rest)
-    if verb == "up":
-        places.may()
-        said = holder.up(spec_of(asked), asked.name, rest, lambda line: print(line, flush=True))
-        print(f"held by process {said['pid']} until: make cluster-down", "on a host:", sep="\n")
-        print(
-            *how_to_enter(said["hosts"]),
-            f"  or: {sys.executable} -m etcd_renumber_rehearsal.kubeadm enter HOST",
-            sep="\n",
-        )
-    elif verb == "hold":
-        holder.hold(spec_of(asked), asked.name, lambda line: print(line, flush=True))
-    elif verb == "enter":
-        cluster = holder.attached(asked.name)
-        host = cluster.balancer if cluster.balancer and asked.what == cluster.balancer.name else cluster[asked.what]
-        command = [*words_of(host.place.pid), *(asked.words or ["bash"])]
-        os.execvp(command[0], command)
-    elif verb == "facts":
-        holder.attached(asked.name).facts(Path(asked.what))
-    elif verb == "down":
-        print("the cluster is gone" if holder.down(asked.name) else "no cluster was up")
+@app.command()
+def prepare(version: Annotated[str, typer.Option(help="The Kubernetes version.")] = Spec.version) -> None:
+    """Download and build everything that a cluster needs, without starting one."""
+    _check(Spec(version))
+    requirements.check()
+    programs_for(Spec(version), tell)
+
+
+@app.command(context_settings=PASS_THROUGH)
+def enter(host: str, command: Command = None, name: Name = "cluster") -> None:
+    """Run a command as root on a node."""
+    machine = _machine(holder.attached(name), host)
+    environment = ENVIRONMENT | {"TERM": os.environ.get("TERM", "dumb"), "KUBECONFIG": ADMIN}
+    argv = [*machine.enter(), *(command or ["bash"])]
+    os.execvpe(argv[0], argv, environment)
+
+
+@app.command(context_settings=PASS_THROUGH)
+def workstation(command: Command = None, name: Name = "cluster") -> None:
+    """Run a command of this machine with ssh access to the nodes, such as `etcd-renumber collect`."""
+    argv = [*holder.attached(name).workstation.enter(), *(command or ["bash"])]
+    os.execvp(argv[0], argv)
+
+
+@app.command()
+def address(
+    host: str,
+    action: Action,
+    old: str,
+    new: str,
+    name: Name = "cluster",
+    lab: Annotated[int | None, typer.Option(hidden=True)] = None,
+) -> None:
+    """Change a node's address, now and for its next boot. On the workstation, this is `lab-address`."""
+    cluster = bring_up.attached(lab) if lab else holder.attached(name)
+    manual_steps.change_address(cluster, _machine(cluster, host).name, action.value, old, new)
+
+
+@app.command()
+def power(host: str, on: Annotated[bool, typer.Option("--on/--off")], name: Name = "cluster") -> None:
+    """Cut a node's power, or boot it."""
+    machine = _machine(holder.attached(name), host)
+    if on:
+        machine.up()
+    else:
+        machine.down()
+
+
+@app.command()
+def probe(name: Name = "cluster") -> None:
+    """Run the probes and the API writers until Ctrl-C, then print the result."""
+    cluster, interrupted = holder.attached(name), threading.Event()
+    with Probes(cluster) as probes, Load(cluster, pause=0.1) as load:
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, lambda *_: interrupted.set())
+        tell("Probing. Press Ctrl-C to stop.")
+        interrupted.wait()
+    tell(f"{probes.summary()}\nAPI writes: {len(load.lost())} lost, {load.summary()}")
+
+
+@app.command()
+def accept(name: Name = "cluster") -> None:
+    """Run the acceptance check. It reboots every node."""
+    cluster = holder.attached(name)
+    cluster.tell = tell
+    acceptance.accept(cluster)
+
+
+@app.command(hidden=True)
+def hold(spec: str, name: Name = "cluster") -> None:
+    """Own a cluster. `up` runs this in the background."""
+    holder.hold(specs.from_json(spec), name, tell)
+
+
+def _machine(cluster: Cluster, host: str) -> Machine:
+    machines = {**cluster.hosts, "gateway": cluster.gateway}
+    if host not in machines:
+        raise Refused(Problem(f"there is no node called {host}", hint=f"choose one of {', '.join(machines)}"))
+    return machines[host]
+
+
+def main() -> None:
+    """Run a command. Exit with status 2 for bad input or a missing requirement, and 1 if the cluster fails."""
+    try:
+        app(prog_name=PROGRAM)
+    except Refused as refused:
+        for problem in refused.problems:
+            place = f"{problem.place}: " if problem.place else ""
+            print(f"{place}{problem.fact}\nhint: {problem.hint}", file=sys.stderr)
+        sys.exit(2)
+    except (RuntimeError, TimeoutError, ValueError) as error:
+        sys.exit(str(error))
 
 
 if __name__ == "__main__":
-    try:
-        main(sys.argv[1:])
-    except Refused as refused:
-        for problem in refused.problems:
-            where = f"{problem.place}: " if problem.place else ""
-            print(f"{where}{problem.fact}\nhint: {problem.hint}", file=sys.stderr)
-        sys.exit(2)
+    main()

@@ -1,202 +1,162 @@
-"""A real control plane while it lasts: hosts in namespaces, brought up by kubeadm.
-
-with Cluster(Spec(version="1.34.3"), tell=print) as cluster:
-    cluster["master1"].run(["bash", "/root/change/runbook.sh", "apply", "move"])
-    cluster.kubectl("get", "nodes")
-"""
+"""A running lab cluster: its machines and its API. `bring_up.running` creates one."""
 
 from __future__ import annotations
 
+import json
 import shutil
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from types import TracebackType
+from typing import Any
 
-from etcd_renumber_rehearsal.kubeadm import configs, external, files, places, store
-from etcd_renumber_rehearsal.kubeadm.configs import CONFIG
+from etcd_renumber_rehearsal.kubeadm import configs, external, files
+from etcd_renumber_rehearsal.kubeadm.lab import Lab
 from etcd_renumber_rehearsal.kubeadm.machine import Machine
-from etcd_renumber_rehearsal.kubeadm.programs import programs_for
-from etcd_renumber_rehearsal.kubeadm.spec import BALANCER, Node, Spec
-from etcd_renumber_rehearsal.subnets import bits, put_ways_to
-from etcd_renumber_rehearsal.testbed.host import Host
+from etcd_renumber_rehearsal.kubeadm.programs import Programs
+from etcd_renumber_rehearsal.kubeadm.spec import GATEWAY, Node, Spec
+from etcd_renumber_rehearsal.kubeadm.workstation import Workstation
 from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
-from etcd_renumber_rehearsal.testbed.namespaces import Place, ip
-from etcd_renumber_rehearsal.testbed.process import Ran, Running
+from etcd_renumber_rehearsal.testbed.process import Ran
 
 ADMIN = "/etc/kubernetes/admin.conf"
-LIMIT = 300.0  # seconds for one init or join
+KUBEADM_SECONDS = 300.0
 
 
 class Cluster:
-    """The hosts by name while it lasts. `tell` hears one line for each thing begun, with the seconds so far."""
+    """The machines by name. `gateway` is the router, the external load balancer and the place of all outside clients.
 
-    def __init__(self, spec: Spec, tell: Callable[[str], None] = lambda line: None) -> None:
-        self.spec, self.said = spec, tell
-        self.hosts: dict[str, Machine] = {}
-        self.places: list[Place] = []
-        self.balancer: Host | None = None
-        self.proxy: Running | None = None
-        self.began = time.monotonic()
+    `tell` receives one line for each step that begins.
+    """
 
-    def __enter__(self) -> Cluster:
-        try:
-            places.may(self.spec.docker)
-            self.programs = programs_for(self.spec, self.tell)
-            self._build()
-            self._found()
-        except BaseException:
-            self.close()
-            raise
-        return self
-
-    def __exit__(self, *why: type[BaseException] | BaseException | TracebackType | None) -> None:
-        self.close()
+    def __init__(
+        self, spec: Spec, lab: Lab, programs: Programs, tell: Callable[[str], None] = lambda line: None
+    ) -> None:
+        self.spec, self.lab, self.programs, self.tell = spec, lab, programs, tell
+        self.gateway = self.machine(HostSpec(GATEWAY), 0, routed=False)
+        self.hosts = {node.name: self.machine(self._host_spec(node), n) for n, node in enumerate(spec.machines, 1)}
+        self.workstation = Workstation(self.gateway)
 
     def __getitem__(self, name: str) -> Machine:
         return self.hosts[name]
 
-    def tell(self, line: str) -> None:
-        """One line with the seconds so far."""
-        self.said(f"{time.monotonic() - self.began:6.1f} s  {line}")
+    def machine(self, host: HostSpec, number: int, routed: bool = True) -> Machine:
+        """Return a machine in this cluster's lab."""
+        gateways = self.spec.gateways if routed else ()
+        return Machine(host, self.lab, number, self.programs.node_image.root, self.programs.etcd, gateways)
 
-    def close(self) -> None:
-        """End everything. The kernel takes mounts and interfaces with the last process, the cgroup folders go with it."""
-        for place in reversed(self.places):
-            place.close()
-        self.places, self.hosts, self.balancer, self.proxy = [], {}, None, None
+    def _host_spec(self, node: Node) -> HostSpec:
+        has_service = self.spec.etcd_service and node in self.spec.members
+        return HostSpec(node.name, unit_files=external.service_files(self.spec, node) if has_service else {})
 
-    # -- building
+    def kubernetes_nodes(self) -> list[Node]:
+        """Return the machines that are Nodes of the cluster by now."""
+        joined = [node for node in self.spec.joining if self[node.name].path(ADMIN).exists()]
+        return [*self.spec.nodes, *joined, *self.spec.workers]
 
-    def _build(self) -> None:
-        self.tell("hosts, their network, their container runtime")
-        self.wire = self._kept(places.wire())
-        ip(self.wire, "link", "add", "name", "wire", "type", "bridge", "mcast_snooping", "0")
-        ip(self.wire, "link", "set", "wire", "up")
-        place = self._kept(places.plain(self.wire, BALANCER))
-        self.balancer = self._cabled(Host(HostSpec(BALANCER), place), 0)
-        for interface in self.spec.balancer:
-            self.balancer.add_address(interface)
-        for number, node in enumerate(self.spec.machines, 1):
-            spec = HostSpec(node.name, addresses=(f"{node.old}/{bits(node.old)}",))
-            machine = Machine(spec, self._kept(self._place(node)), self.programs.etcd, self.spec.docker)
-            self.hosts[node.name] = machine
-            self._cabled(machine, number)
-            machine.add_address(spec.addresses[0])
-            self.ways(machine)
-            for path, text in files.host_files(self.spec, node.name, self.programs.pause).items():
-                machine.write_text(path, text)
-        if self.spec.endpoint == "lb":
-            self.balance()
-        store.furnish(self.hosts.values(), self.programs, self.tell)
+    # -- power
 
-    def _kept(self, place: Place) -> Place:
-        self.places.append(place)
-        return place
+    def boot(self, names: Iterable[str]) -> None:
+        """Boot these machines at the same time, and wait until each has its network."""
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(Machine.up, [self[name] for name in names]))
 
-    def _place(self, node: Node) -> Place:
-        return places.machine(self.wire, node.name, self.programs.tools)
-
-    def _cabled(self, host: Host, number: int) -> Host:
-        """eth0, up, on the one wire."""
-        peer = ("type", "veth", "peer", "name", "eth0", "netns", str(host.place.pid))
-        ip(self.wire, "link", "add", "name", f"h{number}", *peer)
-        ip(self.wire, "link", "set", f"h{number}", "master", "wire", "up")
-        ip(host.place, "link", "set", "eth0", "up")
-        return host
-
-    def ways(self, host: Host) -> None:
-        """Routes to every subnet, as a router gives them; once more after a host's addresses have changed."""
-        put_ways_to(host, self.spec.subnets)
-
-    def balance(self, which: str = "both") -> None:
-        """The load balancer leads to `both` addresses of every host, or to the `old` ones alone; its connections end."""
-        assert self.balancer
-        if self.proxy:
-            self.proxy.kill_all()
-            self.proxy.wait(10)
-        self.balancer.write_text("/etc/haproxy.cfg", files.haproxy(self.spec, which))
-        self.proxy = self.balancer.start(["haproxy", "-db", "-f", "/etc/haproxy.cfg"])
+    def reboot(self, *names: str) -> None:
+        """Cut the power of these machines, or of all, and boot them again."""
+        names = names or tuple(self.hosts)
+        for name in names:
+            self[name].down()
+        self.boot(names)
 
     # -- kubeadm
 
-    def _found(self) -> None:
-        first, *others = self.spec.nodes
-        if self.spec.etcd_hosts:
-            self.tell("etcd, on hosts of its own")
-            machines = [self[node.name] for node in self.spec.etcd_hosts]
-            external.found_etcd(self.spec, machines, self.programs.etcd_tag)
-            self.wait_healthy()
-            external.carry(machines[0], self[first.name], external.CLIENT)
-        self.tell(f"{first.name}: kubeadm init")
-        words = ["--upload-certs", "--skip-phases=addon/coredns"]
-        self._kubeadm("init", self[first.name], configs.init(self.spec, self.programs.etcd_tag), *words)
-        for node in (*others, *self.spec.workers):
-            self.join(node)
-        self.wait_ready([node.name for node in (*self.spec.nodes, *self.spec.workers)])
-        self.tell("every node is Ready")
-
-    def join(self, node: Node) -> None:
-        """`kubeadm join` on a host that is prepared; with `--control-plane` unless it is a worker."""
-        self.tell(f"{node.name}: kubeadm join")
-        self._kubeadm("join", self[node.name], configs.join(self.spec, node))
-
-    def _kubeadm(self, verb: str, machine: Machine, config: str, *words: str) -> None:
-        """Raises RuntimeError with what kubeadm and kubelet said last."""
-        machine.write_text(CONFIG, config, 0o600)
-        argv = ["kubeadm", verb, "--config", CONFIG, "--ignore-preflight-errors=all", *words]
-        ran = machine.run(argv, timeout=LIMIT)
+    def kubeadm(self, verb: str, machine: Machine, config: str, *words: str) -> None:
+        """Run `kubeadm init` or `kubeadm join`. Raises RuntimeError with the last output of kubeadm and kubelet."""
+        machine.write_text(configs.CONFIG, config, 0o600)
+        argv = ["kubeadm", verb, "--config", configs.CONFIG, "--ignore-preflight-errors=all", *words]
+        ran = machine.run(argv, timeout=KUBEADM_SECONDS)
         machine.write_text(f"/var/log/kubeadm-{verb}.log", ran.text)
         if ran.exit:
             raise RuntimeError(
                 f"{machine.name}: {' '.join(argv)}: exit {ran.exit}\n{ran.text[-3000:]}\n{machine.log()}"
             )
 
+    def upload_certificates(self, host: str = "") -> None:
+        """Upload the certificates for a control plane node that joins. kubeadm deletes them after two hours."""
+        words = ["--upload-certs", f"--config={configs.CONFIG}"]
+        self[host or self.spec.nodes[0].name].must(["kubeadm", "init", "phase", "upload-certs", *words])
+
+    def join(self, node: Node) -> None:
+        """Join a prepared machine, as a control plane node unless it is a worker."""
+        self.tell(f"{node.name}: kubeadm join")
+        self.kubeadm("join", self[node.name], configs.join(self.spec, node))
+
+    # -- the API
+
+    def kubectl(self, *words: str, host: str = "", timeout: float = 60, stdin: str | None = None) -> Ran:
+        """Run kubectl with admin.conf on `host`, or on the first control plane node."""
+        machine = self[host or self.spec.nodes[0].name]
+        return machine.run(["kubectl", f"--kubeconfig={ADMIN}", *words], timeout=timeout, stdin=stdin)
+
+    def must_kubectl(self, *words: str, stdin: str | None = None, seconds: float = 60) -> str:
+        """Return the output of a kubectl command that is safe to repeat.
+
+        It is retried, because a load balancer may still use an API server that is restarting. Raises RuntimeError.
+        """
+        deadline = time.monotonic() + seconds
+        while (ran := self.kubectl("--request-timeout=15s", *words, stdin=stdin, timeout=120)).exit:
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"kubectl {' '.join(words)}: {ran.err.strip()[-500:]}")
+            time.sleep(1)
+        return ran.out
+
+    def get(self, *words: str, seconds: float = 60) -> Any:
+        """Return the JSON output of `kubectl get`. Raises RuntimeError."""
+        return json.loads(self.must_kubectl("get", *words, "--output=json", seconds=seconds))
+
     def wait_ready(self, names: list[str], seconds: float = 120) -> None:
-        """Until these Nodes are Ready. Raises TimeoutError with what kubectl says."""
+        """Wait until these Nodes are Ready. Raises TimeoutError with kubectl's output."""
         form = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
         deadline = time.monotonic() + seconds
         while True:
-            said = self.kubectl("get", "nodes", "-o", f"jsonpath={form}")
-            if {f"{name} True" for name in names} <= set(said.out.splitlines()):
+            ran = self.kubectl("get", "nodes", "-o", f"jsonpath={form}")
+            if {f"{name} True" for name in names} <= set(ran.out.splitlines()):
                 return
             if time.monotonic() > deadline:
-                raise TimeoutError(f"nodes: not Ready within {seconds:g} s: {said.text}")
+                raise TimeoutError(f"Timed out after {seconds:g} s waiting for the Nodes to be Ready: {ran.text}")
             time.sleep(0.5)
 
     def wait_healthy(self, seconds: float = 60) -> None:
-        """Until every member agrees with a majority. Raises TimeoutError with what kubelet said last."""
+        """Wait until every etcd member is healthy. Raises TimeoutError with the journal of one that is not."""
         deadline = time.monotonic() + seconds
         waiting = [self[node.name] for node in self.spec.members]
         while waiting := [m for m in waiting if not m.etcd_pid() or not m.healthy()]:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"etcd: not healthy within {seconds:g} s: {waiting[0].name}\n{waiting[0].log()}")
+                journal = waiting[0].log("etcd" if self.spec.etcd_service else "kubelet")
+                raise TimeoutError(f"Timed out after {seconds:g} s waiting for etcd on {waiting[0].name}\n{journal}")
             time.sleep(0.5)
 
-    # -- what people do with it
-
-    def kubectl(self, *words: str, host: str = "", timeout: float = 60, stdin: str | None = None) -> Ran:
-        """kubectl with admin.conf, on the first host or another one."""
-        machine = self[host or self.spec.nodes[0].name]
-        return machine.run(["kubectl", f"--kubeconfig={ADMIN}", *words], timeout=timeout, stdin=stdin)
+    # -- files
 
     def facts(self, folder: Path) -> None:
-        """Manifests and etcd's public CA of every host, as README's second step fetches them."""
+        """Copy the manifests, etcd's unit and etcd's CA certificate of every host into a facts folder."""
         for node in self.spec.members:
-            machine, there = self[node.name], folder / node.name
-            self._manifests(node, folder, "*.yaml")
-            (there / "pki/etcd").mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(machine.path("/etc/kubernetes/pki/etcd/ca.crt"), there / "pki/etcd/ca.crt")
+            machine, target = self[node.name], folder / node.name
+            self._copy_manifests(node, folder, "*.yaml")
+            (target / "pki/etcd").mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(machine.path("/etc/kubernetes/pki/etcd/ca.crt"), target / "pki/etcd/ca.crt")
+            for name in machine.spec.unit_files:
+                shutil.copyfile(machine.path(external.UNIT_PATHS[name]), target / name)
         for node in self.spec.nodes if self.spec.etcd_hosts else ():
-            self._manifests(node, folder, "kube-apiserver.yaml")
+            self._copy_manifests(node, folder, "kube-apiserver.yaml")
 
-    def _manifests(self, node: Node, folder: Path, which: str) -> None:
-        there = folder / node.name / "manifests"
-        there.mkdir(parents=True, exist_ok=True)
-        for manifest in sorted(self[node.name].path("/etc/kubernetes/manifests").glob(which)):
-            shutil.copyfile(manifest, there / manifest.name)
+    def _copy_manifests(self, node: Node, folder: Path, pattern: str) -> None:
+        target = folder / node.name / "manifests"
+        target.mkdir(parents=True, exist_ok=True)
+        for manifest in sorted(self[node.name].path("/etc/kubernetes/manifests").glob(pattern)):
+            shutil.copyfile(manifest, target / manifest.name)
 
     def rename(self, names: dict[str, str]) -> None:
-        """What the people of the DNS do: these names lead to these addresses from now on, for everybody."""
+        """Make these names resolve to these addresses on every machine, as a change in DNS would."""
         for machine in self.hosts.values():
             machine.write_text("/etc/hosts", files.hosts(self.spec.known_as() | names))

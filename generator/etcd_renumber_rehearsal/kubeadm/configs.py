@@ -20,6 +20,12 @@ COMPONENTS = {
     "controllerManager": "kube-controller-manager",
     "scheduler": "kube-scheduler",
 }
+# The size of the conntrack table is a setting of the whole machine, so kube-proxy must leave it alone.
+KUBE_PROXY = {
+    "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+    "kind": "KubeProxyConfiguration",
+    "conntrack": {"maxPerCore": 0},
+}
 
 
 def init(spec: Spec, etcd_tag: str) -> str:
@@ -27,15 +33,12 @@ def init(spec: Spec, etcd_tag: str) -> str:
     first = spec.nodes[0]
     begin = {
         "certificateKey": CERTIFICATE_KEY,
-        "bootstrapTokens": [{"token": TOKEN, "ttl": "24h0m0s"}],
+        "bootstrapTokens": [{"token": TOKEN, "ttl": "0s"}],
         "nodeRegistration": _registration(spec, first),
         "localAPIEndpoint": _api(first),
     }
-    return (
-        _text(spec, InitConfiguration=begin, ClusterConfiguration=_cluster(spec, etcd_tag))
-        + "---\n"
-        + yaml.safe_dump(kubelet(spec), sort_keys=False)
-    )
+    kubeadm = _text(spec, InitConfiguration=begin, ClusterConfiguration=_cluster(spec, etcd_tag))
+    return f"{kubeadm}---\n{yaml.safe_dump_all([kubelet(spec), KUBE_PROXY], sort_keys=False)}"
 
 
 def join(spec: Spec, node: Node) -> str:
@@ -55,10 +58,10 @@ def join(spec: Spec, node: Node) -> str:
     return _text(spec, JoinConfiguration=begin)
 
 
-def member(spec: Spec, node: Node, etcd_tag: str) -> str:
-    """For `kubeadm init phase` on a host with etcd alone, as kubeadm's documentation has it: etcd listens on no other address."""
-    urls = {n.name: f"https://{url_host(str(n.old))}" for n in spec.etcd_hosts}
-    own, address = urls[node.name], str(node.old)
+def member_flags(spec: Spec, node: Node) -> dict[str, str]:
+    """Return the flags of an etcd member that kubeadm does not manage, as kubeadm's documentation gives them."""
+    urls = {n.name: f"https://{url_host(str(n.old))}" for n in spec.members}
+    own = urls[node.name]
     flags = {
         "initial-cluster": ",".join(f"{name}={url}:2380" for name, url in urls.items()),
         "initial-cluster-state": "new",
@@ -68,12 +71,18 @@ def member(spec: Spec, node: Node, etcd_tag: str) -> str:
         "advertise-client-urls": f"{own}:2379",
         "initial-advertise-peer-urls": f"{own}:2380",
     }
+    return flags | dict(spec.arguments.get("etcd", {}))
+
+
+def member(spec: Spec, node: Node, etcd_tag: str) -> str:
+    """Return the configuration with which `kubeadm init phase` writes that member's certificates and manifest."""
+    address = str(node.old)
     local = {
         "imageTag": etcd_tag,
         "dataDir": spec.data_dir,
         "serverCertSANs": [address],
         "peerCertSANs": [address],
-        "extraArgs": _flags(spec, flags | dict(spec.arguments.get("etcd", {}))),
+        "extraArgs": _flags(spec, member_flags(spec, node)),
     }
     begin = {"nodeRegistration": {"name": node.name}, "localAPIEndpoint": {"advertiseAddress": address}}
     whole = {
@@ -85,11 +94,11 @@ def member(spec: Spec, node: Node, etcd_tag: str) -> str:
 
 
 def _etcd(spec: Spec, etcd_tag: str) -> dict[str, Any]:
-    if spec.etcd_hosts:
+    if spec.has_own_etcd:
         client = "/etc/kubernetes/pki/apiserver-etcd-client"
         return {
             "external": {
-                "endpoints": [f"https://{url_host(str(n.old))}:2379" for n in spec.etcd_hosts],
+                "endpoints": [f"https://{url_host(str(n.old))}:2379" for n in spec.members],
                 "caFile": "/etc/kubernetes/pki/etcd/ca.crt",
                 "certFile": f"{client}.crt",
                 "keyFile": f"{client}.key",
@@ -155,7 +164,7 @@ def kubelet(spec: Spec) -> dict[str, Any]:
     said: dict[str, Any] = {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
-        "cgroupDriver": "cgroupfs",
+        "cgroupDriver": "cgroupfs" if spec.docker else "systemd",
         "enforceNodeAllocatable": [],
         "failSwapOn": False,
         # The disk is this machine's own: how full it is says nothing about the cluster.

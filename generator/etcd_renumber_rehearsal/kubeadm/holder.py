@@ -1,7 +1,4 @@
-"""A cluster that outlives the command that made it: a process holds it until it is told to end, and a file says which.
-
-The file is in XDG_RUNTIME_DIR, else in the cache. A second process may use the cluster through `attached`.
-"""
+"""A cluster that outlives the command that created it. A background process owns it, and a file names that process."""
 
 from __future__ import annotations
 
@@ -12,155 +9,121 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from ipaddress import ip_address
+from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any
 
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber_rehearsal.gobuild import build
+from etcd_renumber_rehearsal.kubeadm import bring_up
+from etcd_renumber_rehearsal.kubeadm import spec as specs
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber_rehearsal.kubeadm.machine import Machine
-from etcd_renumber_rehearsal.kubeadm.programs import programs_for
-from etcd_renumber_rehearsal.kubeadm.spec import BALANCER, Node, Spec
-from etcd_renumber_rehearsal.subnets import bits
-from etcd_renumber_rehearsal.testbed.host import Host
-from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
-from etcd_renumber_rehearsal.testbed.namespaces import Place, gone
-
-ROWS = ("nodes", "joining", "workers")
-PLAIN = ("version", "endpoint", "name", "port", "node_ip", "etcd", "data_dir", "pods", "services")
+from etcd_renumber_rehearsal.kubeadm.spec import Spec
+from etcd_renumber_rehearsal.testbed.namespaces import gone
 
 
-class Found(Place):
-    """Namespaces that another process holds."""
+@dataclass(frozen=True)
+class Owner:
+    """The process that owns a cluster, its start time, and the first process of its lab."""
 
-    def __init__(self, pid: int) -> None:
-        self.pid = pid
-
-    def close(self) -> None:
-        """They are not ours to end."""
+    pid: int
+    started: str
+    lab: int
 
 
 def state_file(name: str) -> Path:
-    """Which process holds the cluster of this name, and which its hosts are."""
+    """Return the file that names the owner of the cluster called `name`."""
     folder = Path(os.environ.get("XDG_RUNTIME_DIR") or build.cache().parent)
     return folder / f"etcd-renumber-{name}.json"
 
 
 def hold(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
-    """Bring a cluster up, write the file, keep it until SIGTERM or SIGINT. Nothing is left then, the file neither."""
+    """Bring a cluster up and keep it until SIGTERM or SIGINT."""
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, _leave)
+        signal.signal(number, _exit)
     path = state_file(name)
     try:
-        with Cluster(spec, tell) as cluster:
-            pids = {n: m.place.pid for n, m in cluster.hosts.items()}
-            if cluster.balancer:
-                pids[BALANCER] = cluster.balancer.place.pid
-            said = {"pid": os.getpid(), "began": _began(os.getpid()), "hosts": pids, "spec": _words(spec)}
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(json.dumps(said, indent=2) + "\n")
+        with bring_up.running(spec, tell) as cluster:
+            path.write_text(json.dumps(asdict(Owner(os.getpid(), _start_time(os.getpid()), cluster.lab.place.pid))))
             while True:
                 signal.pause()
     finally:
         path.unlink(missing_ok=True)
 
 
-def _leave(number: int, frame: object) -> None:
+def _exit(number: int, frame: object) -> None:
     raise SystemExit(0)
 
 
-def held(name: str) -> dict[str, Any] | None:
-    """What the file says; None where there is none, or its process is gone."""
+def owner(name: str) -> Owner | None:
+    """Return the owner of the cluster, or None if no such cluster is running."""
     try:
-        said: dict[str, Any] = json.loads(state_file(name).read_text())
-    except (OSError, ValueError):
+        found = Owner(**json.loads(state_file(name).read_text()))
+    except (OSError, ValueError, TypeError):
         return None
-    return said if _began(said["pid"]) == said["began"] else None
+    return found if _start_time(found.pid) == found.started else None
 
 
-def up(spec: Spec, name: str, words: list[str], tell: Callable[[str], None]) -> dict[str, Any]:
-    """Start a process that holds the cluster, and return what its file says. Raises Refused with what it said last."""
-    if held(name):
-        raise Refused(Problem(f"the cluster {name} is up already", hint="end it first: make cluster-down"))
+def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
+    """Start the owner and relay its output until the cluster is ready. Raises Refused."""
+    if owner(name):
+        raise Refused(Problem(f"the cluster '{name}' is already running", hint="remove it first: make cluster-down"))
     log = state_file(name).with_suffix(".log")
     log.parent.mkdir(parents=True, exist_ok=True)
-    with open(log, "wb") as out:
-        argv = [sys.executable, "-m", "etcd_renumber_rehearsal.kubeadm", "hold", *words]
-        first = subprocess.Popen(
-            argv,
+    with open(log, "wb") as output:
+        process = subprocess.Popen(
+            [sys.executable, "-m", __package__ or "", "hold", f"--name={name}", specs.to_json(spec)],
             stdin=subprocess.DEVNULL,
-            stdout=out,
-            stderr=out,
+            stdout=output,
+            stderr=output,
             start_new_session=True,
             cwd=Path(__file__).parents[2],
         )
     shown = 0
     try:
-        while first.poll() is None and not held(name):
-            shown = _show(log, shown, tell)
+        while process.poll() is None and not owner(name):
+            shown = _relay(log, shown, tell)
             time.sleep(0.2)
-    except BaseException:  # Ctrl-C: nobody wants it any more
-        first.terminate()
-        first.wait()
+    except BaseException:
+        # The whole group, so that a compiler or debootstrap ends too.
+        os.killpg(process.pid, signal.SIGINT)
+        process.wait()
         raise
-    _show(log, shown, tell)
-    said = held(name)
-    if not said:
-        raise Refused(Problem(f"no cluster: exit {first.poll()}", str(log), hint="its last lines say why"))
-    return said
+    _relay(log, shown, tell)
+    if not owner(name):
+        raise Refused(Problem("the cluster did not start", str(log), hint="the last lines above give the reason"))
 
 
-def _show(log: Path, shown: int, tell: Callable[[str], None]) -> int:
+def _relay(log: Path, shown: int, tell: Callable[[str], None]) -> int:
     text = log.read_text(errors="replace")
-    whole = text[shown : text.rfind("\n") + 1]
-    for line in whole.splitlines():
+    complete = text[shown : text.rfind("\n") + 1]
+    for line in complete.splitlines():
         tell(line)
-    return shown + len(whole)
+    return shown + len(complete)
 
 
 def down(name: str) -> bool:
-    """End the cluster and wait for it. False where there was none."""
-    said = held(name)
-    if not said:
+    """Remove the cluster and wait until it is gone. Return False if none was running."""
+    found = owner(name)
+    if not found:
         state_file(name).unlink(missing_ok=True)
         return False
-    os.kill(said["pid"], signal.SIGTERM)
-    if not gone(said["pid"], 60):
-        raise Refused(Problem(f"process {said['pid']} has not ended within 60 s"))
+    os.kill(found.pid, signal.SIGTERM)
+    if not gone(found.pid, 90):
+        raise Refused(Problem(f"Timed out after 90 s waiting for process {found.pid} to exit"))
     return True
 
 
 def attached(name: str = "cluster") -> Cluster:
-    """The cluster that another process holds, to use and not to end."""
-    said = held(name)
-    if not said:
-        raise Refused(Problem(f"no cluster {name} is up", hint="make cluster"))
-    spec = _spec(said["spec"])
-    cluster = Cluster(spec)
-    cluster.programs = programs_for(spec, lambda line: None)
-    for node in spec.machines:
-        host = HostSpec(node.name, addresses=(f"{node.old}/{bits(node.old)}",))
-        cluster.hosts[node.name] = Machine(host, Found(said["hosts"][node.name]), cluster.programs.etcd)
-        cluster.hosts[node.name].was_up = True
-    cluster.balancer = Host(HostSpec(BALANCER), Found(said["hosts"][BALANCER]))
-    return cluster
+    """Return the running cluster called `name`. Raises Refused."""
+    found = owner(name)
+    if not found:
+        raise Refused(Problem(f"the cluster '{name}' is not running", hint="start it: make cluster"))
+    return bring_up.attached(found.lab)
 
 
-def _words(spec: Spec) -> dict[str, Any]:
-    rows = {k: [[n.name, str(n.old), str(n.new)] for n in getattr(spec, k)] for k in ROWS}
-    plain = {k: getattr(spec, k) for k in PLAIN}
-    return plain | rows | {"arguments": {k: dict(v) for k, v in spec.arguments.items()}}
-
-
-def _spec(words: dict[str, Any]) -> Spec:
-    rows: dict[str, Any] = {k: tuple(Node(n, ip_address(o), ip_address(w)) for n, o, w in words[k]) for k in ROWS}
-    return Spec(**(words | rows))
-
-
-def _began(pid: int) -> str:
-    """When the process began, in the kernel's own clock: a pid is used again. Empty where there is none."""
+def _start_time(pid: int) -> str:
+    """Return when the process started, or "" if it does not exist. Process IDs are reused."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[19]
     except OSError:

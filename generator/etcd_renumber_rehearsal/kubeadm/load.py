@@ -9,7 +9,6 @@ print(load.summary())
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -24,7 +23,6 @@ from typing import Any
 import yaml
 
 from etcd_renumber_rehearsal.kubeadm.cluster import ADMIN, Cluster
-from etcd_renumber_rehearsal.testbed.host_spec import bare
 from etcd_renumber_rehearsal.testbed.namespaces import PATH, PYTHON
 
 WRITERS, PAUSE, LIMIT = 4, 0.02, 10.0
@@ -49,13 +47,12 @@ class Load:
 
     def __enter__(self) -> Load:
         spec = self.cluster.spec
-        first = spec.nodes[0]
-        ends = [bare(spec.balancer[0])] if spec.endpoint == "lb" else [str(first.old), str(first.new)]
-        common = {"addresses": ends, "port": spec.port if spec.endpoint == "lb" else 6443}
+        addresses, port = spec.api_targets
+        common = {"addresses": addresses, "port": port}
         hosts = {
             n.name: {
                 "addresses": [str(n.old), str(n.new)] if n in spec.nodes else [],
-                "namespace": self._network(n.name) if n in spec.members else "",
+                "pid_file": str(self.cluster[n.name].pid_file) if n in spec.members else "",
             }
             for n in spec.control_plane
         }
@@ -76,20 +73,16 @@ class Load:
     def __exit__(self, *why: type[BaseException] | BaseException | TracebackType | None) -> None:
         self.stop()
 
-    def _network(self, name: str) -> str:
-        return os.readlink(f"/proc/{self.cluster[name].place.pid}/ns/net")
-
     def _client(self) -> str:
         """The administrator's certificate and key."""
         user = yaml.safe_load(self.cluster[self.cluster.spec.nodes[0].name].read_text(ADMIN))["users"][0]["user"]
         return "".join(b64decode(user[f"client-{kind}-data"]).decode() for kind in ("key", "certificate"))
 
     def _begin(self, module: str, options: dict[str, Any]) -> None:
-        """A process in the balancer's network, that says "ready" once it has read its certificate."""
-        assert self.cluster.balancer
+        """A process in the gateway's network, that says "ready" once it has read its certificate."""
         process = subprocess.Popen(
             [
-                *self.cluster.balancer.place.enter("net"),
+                *self.cluster.gateway.place.enter("net"),
                 sys.executable,
                 "-m",
                 f"{__package__}.{module}",

@@ -1,4 +1,4 @@
-"""The programs and images of a cluster: fetched or built where they are not there yet."""
+"""The programs and container images of a lab cluster. Whatever is not in the cache is downloaded or built."""
 
 from __future__ import annotations
 
@@ -9,76 +9,92 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from etcd_renumber.model.errors import Refused
 from etcd_renumber_rehearsal.etcd_binaries import choose, download
 from etcd_renumber_rehearsal.gobuild import build
+from etcd_renumber_rehearsal.kubeadm import releases
 from etcd_renumber_rehearsal.kubeadm.configs import REPOSITORY
-from etcd_renumber_rehearsal.kubeadm.releases import kubernetes as kubernetes_of
+from etcd_renumber_rehearsal.kubeadm.node_image import NodeImage, node_image
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 
-ON_HOSTS = ("kubeadm", "kubectl", "kubelet")
-CONTROL_PLANE = (
-    "kube-apiserver",
-    "kube-controller-manager",
-    "kube-scheduler",
-)  # kube-proxy and CoreDNS are pods that only wait
+FLANNEL_IMAGE = "lab.test/flannel:v0.28.4"
+PROBE_IMAGE = "lab.test/probe:v1"
+# Later versions of kubeadm connect to the container runtime themselves.
+LAST_MINOR_WITH_CRICTL = (1, 30)
 
 
 @dataclass(frozen=True)
 class Programs:
-    """`tools` are for the hosts' PATH, `etcd` is a folder with an etcdctl, `images` are refs with the programs in each (name
-    to file), `pause` is one of the refs."""
+    """`on_nodes` maps a path on every node to its file. `images` maps an image reference to its programs by name.
 
-    tools: tuple[Path, ...]
+    `etcd` is a directory with etcd and etcdctl. `pause` is the reference of the sandbox image.
+    """
+
+    node_image: NodeImage
+    on_nodes: Mapping[str, Path]
     etcd: Path
     etcd_tag: str
     images: Mapping[str, Mapping[str, Path]]
     pause: str
 
     @property
+    def has_dns(self) -> bool:
+        """Whether CoreDNS is available on this machine."""
+        return any(component(ref) == "coredns" for ref in self.images)
+
+    @property
     def key(self) -> str:
-        """Twelve digits for all that is in the images. A built folder's name says what is in it."""
-        said = [
-            f"{ref} {name} {file} {file.stat().st_size}" for ref, p in self.images.items() for name, file in p.items()
-        ]
-        return hashlib.sha256("\n".join(said).encode()).hexdigest()[:12]
+        """A checksum of the images. The name of a cache directory identifies its content."""
+        lines = [self.node_image.directory.name]
+        for ref, programs in self.images.items():
+            lines += [f"{ref} {name} {file} {file.stat().st_size}" for name, file in programs.items()]
+        return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:12]
 
 
 def programs_for(spec: Spec, tell: Callable[[str], None]) -> Programs:
-    """Raises Refused where something cannot be had."""
-    kubernetes = kubernetes_of(spec.version, tell)
-    crictl, pause = build.built("cri-tools", tell), build.built("pause", tell) / "pause"
+    """Return everything that this cluster runs. Raises Refused if something is not available."""
+    kubernetes = releases.kubernetes(spec.version, tell)
     etcd = download.etcd(spec.etcd_minor, choose.cache(), tell)
-    said = subprocess.run([etcd / "etcd", "--version"], capture_output=True, text=True, check=True).stdout
-    tag = re.findall(r"etcd Version: (\S+)", said)[0] + "-0"
-    images: dict[str, dict[str, Path]] = {}
-    for ref in _listed(kubernetes / "kubeadm", spec.version):
-        name = component(ref)
-        if name == "etcd":
-            every = {tool: etcd / tool for tool in download.TOOLS}
-            images[f"{REPOSITORY}/etcd:{tag}"] = {tool: file for tool, file in every.items() if file.exists()}
-        else:
-            images[ref] = {name: kubernetes / name if name in CONTROL_PLANE else pause}
-    tools = (*(kubernetes / name for name in ON_HOSTS), crictl / "crictl")
-    return Programs(tools, etcd, tag, images, next(ref for ref in images if component(ref) == "pause"))
+    etcd_programs = {name: etcd / name for name in download.TOOLS if (etcd / name).exists()}
+    etcd_tag = _etcd_tag(etcd)
+    probe = build.built("probe", tell) / "probe"
+    refs = {component(ref): ref for ref in _kubeadm_images(kubernetes / "kubeadm", spec.version)}
+
+    images = {
+        f"{REPOSITORY}/etcd:{etcd_tag}": etcd_programs,
+        refs["pause"]: {"pause": build.built("pause", tell) / "pause"},
+        FLANNEL_IMAGE: {"flanneld": build.built("flannel", tell) / "flannel"},
+        PROBE_IMAGE: {"probe": probe},
+    }
+    for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"):
+        images[refs[name]] = {name: kubernetes / name}
+    try:
+        images[refs["coredns"]] = {"coredns": releases.coredns(tell) / "coredns"}
+    except Refused as refused:
+        tell(f"the cluster will have no DNS: {refused.problems[0].fact}")
+
+    on_nodes = {f"/usr/bin/{name}": kubernetes / name for name in ("kubeadm", "kubectl", "kubelet")}
+    on_nodes["/usr/libexec/lab-probe"] = probe
+    on_nodes["/usr/lib/cni/flannel"] = Path(__file__).with_name("flannel_cni.sh")
+    if spec.minor <= LAST_MINOR_WITH_CRICTL:
+        on_nodes["/usr/bin/crictl"] = build.built("cri-tools", tell) / "crictl"
+    if spec.docker:
+        on_nodes["/usr/libexec/docker-runc"] = Path(__file__).with_name("docker_runc.sh")
+    if spec.etcd_service:
+        on_nodes |= {f"/usr/local/bin/{name}": file for name, file in etcd_programs.items()}
+    return Programs(node_image(spec.docker, tell), on_nodes, etcd, etcd_tag, images, refs["pause"])
 
 
 def component(ref: str) -> str:
-    """ "etcd" of "registry.example/etcd:3.7.3-0"."""
+    """Return the last name in an image reference: "etcd" for "registry.example/etcd:3.7.3-0"."""
     return ref.rpartition("/")[2].partition(":")[0]
 
 
-def libraries(program: Path) -> dict[str, Path]:
-    """The shared libraries of a dynamic program by path, its interpreter too; none of a static one."""
-    ran = subprocess.run(["ldd", program], capture_output=True, text=True, check=False)
-    if ran.returncode:
-        return {}
-    with program.open("rb") as file:  # ldd leaves the interpreter out where a program needs nothing else
-        interpreter = re.findall(rb"/lib\w*/ld-[\w.-]+", file.read(4096))[:1]
-    names = [*re.findall(r"(/\S+) \(0x", ran.stdout), *(name.decode() for name in interpreter)]
-    return {name: Path(name).resolve() for name in names}
+def _etcd_tag(directory: Path) -> str:
+    output = subprocess.run([directory / "etcd", "--version"], capture_output=True, text=True, check=True).stdout
+    return f"{re.findall(r'etcd Version: (.+)', output)[0]}-0"
 
 
-def _listed(kubeadm: Path, version: str) -> list[str]:
-    """The images that this kubeadm wants."""
+def _kubeadm_images(kubeadm: Path, version: str) -> list[str]:
     words = ["config", "images", "list", f"--kubernetes-version=v{version}", f"--image-repository={REPOSITORY}"]
     return subprocess.run([kubeadm, *words], capture_output=True, text=True, check=True).stdout.split()

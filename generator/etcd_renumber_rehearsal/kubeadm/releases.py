@@ -11,7 +11,7 @@ import tarfile
 import tempfile
 import urllib.request
 import zipfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -37,6 +37,7 @@ RELEASES = {
         "kubernetes-server-1.34.3-h6950dcc_0.conda": "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
     },
 }
+COREDNS = {"coredns-1.8.4-ha8f183a_0.tar.bz2": "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e"}
 BUILT = "kubernetes-"  # before the version, in what gobuild has
 MACHINES = ("x86_64", "amd64")  # conda-forge's are for these
 
@@ -52,11 +53,21 @@ def kubernetes(version: str, tell: Callable[[str], None] = lambda line: None) ->
     """The folder with kube-apiserver, kubelet, kubeadm, kubectl and the others. Raises Refused with what to do."""
     if version not in RELEASES or version not in versions():
         return build.built(f"{BUILT}{version}", tell)
-    folder = _folder(version)
+    return _fetched(f"Kubernetes {version}", RELEASES[version], _folder(version), tell)
+
+
+def coredns(tell: Callable[[str], None]) -> Path:
+    """Return the folder with CoreDNS. Raises Refused if conda-forge's build cannot be downloaded or cannot run here."""
+    if platform.machine() not in MACHINES:
+        raise Refused(Problem(f"conda-forge has no CoreDNS for {platform.machine()}"))
+    return _fetched("CoreDNS", COREDNS, build.cache().parent / "conda" / "coredns-1.8.4", tell)
+
+
+def _fetched(title: str, packages: Mapping[str, str], folder: Path, tell: Callable[[str], None]) -> Path:
     if not folder.exists():
         hint = "micromamba must be here and find packages of conda-forge: micromamba search -c conda-forge kubernetes-server"
         try:
-            _fetch(version, folder, tell)
+            _fetch(packages, folder, tell)
         except (
             OSError,
             ValueError,
@@ -65,7 +76,7 @@ def kubernetes(version: str, tell: Callable[[str], None] = lambda line: None) ->
             tarfile.TarError,
             zipfile.BadZipFile,
         ) as error:
-            raise Refused(Problem(f"no Kubernetes {version}: {error}", str(folder), hint=hint)) from None
+            raise Refused(Problem(f"no {title}: {error}", str(folder), hint=hint)) from None
     return folder
 
 
@@ -78,7 +89,7 @@ def _folder(version: str) -> Path:
     return build.cache().parent / "conda" / f"{BUILT}{version}"
 
 
-def _fetch(version: str, folder: Path, tell: Callable[[str], None]) -> None:
+def _fetch(packages: Mapping[str, str], folder: Path, tell: Callable[[str], None]) -> None:
     """Into a folder beside, each package compared with its sum, then renamed."""
     folder.parent.mkdir(parents=True, exist_ok=True)
     with open(f"{folder}.lock", "w") as lock:
@@ -89,7 +100,7 @@ def _fetch(version: str, folder: Path, tell: Callable[[str], None]) -> None:
             found = Path(scratch) / "found"
             found.mkdir()
             there = channel()
-            for name, wanted in RELEASES[version].items():
+            for name, wanted in packages.items():
                 tell(f"{name} is fetched from conda-forge")
                 package = Path(scratch) / name
                 with urllib.request.urlopen(f"{there}/{name}", timeout=60) as answer, package.open("wb") as file:

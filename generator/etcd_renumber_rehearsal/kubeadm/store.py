@@ -1,57 +1,67 @@
-"""The runtime's folder with a version's images in it: made once by a host's own runtime, then copied to every host.
-
-A copy takes a second; an import on every host at once took half a minute of two cores.
-"""
+"""The container runtime's directory with all images. A node's own runtime fills it once; every node gets a copy."""
 
 from __future__ import annotations
 
-import fcntl
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from etcd_renumber_rehearsal.gobuild import build
 from etcd_renumber_rehearsal.gobuild.images import image
+from etcd_renumber_rehearsal.kubeadm import cache, files
 from etcd_renumber_rehearsal.kubeadm.machine import Machine
-from etcd_renumber_rehearsal.kubeadm.programs import Programs, component, libraries
+from etcd_renumber_rehearsal.kubeadm.programs import Programs, component
+
+# These programs are statically linked and run no other program.
+SELF_CONTAINED = ("pause", "probe")
 
 
-def furnish(machines: Iterable[Machine], programs: Programs, tell: Callable[[str], None]) -> None:
-    """Start the runtime with all images on hosts where it has not run yet."""
-    every = list(machines)
-    folder = build.cache() / f"images-{'docker-' * every[0].docker}{programs.key}"
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    with open(f"{folder}.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
-            tell("images, once")
-            _make(every[0], programs, folder)
-    with ThreadPoolExecutor(2) as pool:
-        list(pool.map(lambda machine: _start(machine, folder), every))
+def directory_on_node(docker: bool) -> str:
+    """Return where the runtime keeps images and containers."""
+    return "/var/lib/docker" if docker else "/var/lib/containerd"
 
 
-def _start(machine: Machine, folder: Path) -> None:
-    if not machine.path(machine.store).exists():
-        _copy(folder, machine.path(machine.store))
-    machine.start_runtime()
+def cached(builder: Machine, programs: Programs, docker: bool, tell: Callable[[str], None]) -> Path:
+    """Return the directory in the cache. If it is missing, boot the spare node `builder` to create it."""
+
+    def fill(directory: Path) -> None:
+        tell("importing container images (once)")
+        for path, text in files.runtime(programs.pause, docker).items():
+            builder.write_text(path, text)
+        builder.power_on()
+        builder.wait_for_systemd()
+        _import_images(builder, programs, docker)
+        builder.down()
+        _copy(builder.path(directory_on_node(docker)), directory)
+        shutil.rmtree(builder.directory)
+
+    return cache.entry(f"images-{programs.key}", fill)
 
 
-def _make(machine: Machine, programs: Programs, folder: Path) -> None:
-    """Into a folder beside, then renamed."""
-    machine.start_runtime()
-    with tempfile.TemporaryDirectory(dir=folder.parent, prefix=f".{folder.name}.") as text:
-        scratch = Path(text)
-        for ref, files in programs.images.items():
-            needed = {name: path for file in files.values() for name, path in libraries(file).items()}
-            archive = image(files, ref, scratch / f"{component(ref)}.tar", files=needed)
-            machine.load_image(archive)
-            archive.unlink()
-        machine.stop_runtime()
-        _copy(machine.path(machine.store), scratch / "whole")
-        (scratch / "whole").rename(folder)
+def distribute(store: Path, machines: Iterable[Machine], docker: bool) -> None:
+    """Give the store to nodes that are off. They share the image files, which never change, through hard links."""
+    first, *others = (machine.path(directory_on_node(docker)) for machine in machines)
+    _copy(store, first)
+    for target in others:
+        _copy(first, target, "--link")
+        for database in list(target.rglob("*.db")):
+            database.unlink()
+            shutil.copy2(first / database.relative_to(target), database)
 
 
-def _copy(source: Path, to: Path) -> None:
-    subprocess.run(["cp", "-a", f"{source}/.", to], check=True, capture_output=True)
+def _import_images(builder: Machine, programs: Programs, docker: bool) -> None:
+    service = "docker" if docker else "containerd"
+    load = ["docker", "load"] if docker else ["ctr", "--namespace", "k8s.io", "images", "import", "-"]
+    userland = programs.node_image.userland()
+    builder.must(["systemctl", "start", service])
+    with tempfile.TemporaryDirectory(dir=builder.directory) as scratch:
+        for ref, contents in programs.images.items():
+            more = {} if component(ref) in SELF_CONTAINED else userland
+            builder.pipe(image(contents, ref, Path(scratch) / "image.tar", files=more), load)
+    builder.must(["systemctl", "stop", service])
+
+
+def _copy(source: Path, target: Path, *options: str) -> None:
+    target.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["cp", "--archive", *options, f"{source}/.", target], check=True, capture_output=True)

@@ -72,12 +72,12 @@ def watch_ready(host: str, addresses: list[str], port: int, tls: ssl.SSLContext)
     return look
 
 
-def watch_etcd(host: str, namespace: str) -> Callable[[], None]:
+def watch_etcd(host: str, pid_file: str) -> Callable[[], None]:
     """The pid of the host's etcd; all processes are looked at only while it is not there."""
     seen: list[int] = []
 
     def look() -> None:
-        now = seen[0] if seen and seen[0] and _comm(seen[0]) == "etcd" else _etcd(namespace)
+        now = seen[0] if seen and seen[0] and _comm(seen[0]) == "etcd" else _etcd(Path(pid_file))
         if [now] != seen:
             seen[:] = [now]
             say("etcd", f"{host} {now}")
@@ -85,8 +85,12 @@ def watch_etcd(host: str, namespace: str) -> Callable[[], None]:
     return look
 
 
-def _etcd(namespace: str) -> int:
+def _etcd(pid_file: Path) -> int:
     """The link first: reading a file of every process would take processor time from the very start that is measured."""
+    try:
+        namespace = os.readlink(f"/proc/{int(pid_file.read_text())}/ns/net")
+    except (OSError, ValueError):  # the node is off
+        return 0
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         try:
             if os.readlink(f"/proc/{pid}/ns/net") == namespace and _comm(int(pid)) == "etcd":
@@ -120,8 +124,8 @@ def main(options: dict[str, Any]) -> None:
     for host, said in options["hosts"].items():
         if said["addresses"]:
             looks.append((watch_ready(host, said["addresses"], 6443, tls), EVERY))
-        if said["namespace"]:
-            looks.append((watch_etcd(host, said["namespace"]), ETCD_EVERY))
+        if said["pid_file"]:
+            looks.append((watch_etcd(host, said["pid_file"]), ETCD_EVERY))
     os.write(1, b"ready\n")
     done = threading.Event()
     threads = [threading.Thread(target=again, args=(look, s, done), daemon=True) for look, s in looks]

@@ -92,6 +92,11 @@ class Host:
 
     # -- network
 
+    def has_address(self, address: str) -> bool:
+        """Return whether the host has this address. One on lo does not count: reconnect.sh puts the old address there."""
+        lines = ip(self.place, "-o", "address", "show", "to", address).splitlines()
+        return any(line.split()[1] != "lo" for line in lines)
+
     def add_address(self, interface: str, device: str = "eth0") -> None:
         """Put "192.0.2.1/24" on a device. IPv6 is usable at once: no duplicate address detection."""
         ip(self.place, "address", "add", interface, "dev", device, *(["nodad"] if ":" in interface else []))

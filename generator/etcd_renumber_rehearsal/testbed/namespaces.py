@@ -56,12 +56,12 @@ class Place:
         user = ["--user", "--preserve-credentials"] if os.geteuid() else []
         return ["nsenter", "-t", str(self.pid), *user, *(f"--{kind}" for kind in kinds)]
 
-    def close(self) -> None:
+    def close(self, patience: float = 10) -> None:
         """End the first process and wait until the kernel has taken everything inside with it."""
         assert self.first.stdin and self.first.stdout and self.first.stderr
         self.first.stdin.close()
         try:
-            self.first.wait(10)
+            self.first.wait(patience)
         except subprocess.TimeoutExpired:
             self.first.kill()
             self.first.wait()

@@ -1,0 +1,5 @@
+module etcd-renumber/rehearsal/probe
+
+go 1.26.0
+
+tool etcd-renumber/rehearsal/probe

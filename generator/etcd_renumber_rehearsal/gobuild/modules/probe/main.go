@@ -1,0 +1,137 @@
+// The lab's workload. It answers on port 8080 and connects to a list of targets five times a second.
+//
+// Usage: probe [DIRECTORY]
+//
+// DIRECTORY/targets has one target per line: "KIND NAME HOST:PORT". The file is read again before
+// every round. Each attempt appends "ok SECONDS KIND NAME" or "failed SECONDS KIND NAME ERROR" to
+// DIRECTORY/results. SECONDS is the start of the attempt on the monotonic clock, which all nodes
+// share. Without DIRECTORY, the program only answers.
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+const (
+	interval  = 200 * time.Millisecond
+	timeout   = time.Second
+	greeting  = "probe\n"
+	clusterCA = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
+)
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "--version" {
+		fmt.Println("probe")
+		return
+	}
+	go serve()
+	if len(os.Args) > 1 {
+		go probe(os.Args[1])
+	}
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
+	<-stop
+}
+
+func serve() {
+	listener, err := net.Listen("tcp", ":8080")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for {
+		if connection, err := listener.Accept(); err == nil {
+			connection.Write([]byte(greeting))
+			connection.Close()
+		}
+	}
+}
+
+func probe(directory string) {
+	flags := os.O_APPEND | os.O_CREATE | os.O_WRONLY
+	results, err := os.OpenFile(filepath.Join(directory, "results"), flags, 0o644)
+	if err != nil {
+		log.Fatal(err)
+	}
+	// The lab reads the address from this file, so that it does not depend on the API.
+	err = os.WriteFile(filepath.Join(directory, "address"), []byte(os.Getenv("POD_IP")), 0o644)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range time.Tick(interval) {
+		// A missing file means that nothing is being measured.
+		targets, _ := os.ReadFile(filepath.Join(directory, "targets"))
+		for line := range strings.Lines(string(targets)) {
+			if fields := strings.Fields(line); len(fields) == 3 {
+				go attempt(results, fields[0], fields[1], fields[2])
+			}
+		}
+	}
+}
+
+func attempt(results *os.File, kind, name, address string) {
+	started := monotonicSeconds()
+	check := expectGreeting
+	if kind == "api" {
+		check = expectAPIServer
+	}
+	if err := connect(address, check); err != nil {
+		fmt.Fprintf(results, "failed %.3f %s %s %q\n", started, kind, name, err)
+	} else {
+		fmt.Fprintf(results, "ok %.3f %s %s\n", started, kind, name)
+	}
+}
+
+// connect opens a new connection. The timeout is shorter than TCP's first retransmission, so a
+// lost SYN counts as a failure. A connection that is open may answer late on a busy machine.
+func connect(address string, check func(net.Conn) error) error {
+	connection, err := net.DialTimeout("tcp", address, timeout)
+	if err != nil {
+		return err
+	}
+	defer connection.Close()
+	connection.SetDeadline(time.Now().Add(5 * timeout))
+	return check(connection)
+}
+
+func expectGreeting(connection net.Conn) error {
+	answer, err := bufio.NewReader(connection).ReadString('\n')
+	if err == nil && answer != greeting {
+		return fmt.Errorf("unexpected answer %q", answer)
+	}
+	return err
+}
+
+// expectAPIServer completes a TLS handshake and verifies the certificate, as a client in a pod does.
+func expectAPIServer(connection net.Conn) error {
+	certificate, err := os.ReadFile(clusterCA)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificate)
+	config := &tls.Config{
+		RootCAs:          roots,
+		ServerName:       "kubernetes.default.svc",
+		CurvePreferences: []tls.CurveID{tls.X25519},
+	}
+	return tls.Client(connection, config).Handshake()
+}
+
+func monotonicSeconds() float64 {
+	const clockMonotonic = 1
+	var now syscall.Timespec
+	syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clockMonotonic, uintptr(unsafe.Pointer(&now)), 0)
+	return float64(now.Nano()) / 1e9
+}

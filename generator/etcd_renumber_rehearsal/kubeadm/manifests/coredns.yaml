@@ -1,0 +1,28 @@
+# Adapts kubeadm's CoreDNS to the lab. There is no upstream name server, and the lab runs one
+# CoreDNS release with every Kubernetes version.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: coredns, namespace: kube-system}
+data:
+  Corefile: |
+    .:53 {
+        errors
+        health
+        ready
+        kubernetes cluster.local in-addr.arpa ip6.arpa
+        reload
+    }
+---
+# kubeadm 1.20 does not grant this permission.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: coredns-endpointslices}
+rules:
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: coredns-endpointslices}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: coredns-endpointslices}
+subjects:
+  - {kind: ServiceAccount, name: coredns, namespace: kube-system}
