@@ -101,7 +101,8 @@ def test_where_systemd_runs_the_phase_has(three: Stubs, case: str) -> None:
     three.bed["master1"].write_text("/usr/local/sbin/systemd-run", stand_in, 0o755)
     three.run("apply", "--yes", "--to", "1")
     words = three.bed["master1"].read_text("/run/called").split()
-    assert words[0] == "--quiet" and words[1].startswith("--unit=etcd-renumber-") and words[2] == "bash"
+    assert words[:2] == ["--quiet", "--property=IgnoreSIGPIPE=no"]
+    assert words[2].startswith("--unit=etcd-renumber-") and words[3] == "bash"
     assert three.calls("master1") == ["apply preflight"]
 
 

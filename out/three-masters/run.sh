@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 4c8368c04708. Do not edit: change the mapping and render again.
+# CHG-1042, digest 3b10a5cfa7b9. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=4c8368c04708
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=3b10a5cfa7b9
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 3b3b642115637296ff5fb39869214e7cb80cfad1acefe9a303453d14d6ed9350 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 240b167ab3d87ca71e50a7d976841b32e5efcfe096582ef3c9a20b3b0c203116 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 a0b138c18463c63c1fbd4ab52acea5087cce4b69c6df5fabebe04fc1793e54b0 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 8a3afc53f9ccedd37126c3280a0a417c7e7ee5c31374e9aeec7bb0534ef8b9e9 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 9d787f608dc280085faa2fbf8e13e152d444c31fc1400d5678168ec4d8e3d8ca /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 39e949f4d6b807ae9bb43190b11686394a66e8a286269e1ab519414138664151 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'
@@ -414,7 +414,9 @@ there_follow() { # RUN LINE WHO WORDS...: starts the words, unless that was done
     { declare -f there_now there_start && echo 'there_start "$@"'; } >"$run.sh"
     printf 'at=%s\nby=%s\nwords=%s\n' "$(there_now)" "$3" "${*:4}" >"$run.run"
     # A unit, since systemd may end all processes of a session with it. A container may have no bus for that.
-    if [[ ! -d /run/systemd/system ]] || ! systemd-run --quiet --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
+    # A unit ignores SIGPIPE by default, and pipelines that end early would then print errors.
+    if [[ ! -d /run/systemd/system ]] ||
+      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
       setsid bash "$run.sh" "$run" "${@:4}" </dev/null >/dev/null 2>&1 &
     fi
   fi

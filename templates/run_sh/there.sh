@@ -36,7 +36,9 @@ there_follow() { # RUN LINE WHO WORDS...: starts the words, unless that was done
     { declare -f there_now there_start && echo 'there_start "$@"'; } >"$run.sh"
     printf 'at=%s\nby=%s\nwords=%s\n' "$(there_now)" "$3" "${*:4}" >"$run.run"
     # A unit, since systemd may end all processes of a session with it. A container may have no bus for that.
-    if [[ ! -d /run/systemd/system ]] || ! systemd-run --quiet --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
+    # A unit ignores SIGPIPE by default, and pipelines that end early would then print errors.
+    if [[ ! -d /run/systemd/system ]] ||
+      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
       setsid bash "$run.sh" "$run" "${@:4}" </dev/null >/dev/null 2>&1 &
     fi
   fi
