@@ -4,8 +4,9 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= 4
+LAB := $(BIN)/python -m etcd_renumber_rehearsal.kubeadm
 
-.PHONY: demo dist test test-all prerequisites chaos real bench cluster cluster-down
+.PHONY: demo dist test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # packages first, then the environment, then what runs in it
 
 demo: $(VENV)/tool
@@ -21,15 +22,24 @@ dist: $(VENV)/made
 	$(BIN)/python -m build --no-isolation --outdir $(DIST)
 	cd $(DIST) && sha256sum etcd_renumber-* >SHA256SUMS
 
-# Linters, unit tests, and one change of each method on real etcd: that is left out, with the reason, where it cannot be.
+# Linters, unit tests, and one change of each method on real etcd. These three are skipped, with the reason, without namespaces.
 test: $(VENV)/made
-	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal -m "quick or proof" --cov --cov-report=
+	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal -m "quick or proof"
 
-# Two real control planes, one after another and alone: nothing beside them makes them slow. Then everything else that is not in
-# `make test`, and at its end how much of the package the processes of both have run, and how many commands of the runbooks not.
-test-all: prerequisites $(VENV)/ansible
+# One change of the complete cluster, alone so that nothing slows it down. Then the tests on real etcd.
+MARKERS ?= full
+test-all: test-programs
 	$(BIN)/pytest -m sample
-	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m full --cov --cov-append
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m "$(MARKERS)" --durations 10
+
+# Downloads and builds what those tests run, so that no test waits for a compiler. The results are cached.
+test-programs: prerequisites $(VENV)/ansible
+	[ "$$(id -u)" != 0 ] || $(LAB) prepare
+	$(BIN)/python -m etcd_renumber_rehearsal.gobuild.build etcd-3.6 etcd-3.7
+
+# The coverage of the package, and the runbook commands that no test runs.
+coverage: test-programs
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m "quick or proof or full or chaos" --cov
 
 # What these tests need beside make. As root on Debian it is installed, else one message names all that is missing.
 prerequisites:
@@ -39,23 +49,24 @@ prerequisites:
 chaos: prerequisites $(VENV)/ansible
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m chaos
 
-# Whole control planes, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
+# Lab clusters of every topology, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
 real: prerequisites $(VENV)/ansible
-	@bash tests/prerequisites.sh real $(BIN)/python
 	$(BIN)/pytest -m "real or sample"
 
 # Figures, side by side in one run: more than an hour. One table: .venv/bin/python -m bench TABLE
 bench: prerequisites $(VENV)/ansible
 	$(BIN)/python -m bench
 
-# A real control plane in namespaces of this machine, as root: kept until cluster-down. ENDPOINT is lb, dns or none.
+# The complete cluster in namespaces of this machine, as root. It runs until cluster-down. See docs/lab.md.
 VERSION ?= 1.34.3
-ENDPOINT ?= lb
+ENDPOINT ?= vip
+WORKERS ?= 2
 cluster: $(VENV)/made
-	$(BIN)/python -m etcd_renumber_rehearsal.kubeadm up --version $(VERSION) --endpoint $(ENDPOINT)
+	@bash tests/prerequisites.sh lab $(BIN)/python
+	$(LAB) up --version $(VERSION) --endpoint $(ENDPOINT) --workers $(WORKERS)
 
 cluster-down: $(VENV)/made
-	$(BIN)/python -m etcd_renumber_rehearsal.kubeadm down
+	$(LAB) down
 
 # The tool alone: whoever has a cluster that is down does not wait for linters.
 $(VENV)/tool: pyproject.toml

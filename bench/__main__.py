@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import sys
 
-from bench import change, control_plane, crash, phases, rehearsal, rendering, rolling
+from bench import change, control_plane, crash, phases, pod_network, rehearsal, rendering, rolling
 
 TABLES = {
     "change": change.table,
+    "pod-network": pod_network.table,
     "rendering": rendering.table,
     "rolling": rolling.table,
     "crash": crash.table,

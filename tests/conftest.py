@@ -130,7 +130,9 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
 
 def none_left_out(report: Report) -> Report:
     """In CI a test or a file that is left out fails, with the reason for which it was."""
-    if os.environ.get("CI") and report.skipped and not hasattr(report, "wasxfail"):
+    # On the minimal Debian the three changes of `make test` cannot run. CI runs them outside it.
+    expected = os.environ.get("BARE_DEBIAN") and "proof" in getattr(report, "keywords", ())
+    if os.environ.get("CI") and report.skipped and not hasattr(report, "wasxfail") and not expected:
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr
         report.outcome, report.longrepr = "failed", f"left out, in CI: {reason}"
     return report

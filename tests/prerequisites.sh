@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # What the tests need of this machine beside make. Exit 2: something is missing, and one message names all of it.
-# Usage: prerequisites.sh environment|bed|all [PYTHON]
+# Usage: prerequisites.sh environment|bed|lab|all [PYTHON]
 #   environment  what `make demo` and `make test` cannot do without
 #   bed          that, and what a change on real etcd in namespaces needs; installs nothing
+#   lab          that, and what `make cluster` needs
 #   all          that, and what `make test-all`, `make chaos` and `make real` need
 # As root, where there is apt-get, the packages are installed and none of their services is started.
 set -o errexit -o nounset -o pipefail
@@ -45,7 +46,12 @@ chromium chromium
 ROOTS_TOOLS="
 sshd openssh-server
 sudo sudo
+socat socat
 debootstrap debootstrap
+"
+LAB_TOOLS="
+debootstrap debootstrap
+ssh openssh-client
 "
 # Package and service: one that is new here is not started at the next boot either.
 SERVICES="
@@ -92,6 +98,9 @@ look() {
   look_for_certificates
   if [[ $1 != environment ]]; then
     look_for_tools "$BED_TOOLS"
+  fi
+  if [[ $1 == lab ]]; then
+    look_for_tools "$LAB_TOOLS"
   fi
   if [[ $1 == all ]]; then
     look_for_tools "$TOOLS"

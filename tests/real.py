@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +16,8 @@ from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.bring_up import running
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
-from etcd_renumber_rehearsal.kubeadm.spec import Spec
+from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
+from etcd_renumber_rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from etcd_renumber_rehearsal.replica import FOLDER
 from etcd_renumber_rehearsal.testbed.process import Ran
 from tests.kills import killed_at_every_command
@@ -25,6 +27,8 @@ from tests.scenario import Host, rendered
 from tests.versions import NOW, OLD
 
 STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
+# The cluster of `make cluster`.
+COMPLETE = Spec(NOW, endpoint="vip", workers=(worker(1), worker(2)))
 
 
 @pytest.fixture(scope="module")
@@ -48,6 +52,17 @@ def on_workstation(cluster: Cluster, directory: Path, *words: object) -> str:
     ran = cluster.workstation.run(["env", "--chdir", directory, *words])
     assert ran.exit == 0, f"{words}: exit {ran.exit}\n{ran.text[-8000:]}"
     return ran.text
+
+
+def collect_and_render(cluster: Cluster, directory: Path) -> Path:
+    """Follow README.md up to the change folder. Only the mapping is edited."""
+    hosts = [f"--host=admin@{node.old}" for node in cluster.spec.nodes]
+    on_workstation(cluster, directory, "etcd-renumber", "collect", "prod", *hosts)
+    mapping = directory / "prod/mapping.yaml"
+    text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())
+    mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {ADDRESS_COMMAND}\n")
+    on_workstation(cluster, directory, "etcd-renumber", "render", "prod")
+    return directory / "out/prod"
 
 
 def named(spec: Spec) -> str:

@@ -35,6 +35,8 @@ AuthorizedKeysFile /etc/ssh/keys/%u
 PidFile none
 UsePAM no
 UseDNS no
+# The default key exchange takes most of the processor time of a short connection.
+KexAlgorithms curve25519-sha256
 Subsystem sftp internal-sftp
 PasswordAuthentication no
 KbdInteractiveAuthentication no

@@ -79,6 +79,7 @@ def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp:
     operator("etcd-renumber", "report", "out/prod")
 
 
+@pytest.mark.chaos
 def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra=[JUMP], wide=True) as rig:
         (keys := tmp_path / "keys").mkdir()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,7 @@ import pytest
 from etcd_renumber.model.errors import Refused
 from etcd_renumber_rehearsal.control_plane.again import refuse_other_templates, rendered_again, same_but_for_values
 from etcd_renumber_rehearsal.control_plane.against import against
-from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, OF_KUBEADM, Known, flags, kept
+from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, OF_KUBEADM, Known, flags, kept, manifests_of
 from tests.scenario import Scenario, hosts, manifests, rendered
 
 # --- the folder's own bytes, or the same mapping once more ---
@@ -77,6 +78,25 @@ def test_flags_are_kept_where_the_version_knows_them_and_the_others_are_listed(t
         "kube-apiserver --gone=1 was left out: this version does not know it",
         "kube-apiserver --disable-admission-plugins: Old was left out: this version does not know it",
     ]
+
+
+def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path: Path) -> None:
+    change = with_flags(tmp_path, "1.24.9").change
+    manifests_with_plugin = {
+        host: tuple(
+            replace(m, old=m.old.replace("=NodeRestriction", "=NodeRestriction,AlwaysPullImages")) for m in files
+        )
+        for host, files in change.manifests.items()
+    }
+    hardened = replace(change, manifests=manifests_with_plugin)
+    every = Known(
+        frozenset(flags(manifests_of(change, "kube-apiserver")["master1"])), "NodeRestriction AlwaysPullImages"
+    )
+    programs = {"etcd": every, "kube-apiserver": every}
+    arguments, left = kept(hardened, programs, "3.5")
+    assert arguments["kube-apiserver"]["enable-admission-plugins"] == "NodeRestriction"
+    assert any("AlwaysPullImages" in reason for reason in left)
+    assert any("AlwaysPullImages" in reason for reason in against(hardened, "1.24.3", [], programs, "3.5"))
 
 
 def test_what_kubeadm_writes_by_itself_is_never_told_to_it() -> None:

@@ -136,6 +136,10 @@ class Asked:
     def __init__(self) -> None:
         self.log: list[str] = []
         self.roster = hosts(2)
+        self.powered_off: set[str] = set()
+
+    def __getitem__(self, host: str) -> SimpleNamespace:
+        return SimpleNamespace(is_on=host not in self.powered_off)
 
     def start(self, host: str, *words: str) -> Answer:
         self.log.append(f"ask {host}")
@@ -165,6 +169,14 @@ def test_a_host_that_has_not_answered_is_not_asked_again() -> None:
     statuses.hear()
     statuses.ask("after line 3")
     assert replica.log[-2:] == ["ask master1 behind", "ask master2 behind"]
+
+
+def test_status_is_not_run_on_a_host_that_a_drill_has_powered_off() -> None:
+    replica = Asked()
+    replica.powered_off = {"master2"}
+    statuses = Statuses(replica, at_once=True)  # type: ignore[arg-type]
+    statuses.ask("after line 1")
+    assert (replica.log, statuses.hear()) == (["ask master1", "heard master1"], [])
 
 
 class NoAnswer(Answer):

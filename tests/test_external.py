@@ -45,6 +45,7 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
             rig.undo(host, "widen", expect=3)
 
 
+@pytest.mark.chaos
 def test_without_widen_a_move_ends_with_5_and_can_be_taken_back(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
@@ -94,6 +95,7 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
         rig.verify("master1", "widen")
 
 
+@pytest.mark.chaos
 def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 switch")

@@ -66,6 +66,7 @@ def switched(tmp: Path, objects: str) -> Iterator[Rig]:
         yield rig
 
 
+@pytest.mark.chaos
 def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_back(tmp_path: Path) -> None:
     with switched(tmp_path, "kubeadm") as rig:
         said = rig["master1"].must([*RUNBOOK, "plan", "cluster"])

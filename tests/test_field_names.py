@@ -15,7 +15,6 @@ from etcd_renumber_rehearsal.testbed.host_spec import Flags
 from etcd_renumber_rehearsal.testbed.node import address_of
 from tests.checked_example import ETCD, EXAMPLE, FLAG, MAPPING, found
 
-pytestmark = pytest.mark.quick
 PKI = "/etc/kubernetes/pki/etcd"
 
 
@@ -80,6 +79,7 @@ def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.full  # the fake kubelet runs ip
 @pytest.mark.parametrize("flag", ["--node-ip=::", "--node-ip=0.0.0.0"])
 def test_a_kubelet_that_chooses_its_address_has_none_of_these(flag: str) -> None:
     assert address_of(Flags((flag,)), "") not in ("::", "0.0.0.0")

@@ -3,13 +3,14 @@
 import os
 from dataclasses import replace
 from ipaddress import ip_address
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
 from etcd_renumber.model.errors import Refused
-from etcd_renumber_rehearsal.kubeadm import configs, endpoint, external, files, netplan, requirements
+from etcd_renumber_rehearsal.kubeadm import configs, endpoint, external, files, lab, netplan, requirements
 from etcd_renumber_rehearsal.kubeadm import spec as specs
 from etcd_renumber_rehearsal.kubeadm.spec import Node, Spec, usual
 
@@ -110,6 +111,17 @@ def test_kubeadm_treats_an_etcd_service_on_its_own_nodes_as_external() -> None:
     assert (
         "ETCD_LISTEN_PEER_URLS=https://192.168.100.11:2380\n" in external.service_files(spec, spec.nodes[1])["etcd.env"]
     )
+
+
+def test_the_labs_cgroups_go_below_our_own_with_v1_and_below_the_root_with_v2(tmp_path: Path) -> None:
+    for directory in ("cpu,cpuacct", "memory/session", "systemd", "unified"):
+        (tmp_path / directory).mkdir(parents=True)
+    membership = tmp_path / "membership"
+    membership.write_text("4:rdma:/\n3:cpu,cpuacct:/\n2:memory:/session\n1:name=systemd:/hidden\n0::/\n")
+    parents = [str(path.relative_to(tmp_path)) for path in lab.cgroup_parents(tmp_path, membership)]
+    assert parents == ["cpu,cpuacct", "memory/session", "systemd", "unified"]
+    (tmp_path / "cgroup.controllers").touch()
+    assert lab.cgroup_parents(tmp_path, membership) == [tmp_path]
 
 
 def test_an_ordinary_user_is_told_that_it_takes_root(monkeypatch: pytest.MonkeyPatch) -> None:

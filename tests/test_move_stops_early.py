@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.on_the_page import strange
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
@@ -23,6 +25,7 @@ def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: 
         rig.apply("master1", "move")
 
 
+@pytest.mark.chaos
 def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master2 move")
@@ -35,6 +38,7 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
         rig.verify("master1", "release")
 
 
+@pytest.mark.chaos
 def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master2 move")
@@ -50,6 +54,7 @@ def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Pat
         assert strange(rig.made.change, "master1", ("undo", "move"), ran) == []
 
 
+@pytest.mark.chaos
 def test_after_finish_the_way_back_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
     """With no router the others have no way to an old address any more. RUNBOOK.md says so."""
     with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:

@@ -69,6 +69,7 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
         assert "nothing is left to do on this host" in rig.status("master3")
 
 
+@pytest.mark.chaos
 def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
     with narrowing(tmp_path, hosts(1)) as rig:
         rig.follow_the_order(until="master1 narrow")
@@ -85,7 +86,8 @@ def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
         rig.undo("master1", "move")
 
 
-@pytest.mark.parametrize("method", ["rolling", pytest.param("bridge", marks=pytest.mark.chaos)])
+@pytest.mark.chaos
+@pytest.mark.parametrize("method", ["rolling", "bridge"])
 def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
     with Rig(made, "3.5", wide=method == "rolling") as rig:
@@ -103,6 +105,7 @@ def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str)
                     assert "192.168.110.10" in names and "192.168.100" not in names, port
 
 
+@pytest.mark.chaos
 def test_a_restore_ends_with_it_too(tmp_path: Path) -> None:
     with Rig(
         scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),

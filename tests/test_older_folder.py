@@ -19,8 +19,6 @@ from tests.paper import Paper
 from tests.scenario import Scenario, hosts
 from tests.ssh import key
 
-pytestmark = pytest.mark.quick
-
 CHANGE = (ROOT / "tests" / "released.json").read_text(encoding="utf-8")
 SCRIPT = f'#!/usr/bin/env bash\nreadonly DIGEST={sha256(CHANGE.encode())[:12]}\necho "$DIGEST"\n'
 
@@ -63,6 +61,7 @@ def test_review_finds_no_fault_in_it_but_its_age(folder: Path) -> None:
     assert found == ["warning: it was rendered by another release of this tool"]
 
 
+@pytest.mark.full  # it needs ssh-keygen
 def test_it_is_signed_verified_and_bundled(folder: Path, tmp_path: Path) -> None:
     (tmp_path / "allowed").write_text(f"ann {key(tmp_path, 'ann')[1]}")
     said(0, "sign", folder, "--key", tmp_path / "ann")

@@ -76,7 +76,8 @@ def test_rolling_as_root_while_people_change_the_addresses(tmp_path: Path) -> No
         assert len(writer.acked) > 200 and writer.lost() == []
 
 
-@pytest.mark.parametrize(("addresses", "bits"), [pytest.param("both", 24, marks=pytest.mark.chaos), ("replace", 16)])
+@pytest.mark.chaos
+@pytest.mark.parametrize(("addresses", "bits"), [("both", 24), ("replace", 16)])
 def test_rolling_by_sudo_with_a_hook_that_changes_the_addresses(tmp_path: Path, addresses: str, bits: int) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem(), addresses=addresses, address_command=HOOK)
     with jump(made, "3.4", tmp_path / "keys", ADMIN, wide=True, bits=bits) as j:

@@ -31,6 +31,7 @@ def all_that_it_said_was_shown_once(j: Jump, host: str, phase: str, text: str) -
     assert len(said) > 3 and own[: len(said)] == said
 
 
+@pytest.mark.chaos
 def test_a_cable_pulled_in_the_middle_of_move_costs_nothing(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide=True) as j:
         j.rig.prepare_all()
@@ -138,6 +139,7 @@ def test_host_keys_names_and_sudo_are_looked_at_before_anything_is_copied(tmp_pa
         j.rig["master1"].must(["test", "!", "-e", "/var/lib/etcd-renumber"])
 
 
+@pytest.mark.chaos
 def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: Path) -> None:
     """A name that leads nowhere, then the other member's host, then the right one."""
     ssh = {"master1": ["nowhere.invalid", "192.168.100.11", "root@192.168.100.10"], "master2": "192.168.100.11"}
@@ -151,6 +153,7 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
         assert "root@192.168.100.10: ssh: connect" in ran.text
 
 
+@pytest.mark.chaos
 def test_the_same_folder_through_another_transport(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
     with Rig(made, "3.5", wide=True) as rig:

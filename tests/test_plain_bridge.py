@@ -82,6 +82,7 @@ A_REBOOT = "nft flush ruleset; ip route flush proto 147; ip route flush proto 14
 MANIFESTS = "/etc/kubernetes/manifests"
 
 
+@pytest.mark.chaos
 def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -> None:
     """On a host that has moved, and on one that has not. The phases answer to the names that they had once."""
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
@@ -103,6 +104,7 @@ def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
 
 
+@pytest.mark.chaos
 def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> None:
     """The others have quorum, and the change is an ordinary one: it says which line helps, and goes on from there."""
     with Rig(scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5"), "3.5", wide=True) as rig:

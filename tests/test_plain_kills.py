@@ -112,6 +112,7 @@ def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tm
             )
 
 
+@pytest.mark.chaos
 def test_a_new_etcd_that_never_comes_up_goes_back_in_a_cluster_of_two(tmp_path: Path) -> None:
     """After `member update` nobody has quorum once this etcd is down: it starts on the old address, then the update back."""
     with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:

@@ -40,10 +40,7 @@ SHAPES = {
 
 @pytest.mark.parametrize(
     "name",
-    [
-        pytest.param(n, marks=pytest.mark.proof if n == "3.5" else pytest.mark.chaos if "memb" in n else ())
-        for n in SHAPES
-    ],
+    [pytest.param(n, marks=pytest.mark.proof if n == "3.5" else pytest.mark.chaos) for n in SHAPES],
 )
 def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]

@@ -66,6 +66,7 @@ def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path, version: 
         ended_well(rig, before, cluster)
 
 
+@pytest.mark.chaos
 def test_what_was_taken_back_and_written_is_there_after_the_next_restore(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")

@@ -2,35 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber_rehearsal.control_plane.cluster_replica import ClusterReplica
 from etcd_renumber_rehearsal.kubeadm import acceptance, manual_steps
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.probes import Probes
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
-from etcd_renumber_rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from etcd_renumber_rehearsal.open_change import opened
 from tests import real_state as state
-from tests.real import lab_cluster, on_workstation
+from tests.real import COMPLETE, collect_and_render, lab_cluster, on_workstation
 from tests.versions import NOW
-
-COMPLETE = Spec(NOW, endpoint="vip", workers=(worker(1), worker(2)))
-
-
-def collect_and_render(cluster: Cluster, directory: Path) -> Path:
-    """Follow README.md up to the change folder. Only the mapping is edited."""
-    hosts = [f"--host=admin@{node.old}" for node in cluster.spec.nodes]
-    on_workstation(cluster, directory, "etcd-renumber", "collect", "prod", *hosts)
-    mapping = directory / "prod/mapping.yaml"
-    text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())
-    mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {ADDRESS_COMMAND}\n")
-    print(on_workstation(cluster, directory, "etcd-renumber", "render", "prod"))
-    return directory / "out/prod"
 
 
 @pytest.mark.sample

@@ -51,6 +51,7 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
     assert "the files have changed since" in rehearsed(last_rehearsal(folder), folder).fact
 
 
+@pytest.mark.chaos
 @pytest.mark.parametrize(
     ("image", "version"), [(f"3.6.10-0@sha256:{'3a' * 32}", "3.6."), ("3.7.1-0", "3.7.")], ids=["1.36", "1.37"]
 )

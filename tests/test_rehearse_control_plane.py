@@ -61,7 +61,7 @@ def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_
 def test_an_etcd_on_hosts_of_its_own_has_both_kinds_of_hosts_there(tmp_path: Path) -> None:
     """Members and apiservers are different hosts; only the members move, and their certificates and kubeadm-config name OLD."""
     folder = external(tmp_path).folder
-    words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4")
+    words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
     argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)
     ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
     print(ran.stdout, (folder / "rehearsal" / "REPORT.md").read_text(), sep="\n")

@@ -12,7 +12,7 @@ from tests.rig import Rig, ca_pem
 from tests.scenario import Scenario, hosts, rendered
 from tests.unit_shapes import SHAPES, Shape, facts
 
-CHAOS = pytest.mark.chaos  # one of each in `make test-all`, the rest in `make chaos`
+CHAOS = pytest.mark.chaos
 VERSIONS = {"Kubespray": "3.5", "kubeasz": "3.4", "Debian": "3.4"}
 
 
@@ -44,7 +44,8 @@ def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
             assert commands(rig.apply("master1", phase)) == []
 
 
-@pytest.mark.parametrize("name", ["kubeasz", *(pytest.param(n, marks=CHAOS) for n in ("Kubespray", "Debian"))])
+@CHAOS
+@pytest.mark.parametrize("name", SHAPES)
 def test_bridge_in_the_shape_of(name: str, tmp_path: Path) -> None:
     """Every address has changed, and systemd starts etcd again and again on one that is gone."""
     made = scenario(tmp_path, SHAPES[name], method="bridge")
@@ -130,6 +131,7 @@ def test_a_move_killed_in_the_exchange_goes_on_to_the_same_end(before: str, tmp_
         assert not rig["master1"].path(draft).exists()
 
 
+@CHAOS
 def test_an_etcd_that_cannot_start_stops_the_move_and_goes_back(tmp_path: Path) -> None:
     """Another program has its client port. Debian's unit does not start it again after that: it has failed, and says so."""
     tls = "/etc/etcd/pki/server"

@@ -133,6 +133,7 @@ def test_a_kubelet_that_does_not_stay_up_is_named_and_can_be_taken_back(tmp_path
         rig.apply("worker1", "move")
 
 
+@pytest.mark.chaos
 @pytest.mark.parametrize("method", ["bridge", "restore"])
 def test_it_follows_in_the_other_methods_too(tmp_path: Path, method: str) -> None:
     """Its master has lost its old address already, or loses it while the API is away."""

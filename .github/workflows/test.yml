@@ -15,7 +15,7 @@ jobs:
       - run: make test
   all:
     runs-on: ubuntu-24.04
-    container: {image: "debian:12", options: --privileged}
+    container: {image: "debian:12", options: --privileged --cgroupns=host}
     timeout-minutes: 90
     steps:
       - run: apt-get update && apt-get install -y git make python3

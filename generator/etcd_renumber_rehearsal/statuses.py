@@ -23,11 +23,11 @@ class Statuses:
         self.faults: list[str] = []
 
     def ask(self, when: str) -> None:
-        """Every host that is not still answering, side by side."""
+        """Start `status` on every host that is powered on and has finished the previous one."""
         start = self.replica.start if self.at_once else self.replica.start_behind
         busy = {host for host, _, running in self.open if running.runs}
         for m in self.replica.roster:
-            if m.name not in busy:
+            if m.name not in busy and self.replica[m.name].is_on:
                 self.open.append((m.name, f"{when}: status on {m.name}", start(m.name, "status")))
         if self.at_once:
             self._wait()

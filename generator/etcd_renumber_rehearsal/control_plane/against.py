@@ -12,7 +12,16 @@ from etcd_renumber.manifests.pod import words_of
 from etcd_renumber.model.change import Change, Member
 from etcd_renumber.planning.checks.etcd_flags import out_of_place
 from etcd_renumber.planning.plan import moved_before
-from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, HAS, Known, files_in, flags, manifest_of
+from etcd_renumber_rehearsal.control_plane.flags import (
+    BLOCKS_PODS,
+    COMPONENTS,
+    HAS,
+    Known,
+    blocking_plugins,
+    files_in,
+    flags,
+    manifest_of,
+)
 
 PORTS = {"secure-port": ("kube-apiserver", "6443")}
 
@@ -92,6 +101,8 @@ def _flags_against(
             yield f"{component} --{name}={value}: here it is {usual}"
         if any(not HAS.fullmatch(path) for path in files_in(value)) and name != "data-dir":
             yield f"{component} --{name}={value} names files that are not in the facts"
+        for plugin in blocking_plugins(name, value):
+            yield f"{component} --{name} has {plugin}: {BLOCKS_PODS}"
         why = out_of_place(name, etcd) if component == "etcd" else ""
         if why or (known and component != "etcd" and name not in known.flags):
             yield f"{component} --{name}: {why or 'this version does not know it'}"

@@ -33,6 +33,9 @@ OF_KUBEADM_WORDS = {
 }
 OF_KUBEADM = {component: frozenset(words.split()) for component, words in OF_KUBEADM_WORDS.items()}
 LISTS = ("feature-gates", "enable-admission-plugins", "disable-admission-plugins", "runtime-config")
+# The lab cannot pull images, and has no policy that would admit its pods.
+BLOCKING_PLUGINS = ("AlwaysPullImages", "PodSecurityPolicy", "SecurityContextDeny")
+BLOCKS_PODS = "the lab's pods could not start"
 PKI = r"/etc/kubernetes/pki/((etcd/)?[a-z-]+\.(crt|key)|sa\.(pub|key))"
 # Files and folders that every host of kubeadm has.
 HAS = re.compile(rf"{PKI}|/etc/kubernetes/(admin|controller-manager|scheduler)\.conf|/usr/libexec/kubernetes/\S*")
@@ -98,11 +101,19 @@ def kept(change: Change, known: Mapping[str, Known], etcd_minor: str) -> tuple[d
             if why := _why_not(change, component, name, value, known, etcd_minor):
                 left.append(f"{words} was left out: {why}")
                 continue
-            taken, gone = _items(name, value, known.get(component))
+            blocking = blocking_plugins(name, value)
+            left += [f"{component} --{name}: {plugin} was left out: {BLOCKS_PODS}" for plugin in blocking]
+            usable = ",".join(item for item in value.split(",") if item not in blocking)
+            taken, gone = _items(name, usable, known.get(component))
             left += [f"{component} --{name}: {item} was left out: this version does not know it" for item in gone]
             if taken:
                 arguments.setdefault(component, {})[name] = taken
     return arguments, left
+
+
+def blocking_plugins(flag: str, value: str) -> list[str]:
+    """Return the admission plugins in this flag that would keep flannel, kube-proxy or the probes from starting."""
+    return [item for item in value.split(",") if item in BLOCKING_PLUGINS and flag == "enable-admission-plugins"]
 
 
 def _why_not(change: Change, component: str, name: str, value: str, known: Mapping[str, Known], etcd_minor: str) -> str:

@@ -93,4 +93,16 @@ def wait_ready(cluster: Cluster, seconds: float = LIMIT) -> None:
                 raise TimeoutError(f"{node.name}: its API is not ready within {seconds:g} s: {ran.text[-300:]}")
             time.sleep(0.5)
     cluster.wait_ready([node.name for node in cluster.spec.nodes], max(10.0, deadline - time.monotonic()))
+    _restart_api_clients(cluster)
     acceptance.wait_until_working(cluster)
+
+
+def _restart_api_clients(cluster: Cluster) -> None:
+    """Replace the pods that have a service account token, which another issuer or audience makes invalid."""
+    workloads = [("kube-system", "daemonset/kube-proxy"), ("kube-flannel", "daemonset/kube-flannel-ds")]
+    if cluster.programs.has_dns:
+        workloads.append(("kube-system", "deployment/coredns"))
+    for namespace, workload in workloads:
+        cluster.must_kubectl("rollout", "restart", workload, f"--namespace={namespace}")
+    for namespace, workload in workloads:
+        cluster.must_kubectl("rollout", "status", workload, f"--namespace={namespace}", "--timeout=100s")

@@ -12,7 +12,6 @@ from etcd_renumber_rehearsal.kubeadm.spec import Spec
 
 MANIFESTS = Path(__file__).with_name("manifests")
 NAMESPACE = "lab"
-NODE_PORT = 30080
 PROBE_DIRECTORY = "/var/lib/lab-probe"
 
 
@@ -20,7 +19,7 @@ def manifests(spec: Spec, with_dns: bool) -> str:
     """Return everything to apply after `kubeadm init`."""
     documents = [
         _render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))),
-        _render("workload", image=PROBE_IMAGE, node_port=NODE_PORT, directory=PROBE_DIRECTORY),
+        _render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY),
     ]
     if with_dns:
         documents.append(_render("coredns"))

@@ -22,6 +22,8 @@ STATIC = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
 # The same capabilities that node.sh takes from systemd: they would affect the real machine.
 DROP_CAPABILITIES = ("setpriv", "--bounding-set=-sys_module,-sys_rawio,-sys_time,-syslog")
 BOOT_SECONDS = 60
+# etcd, and the service that systemd starts after all others.
+AFTER_ETCD = {"etcd.service", "systemd-update-utmp-runlevel.service"}
 
 
 def read_pid(pid_file: Path) -> int:
@@ -69,7 +71,7 @@ class Machine(Host):
         """Whether systemd runs."""
         return bool(read_pid(self.pid_file))
 
-    def power_on(self) -> None:
+    def _power_on(self) -> None:
         """Start the boot, unless the node is on. Raises RuntimeError if systemd cannot be started."""
         if self.is_on:
             return
@@ -82,14 +84,17 @@ class Machine(Host):
             raise RuntimeError(f"{self.name} does not boot: {supervisor.wait().text}")
 
     def up(self) -> None:
-        """Boot the node, and wait until its network is configured and sshd listens."""
-        self.power_on()
-        self.wait_for_systemd()
-        self.must(["systemctl", "start", "network-online.target", "ssh.service"], timeout=BOOT_SECONDS)
+        """Boot the node, and wait until systemd has started its services.
 
-    def wait_for_systemd(self) -> None:
-        """Wait until systemctl can be used."""
+        An etcd service is not waited for, because it is ready only when other members are up too.
+        """
+        self._power_on()
         self.wait_for(self.path("/run/systemd/private").exists, BOOT_SECONDS, "systemd accepts commands")
+        self.wait_for(lambda: self._starting_services() <= AFTER_ETCD, BOOT_SECONDS, "the services have started")
+
+    def _starting_services(self) -> set[str]:
+        jobs = self.must(["systemctl", "list-jobs", "--no-legend"]).split()
+        return {word for word in jobs if word.endswith(".service")}
 
     def down(self) -> None:
         """Cut the power. The link goes down first, so that peers get no FIN or RST."""

@@ -17,10 +17,11 @@ from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from etcd_renumber.model.control_plane_run import Traffic
 from etcd_renumber_rehearsal.kubeadm import probe_log
-from etcd_renumber_rehearsal.kubeadm.addons import NAMESPACE, NODE_PORT, PROBE_DIRECTORY
+from etcd_renumber_rehearsal.kubeadm.addons import NAMESPACE, PROBE_DIRECTORY
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.probe_log import Attempt, Route
 from etcd_renumber_rehearsal.kubeadm.spec import Node
@@ -40,7 +41,10 @@ class Probes:
 
     def __init__(self, cluster: Cluster, services: tuple[str, ...] = ()) -> None:
         self.cluster, self.nodes = cluster, cluster.kubernetes_nodes()
-        self.shared_targets = _shared_targets(cluster, services)
+        listed = cluster.get("services", "--all-namespaces")["items"]
+        specs = {(item["metadata"]["namespace"], item["metadata"]["name"]): item["spec"] for item in listed}
+        self.shared_targets = _shared_targets(specs, services, cluster.programs.has_dns)
+        self.node_port = specs[NAMESPACE, "probe"]["ports"][0]["nodePort"]
         machines = {OUTSIDE: cluster.gateway, **{node.name: cluster[node.name] for node in self.nodes}}
         self.directories = {name: machine.disk / PROBE_DIRECTORY.lstrip("/") for name, machine in machines.items()}
         self.attempts: dict[Route, list[Attempt]] = defaultdict(list)
@@ -83,7 +87,7 @@ class Probes:
     def _write_targets(self) -> None:
         endpoints = dict(self.shared_targets)
         for node in self.nodes:
-            endpoints["nodeport", node.name] = f"{url_host(self._current_address(node))}:{NODE_PORT}"
+            endpoints["nodeport", node.name] = f"{url_host(self._current_address(node))}:{self.node_port}"
             if pod := _read(self.directories[node.name] / "address").decode():
                 endpoints["pod", node.name] = f"{url_host(pod)}:8080"
         lines: dict[str, str] = defaultdict(str)
@@ -169,14 +173,15 @@ def describe(broken: Mapping[Route, str]) -> str:
     return "; ".join(shown) + more
 
 
-def _shared_targets(cluster: Cluster, services: tuple[str, ...]) -> dict[tuple[str, str], str]:
-    """Return the targets of every pod, by kind and name."""
-    items = cluster.get("services", "--all-namespaces")["items"]
-    addresses = {(s["metadata"]["namespace"], s["metadata"]["name"]): url_host(s["spec"]["clusterIP"]) for s in items}
+def _shared_targets(
+    specs: Mapping[tuple[str, str], Any], services: tuple[str, ...], has_dns: bool
+) -> dict[tuple[str, str], str]:
+    """Return the targets of every pod, by kind and name. `specs` has the Services by namespace and name."""
+    addresses = {key: url_host(spec["clusterIP"]) for key, spec in specs.items()}
     targets = {("api", "kubernetes"): f"{addresses['default', 'kubernetes']}:443"}
     for name in ("probe", *services):
         targets["service", name] = f"{addresses[NAMESPACE, name]}:80"
-        if cluster.programs.has_dns:
+        if has_dns:
             targets["dns", name] = f"{name}.{NAMESPACE}.svc.cluster.local.:80"
     return targets
 

@@ -6,6 +6,7 @@ import hashlib
 import re
 import subprocess
 from collections.abc import Callable, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -53,6 +54,13 @@ class Programs:
 
 def programs_for(spec: Spec, tell: Callable[[str], None]) -> Programs:
     """Return everything that this cluster runs. Raises Refused if something is not available."""
+    # debootstrap uses one processor and often waits, so the Go programs are built at the same time.
+    with ThreadPoolExecutor(1) as pool:
+        image = pool.submit(node_image, spec.docker, tell)
+        return _programs(spec, tell, image)
+
+
+def _programs(spec: Spec, tell: Callable[[str], None], image: Future[NodeImage]) -> Programs:
     kubernetes = releases.kubernetes(spec.version, tell)
     etcd = download.etcd(spec.etcd_minor, choose.cache(), tell)
     etcd_programs = {name: etcd / name for name in download.TOOLS if (etcd / name).exists()}
@@ -82,7 +90,7 @@ def programs_for(spec: Spec, tell: Callable[[str], None]) -> Programs:
         on_nodes["/usr/libexec/docker-runc"] = Path(__file__).with_name("docker_runc.sh")
     if spec.etcd_service:
         on_nodes |= {f"/usr/local/bin/{name}": file for name, file in etcd_programs.items()}
-    return Programs(node_image(spec.docker, tell), on_nodes, etcd, etcd_tag, images, refs["pause"])
+    return Programs(image.result(), on_nodes, etcd, etcd_tag, images, refs["pause"])
 
 
 def component(ref: str) -> str:

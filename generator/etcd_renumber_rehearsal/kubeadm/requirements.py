@@ -87,7 +87,15 @@ def _cgroup_problems() -> list[Problem]:
     available = _controllers(lab.CGROUP_ROOT)
     if missing := [controller for controller in CGROUP_CONTROLLERS if controller not in available]:
         return [Problem(f"missing cgroup controllers: {', '.join(missing)}", hint="enable them; kubelet needs them")]
+    if _cannot_delegate(lab.CGROUP_ROOT):
+        fact = f"{lab.CGROUP_ROOT} is a container's cgroup and contains processes, so it cannot hand controllers down"
+        return [Problem(fact, hint="start the container with --cgroupns=host")]
     return []
+
+
+def _cannot_delegate(root: Path) -> bool:
+    """With cgroup v2, only the machine's real root is exempt from that rule. It alone has no cgroup.type."""
+    return (root / "cgroup.type").exists() and bool((root / "cgroup.procs").read_text())
 
 
 def _controllers(root: Path) -> list[str]:

@@ -29,8 +29,7 @@ def cached(builder: Machine, programs: Programs, docker: bool, tell: Callable[[s
         tell("importing container images (once)")
         for path, text in files.runtime(programs.pause, docker).items():
             builder.write_text(path, text)
-        builder.power_on()
-        builder.wait_for_systemd()
+        builder.up()
         _import_images(builder, programs, docker)
         builder.down()
         _copy(builder.path(directory_on_node(docker)), directory)

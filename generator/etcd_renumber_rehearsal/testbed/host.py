@@ -35,6 +35,11 @@ class Host:
         self.met: Callable[[str, str], None] = lambda network, interface: None
         self.left: Callable[[str], None] = lambda interface: None
 
+    @property
+    def is_on(self) -> bool:
+        """Whether the host can run commands. In the rootless lab, `down` only stops its services."""
+        return True
+
     # -- commands
 
     def start(self, argv: Sequence[str], env: Mapping[str, str] | None = None, stdin: str | None = None) -> Running:

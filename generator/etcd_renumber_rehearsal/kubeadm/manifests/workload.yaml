@@ -11,7 +11,7 @@ spec:
   type: NodePort
   selector: {app: probe}
   ports:
-    - {port: 80, targetPort: 8080, nodePort: $node_port}
+    - {port: 80, targetPort: 8080}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
