@@ -10,7 +10,15 @@ import pytest
 from etcd_renumber.model.errors import Refused
 from etcd_renumber_rehearsal.control_plane.again import refuse_other_templates, rendered_again, same_but_for_values
 from etcd_renumber_rehearsal.control_plane.against import against
-from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, OF_KUBEADM, Known, flags, kept, manifests_of
+from etcd_renumber_rehearsal.control_plane.flags import (
+    COMPONENTS,
+    OF_KUBEADM,
+    Known,
+    flags,
+    kept,
+    known_of,
+    manifests_of,
+)
 from tests.scenario import Scenario, hosts, manifests, rendered
 
 # --- the folder's own bytes, or the same mapping once more ---
@@ -78,6 +86,13 @@ def test_flags_are_kept_where_the_version_knows_them_and_the_others_are_listed(t
         "kube-apiserver --gone=1 was left out: this version does not know it",
         "kube-apiserver --disable-admission-plugins: Old was left out: this version does not know it",
     ]
+
+
+def test_a_flag_that_help_hides_is_known_if_the_program_accepts_it(tmp_path: Path) -> None:
+    program = tmp_path / "kube-apiserver"
+    program.write_text('#!/bin/sh\necho "      --listed string"\n[ "$2" != --removed=1 ]\n')
+    program.chmod(0o755)
+    assert known_of(program, [("insecure-port", "0"), ("removed", "1")]).flags == {"listed", "insecure-port"}
 
 
 def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from etcd_renumber.model.run import Done, from_json, to_json
 from etcd_renumber.reports.run_report import reports
 from etcd_renumber_rehearsal.control_plane import seen
 from etcd_renumber_rehearsal.control_plane.clock import bar
+from etcd_renumber_rehearsal.control_plane.leftovers import connections
 from etcd_renumber_rehearsal.control_plane.said import unlike
 from etcd_renumber_rehearsal.control_plane.wanted import Wanted
 from etcd_renumber_rehearsal.kubeadm.load import Load
@@ -76,6 +77,19 @@ def test_what_was_not_like_the_users_cluster_is_listed_most_important_first(plan
 
 def test_the_rehearsal_with_stand_ins_says_what_it_has_not_shown(planned: Scenario) -> None:
     assert in_words(planned.change, None)[-1] == NOT_SHOWN and "--control-plane" in NOT_SHOWN
+
+
+def test_a_servers_end_of_a_dead_connection_is_not_a_remaining_reference() -> None:
+    listening = '0 4096 *:6443 *:* users:(("kube-apiserver",pid=1,fd=3))'
+    established = """0 0 [::ffff:198.51.100.1]:6443 [::ffff:192.0.2.1]:10566 users:(("kube-apiserver",pid=1,fd=4))
+0 0 [::ffff:192.0.2.1]:6443 [::ffff:198.51.100.2]:40000 users:(("kube-apiserver",pid=1,fd=5))
+0 0 192.0.2.1:40001 10.96.0.1:443 users:(("flanneld",pid=2,fd=3))
+0 0 198.51.100.1:40002 192.0.2.1:6443 users:(("kube-proxy",pid=3,fd=3))"""
+    assert connections(established, listening, ["192.0.2.1"]) == [
+        "connection of kube-apiserver, [::ffff:192.0.2.1]:6443 to [::ffff:198.51.100.2]:40000",
+        "connection of flanneld, 192.0.2.1:40001 to 10.96.0.1:443",
+        "connection of kube-proxy, 198.51.100.1:40002 to 192.0.2.1:6443",
+    ]
 
 
 def load() -> Load:

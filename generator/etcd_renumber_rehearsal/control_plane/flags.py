@@ -49,10 +49,19 @@ class Known:
     text: str
 
 
-def known_of(program: Path) -> Known:
-    """Its --help, read."""
-    ran = subprocess.run([program, "--help"], capture_output=True, text=True, check=False, timeout=60)
-    return Known(frozenset(re.findall(r"(?m)^\s+(?:-\w, )?--([a-z0-9.-]+)", ran.stdout)), ran.stdout)
+def known_of(program: Path, used: Iterable[tuple[str, str]] = ()) -> Known:
+    """Return the flags in the program's --help, and those of `used` that it accepts although --help hides them.
+
+    Deprecated flags are hidden, such as --insecure-port, which kubeadm 1.20 writes.
+    """
+
+    def help_with(*arguments: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([program, "--help", *arguments], capture_output=True, text=True, check=False, timeout=60)
+
+    text = help_with().stdout
+    listed = set(re.findall(r"(?m)^\s+(?:-\w, )?--([a-z0-9.-]+)", text))
+    hidden = {name for name, value in set(used) if name not in listed and not help_with(f"--{name}={value}").returncode}
+    return Known(frozenset(listed | hidden), text)
 
 
 def manifest_of(change: Change, member: Member, component: str) -> str:

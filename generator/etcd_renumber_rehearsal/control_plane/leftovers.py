@@ -35,11 +35,25 @@ def _on_hosts(cluster: Cluster, gone: list[str]) -> list[str]:
         found += [f"{node.name}: {file}" for file in machine.run(there).out.splitlines()]
         certificates = machine.run(["bash", "-c", CERTIFICATES, "-", *(f"IP Address:{a}" for a in gone)])
         found += [f"{node.name}: certificate {file}" for file in certificates.out.splitlines()]
-        for row in machine.run(["ss", "-Htnp", "state", "established"]).out.splitlines():
-            ends, process = row.split()[2:4], re.search(r'\("([^"]+)"', row)
-            if process and any(_address(end) in gone for end in ends):
-                found.append(f"{node.name}: connection of {process[1]}, {ends[0]} to {ends[1]}")
+        established, listening = (machine.must(["ss", "-Htnp", "state", s]) for s in ("established", "listening"))
+        found += [f"{node.name}: {text}" for text in connections(established, listening, gone)]
     return list(dict.fromkeys(found))
+
+
+def connections(established: str, listening: str, gone: list[str]) -> list[str]:
+    """Return the connections in the output of `ss` that use an address that is gone.
+
+    A server keeps its end of a connection from such an address until a timeout, because the client cannot close it
+    any more. That is no reference to the address. If the client is still there, it is listed on its own host.
+    """
+    server_ports = {row.split()[2].rpartition(":")[2] for row in listening.splitlines()}
+    found = []
+    for row in established.splitlines():
+        (local, peer), process = row.split()[2:4], re.search(r'\("([^"]+)"', row)
+        is_server = local.rpartition(":")[2] in server_ports
+        if process and (_address(local) in gone or (_address(peer) in gone and not is_server)):
+            found.append(f"connection of {process[1]}, {local} to {peer}")
+    return found
 
 
 def _address(end: str) -> str:

@@ -123,7 +123,9 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
     how = endpoint(asked, change)
     version, why = version_of(change)
     folder = kubernetes(version, tell)
-    known = {name: known_of(folder / name) for name in COMPONENTS if (folder / name).exists()}
+    known = {
+        name: known_of(folder / name, _flags_used(change, name)) for name in COMPONENTS if (folder / name).exists()
+    }
     etcd = _etcd(change, version, why)
     reasons = against(change, version, images_of(change), known, etcd)
     networks = _networks(change)
@@ -144,6 +146,10 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
         return Wanted(spec, why, (), ())
     arguments, left = kept(change, known, spec.etcd_minor)
     return Wanted(replace(spec, arguments=arguments), why, tuple(reasons), tuple(left))
+
+
+def _flags_used(change: Change, component: str) -> list[tuple[str, str]]:
+    return [flag for text in manifests_of(change, component).values() for flag in flags(text).items()]
 
 
 def workers(change: Change) -> tuple[Node, ...]:
