@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 3b10a5cfa7b9. Do not edit: change the mapping and render again.
+# CHG-1042, digest 8a5dff67b890. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=3b10a5cfa7b9
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 8a3afc53f9ccedd37126c3280a0a417c7e7ee5c31374e9aeec7bb0534ef8b9e9 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 9d787f608dc280085faa2fbf8e13e152d444c31fc1400d5678168ec4d8e3d8ca /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 39e949f4d6b807ae9bb43190b11686394a66e8a286269e1ab519414138664151 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 4a4a0f5f45db121952169a9533bbee83576530cbfe3fef80275c1f082dcb259e /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 e81b392d39cecec12d2251aace399d8ca93b315a6e138be504f07979609a1843 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 ed82aaf8e30938c69628fa11457e6561091c2aa27a163c72ab19e14902409993 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'

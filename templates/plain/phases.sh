@@ -135,7 +135,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     run systemctl daemon-reload
     #: unit {
     may_fail=yes run systemctl reset-failed "$UNIT" # it fails if systemd has unloaded a unit that is not enabled
-    run systemctl start --no-block "$UNIT" # systemd would wait for a leader
+    run systemctl start --no-block "$UNIT"          # systemd would wait for a leader
     #: }
     #: !no_kubelet
     run systemctl start kubelet

@@ -39,7 +39,8 @@ readonly NETWORK_SETTINGS=(
   net/ipv4/conf/{all,default}/promote_secondaries=1
   net/ipv4/conf/{all,default}/rp_filter=2
   net/ipv4/conf/{all,default}/send_redirects=0
-  net/bridge/bridge-nf-call-{iptables,ip6tables}=1
+  net/bridge/bridge-nf-call-iptables=1
+  net/bridge/bridge-nf-call-ip6tables=1
 )
 
 power_on() {

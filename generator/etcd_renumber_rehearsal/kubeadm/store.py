@@ -29,6 +29,8 @@ def cached(builder: Machine, programs: Programs, docker: bool, tell: Callable[[s
         tell("importing container images (once)")
         for path, text in files.runtime(programs.pause, docker).items():
             builder.write_text(path, text)
+        # Docker waits for a configured network.
+        builder.add_address("192.0.2.1/32")
         builder.up()
         _import_images(builder, programs, docker)
         builder.down()
