@@ -136,7 +136,7 @@ def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypa
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match="needs root, this is user 1000") as refused:
         rehearse(planned.folder, Options(control_plane=True), lambda p: None)
-    assert "mount file systems and make cgroups" in refused.value.problems[0].hint
+    assert "mount file systems and create cgroups" in refused.value.problems[0].hint
     assert not (planned.folder / "rehearsal").exists()
 
 

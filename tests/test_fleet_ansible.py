@@ -31,6 +31,7 @@ def is_untouched(rig: Rig) -> bool:
     return is_on(rig, "old") and not any(rig[m.name].path("/var/lib/etcd-renumber").exists() for m in rig.roster)
 
 
+@pytest.mark.chaos
 def test_the_waves_stop_at_the_cluster_that_fails_and_go_on_from_there(tmp_path: Path) -> None:
     keys, jumps, ways = tmp_path / "keys", {}, ""
     with ExitStack() as stack:
@@ -80,6 +81,7 @@ def exported(rig: Rig, tmp: Path):
     return run
 
 
+@pytest.mark.chaos
 def test_the_lines_of_one_cluster_stop_at_a_refusal_and_go_on_from_there(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", extra=[JUMP], wide=True) as rig:
         run = exported(rig, tmp_path)

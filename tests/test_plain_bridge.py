@@ -15,11 +15,8 @@ from tests.scenario import hosts, manifests, rendered, scenario
 from tests.test_shapes import SAME_SUBNET
 
 SHAPES = {
-    "3.5": Shape("3.5"),
     "3.7, IPv6": Shape("3.7", V6, bits=64),
     "3.3, iptables alone, connections that cannot be closed": Shape("3.3", before=(NO_NFT, tracked, without_closing)),
-}
-MORE = {
     "3.4, a router, nft alone": Shape("3.4", before=(tracked, without("iptables")), rig=across(hosts(3))),
     "3.6, one host that has not changed, in one subnet": Shape("3.6", hosts(3, new=SAME_SUBNET), keeps="master3"),
     "a default route elsewhere": Shape("3.5", rig=management(hosts(3))),
@@ -67,15 +64,15 @@ def carried_out(tmp: Path, shape: Shape, *, again: bool = False) -> None:
             rig.everything_again_changes_nothing()
 
 
-@pytest.mark.parametrize("name", [pytest.param(n, marks=pytest.mark.proof if n == "3.5" else ()) for n in SHAPES])
-def test_bridged_with(name: str, tmp_path: Path) -> None:
-    carried_out(tmp_path, SHAPES[name], again=name == "3.5")
+@pytest.mark.proof
+def test_bridged_and_run_again(tmp_path: Path) -> None:
+    carried_out(tmp_path, Shape("3.5"), again=True)
 
 
 @pytest.mark.chaos
-@pytest.mark.parametrize("name", MORE)
-def test_bridged_too_with(name: str, tmp_path: Path) -> None:
-    carried_out(tmp_path, MORE[name])
+@pytest.mark.parametrize("name", SHAPES)
+def test_bridged_with(name: str, tmp_path: Path) -> None:
+    carried_out(tmp_path, SHAPES[name])
 
 
 A_REBOOT = "nft flush ruleset; ip route flush proto 147; ip route flush proto 148; ip address flush dev lo to 192.168.0.0/16; true"

@@ -6,6 +6,8 @@ import shutil
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.conftest import etcd_folder
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
@@ -48,6 +50,7 @@ def test_a_file_that_is_not_the_best_one_is_refused_and_no_data_is_touched(tmp_p
         ended_well(rig, before, cluster)
 
 
+@pytest.mark.chaos
 def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> None:
     """Two of three have lost theirs: there is no quorum, and that must be accepted."""
     strict = scenario(tmp_path / "strict", hosts(3), ca_pem(), "3.6", method="restore")
@@ -82,6 +85,7 @@ def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> N
         assert writer.lost() == []
 
 
+@pytest.mark.chaos
 def test_all_died_at_once_and_the_highest_revision_is_taken(tmp_path: Path) -> None:
     """With new addresses no etcd can start: each gets its old one back for a moment, and completes its data from its log."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.4", method="restore", accept_loss=True)

@@ -102,6 +102,7 @@ def test_a_dead_cluster_answers_again_too_with(name: str, tmp_path: Path) -> Non
     reconnected(tmp_path, MORE[name])
 
 
+@pytest.mark.chaos
 @pytest.mark.full
 def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
     """Writes of the time between are kept."""

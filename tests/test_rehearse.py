@@ -72,6 +72,7 @@ def brightness(colour: str) -> float:
     return sum(map(int, re.findall(r"\d+", colour)[:3])) / 3
 
 
+@pytest.mark.chaos
 def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_killed(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(3), version="3.5", method="bridge").folder
     run, _ = rehearse(folder, "--crash", "--fail", "master2:move:3", ordinary=True)

@@ -121,6 +121,7 @@ def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are
         assert ran.exit == 4 and "'stranger'" in ran.err and ran.out == ""
 
 
+@pytest.mark.chaos
 def test_a_kubelet_that_does_not_stay_up_is_named_and_can_be_taken_back(tmp_path: Path) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         rig.follow_the_order(until="worker1 move")
