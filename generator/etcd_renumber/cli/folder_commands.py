@@ -81,7 +81,7 @@ def rehearse(
         bool,
         typer.Option(
             "--control-plane",
-            help="On a real control plane: kubeadm, kubelet, the API. Needs root; about 5 minutes, 15 the first time.",
+            help="Use a complete cluster with a pod network. Needs root; about 15 minutes, 25 the first time.",
         ),
     ] = False,
     endpoint: Annotated[

@@ -11,7 +11,7 @@ from etcd_renumber_rehearsal.kubeadm.releases import is_here
 from etcd_renumber_rehearsal.progress import Progress, Tell
 
 # Seconds for a whole rehearsal of three hosts; where programs must be fetched or built first.
-USUAL, FIRST = 6 * 60, 15 * 60
+USUAL, FIRST = 15 * 60, 25 * 60
 WIDTH = 20
 
 
