@@ -35,8 +35,8 @@ app = typer.Typer(help=__doc__, add_completion=False, pretty_exceptions_enable=F
 
 
 def tell(line: str) -> None:
-    """Print a line at once."""
-    print(line, flush=True)
+    """Print a line at once, in one piece, because several threads report their progress."""
+    print(f"{line}\n", end="", flush=True)
 
 
 @app.command()
