@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 8a5dff67b890. Do not edit: change the mapping and render again.
+# CHG-1042, digest 614f5f61462b. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 4a4a0f5f45db121952169a9533bbee83576530cbfe3fef80275c1f082dcb259e /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 e81b392d39cecec12d2251aace399d8ca93b315a6e138be504f07979609a1843 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 ed82aaf8e30938c69628fa11457e6561091c2aa27a163c72ab19e14902409993 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 873ec98d06ecf34f8e0dcbeda37ada3d3c5ef1fdc5ff36899a2d1667700f8200 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 59f864307d84132bf1b8445a1d451e28d6a4d78d3211c914376aaff89dd1f5ac /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 0da0adc80143a09320be7aea6fef116b7f25f33a80132bd345389a1ea2df0248 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'
@@ -416,7 +416,8 @@ there_follow() { # RUN LINE WHO WORDS...: starts the words, unless that was done
     # A unit, since systemd may end all processes of a session with it. A container may have no bus for that.
     # A unit ignores SIGPIPE by default, and pipelines that end early would then print errors.
     if [[ ! -d /run/systemd/system ]] ||
-      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
+      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" \
+        bash "$run.sh" "$run" "${@:4}"; then
       setsid bash "$run.sh" "$run" "${@:4}" </dev/null >/dev/null 2>&1 &
     fi
   fi

@@ -134,7 +134,7 @@ change_address() { # FROM TO MANIFESTS: refusals stand before the first change. 
     ! is_reconnected || run bash "$HERE/reconnect.sh" again # its NAT must lead to the address on which etcd listens from now on
     run systemctl daemon-reload
     #: unit {
-    may_fail=yes run systemctl reset-failed "$UNIT" # it fails if systemd has unloaded a unit that is not enabled
+    may_fail=yes run systemctl reset-failed "$UNIT" # fails if systemd has unloaded the unit
     run systemctl start --no-block "$UNIT"          # systemd would wait for a leader
     #: }
     #: !no_kubelet

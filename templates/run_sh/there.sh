@@ -38,7 +38,8 @@ there_follow() { # RUN LINE WHO WORDS...: starts the words, unless that was done
     # A unit, since systemd may end all processes of a session with it. A container may have no bus for that.
     # A unit ignores SIGPIPE by default, and pipelines that end early would then print errors.
     if [[ ! -d /run/systemd/system ]] ||
-      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" bash "$run.sh" "$run" "${@:4}"; then
+      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" \
+        bash "$run.sh" "$run" "${@:4}"; then
       setsid bash "$run.sh" "$run" "${@:4}" </dev/null >/dev/null 2>&1 &
     fi
   fi

@@ -50,7 +50,7 @@ class PathResult:
 
     @property
     def longest_outage(self) -> float:
-        """Its duration, or 0."""
+        """The duration of the longest outage, or 0 if there was none."""
         return max((outage.seconds for outage in self.outages), default=0.0)
 
 

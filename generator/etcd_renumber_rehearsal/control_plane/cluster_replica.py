@@ -1,4 +1,4 @@
-"""A change on a lab cluster. The lab carries out the manual steps of RUNBOOK.md at the places that the page gives."""
+"""A change on a lab cluster. The lab performs the manual steps of RUNBOOK.md at the places that the page gives."""
 
 from __future__ import annotations
 

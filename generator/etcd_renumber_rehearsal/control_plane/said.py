@@ -41,7 +41,7 @@ def unlike(wanted: Wanted, own: bool, why_not: list[str], yours: Change, ours: C
     found += without_workers(yours, [w.name for w in spec.workers])
     found.append("the pod network is flannel with VXLAN and kube-proxy uses iptables, whatever your cluster has")
     found.append(
-        "the lab carried out the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
+        "the lab performed the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
         "flannel on each moved node, and replaced an old address in kube-proxy's ConfigMap"
     )
     return found

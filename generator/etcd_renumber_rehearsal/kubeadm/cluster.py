@@ -81,10 +81,10 @@ class Cluster:
                 f"{machine.name}: {' '.join(argv)}: exit {ran.exit}\n{ran.text[-3000:]}\n{machine.log()}"
             )
 
-    def upload_certificates(self, host: str = "") -> None:
+    def upload_certificates(self) -> None:
         """Upload the certificates for a control plane node that joins. kubeadm deletes them after two hours."""
         words = ["--upload-certs", f"--config={configs.CONFIG}"]
-        self[host or self.spec.nodes[0].name].must(["kubeadm", "init", "phase", "upload-certs", *words])
+        self[self.spec.nodes[0].name].must(["kubeadm", "init", "phase", "upload-certs", *words])
 
     def join(self, node: Node) -> None:
         """Join a prepared machine, as a control plane node unless it is a worker."""

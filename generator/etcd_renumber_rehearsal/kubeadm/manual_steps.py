@@ -1,9 +1,8 @@
-"""The steps that RUNBOOK.md leaves to the operator, carried out on a lab cluster."""
+"""The steps that RUNBOOK.md leaves to the operator, performed on a lab cluster."""
 
 from __future__ import annotations
 
 import json
-import re
 from ipaddress import ip_address
 
 from etcd_renumber_rehearsal.kubeadm import endpoint
@@ -26,7 +25,7 @@ def change_address(cluster: Cluster, host: str, action: str, old: str, new: str)
 def repoint_kube_proxy(cluster: Cluster, old: str, new: str) -> None:
     """Replace an old address in kube-proxy's ConfigMap and restart kube-proxy, if it connects to that address."""
     kubeconfig = cluster.get("configmap", "kube-proxy", "--namespace=kube-system")["data"]["kubeconfig.conf"]
-    replaced = re.sub(rf"//{re.escape(url_host(old))}:", f"//{url_host(new)}:", kubeconfig)
+    replaced = kubeconfig.replace(f"//{url_host(old)}:", f"//{url_host(new)}:")
     if replaced != kubeconfig:
         patch = json.dumps({"data": {"kubeconfig.conf": replaced}})
         cluster.must_kubectl("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")

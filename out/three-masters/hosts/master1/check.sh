@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   '47a9edb9601335bf19c72c57884d605a099596640df84ee35eba5347db2e1a5f  /etc/kubernetes/manifests/kube-apiserver.yaml'
   '42063633f124682cd895d2d85d809839eaf4b92b0b1b45343538fab4befeef5d  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

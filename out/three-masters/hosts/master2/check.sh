@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   'eba43a79737706ddee31af7894a07c5bff7452b9a33ed7666949d47de5e1f1a4  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'd45a4588da65d1eafcef1bda77e8d129fa31068e434cd15155561e1c3a1d4c79  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

@@ -5,7 +5,7 @@
 #         Only apply and undo change anything; plan prints what apply would do. RUNBOOK.md has the order of all hosts.
 #         --without NAME: that member is lost for good. --accept-outage: nobody can write meanwhile.
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, nothing was changed. 4 not what was reviewed. 5 changed, and a check failed.
-# CHG-1042, digest 8a5dff67b890. Do not edit: change the mapping and render again.
+# CHG-1042, digest 614f5f61462b. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 077
 unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT accept_outage may_fail into looks as cut_at leaving unsigned
@@ -19,7 +19,7 @@ readonly -a REVIEWED=(
   'eba43a79737706ddee31af7894a07c5bff7452b9a33ed7666949d47de5e1f1a4  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'd45a4588da65d1eafcef1bda77e8d129fa31068e434cd15155561e1c3a1d4c79  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

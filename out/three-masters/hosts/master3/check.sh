@@ -14,7 +14,7 @@ readonly -a REVIEWED=(
   'be4d2c367eb5603eb15de9a4ebae07841459320b8a0cfcaa4de4558d15a78537  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'add2487b14b50df48fc0938986bde141e48d1f4891d33f67d72024148e4f4a74  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'

@@ -5,7 +5,7 @@
 #         Only apply and undo change anything; plan prints what apply would do. RUNBOOK.md has the order of all hosts.
 #         --without NAME: that member is lost for good. --accept-outage: nobody can write meanwhile.
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, nothing was changed. 4 not what was reviewed. 5 changed, and a check failed.
-# CHG-1042, digest 8a5dff67b890. Do not edit: change the mapping and render again.
+# CHG-1042, digest 614f5f61462b. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 077
 unset "${!ETCD@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY CDPATH OPENSSL_CONF OPENSSL_MODULES POSIXLY_CORRECT accept_outage may_fail into looks as cut_at leaving unsigned
@@ -19,7 +19,7 @@ readonly -a REVIEWED=(
   'be4d2c367eb5603eb15de9a4ebae07841459320b8a0cfcaa4de4558d15a78537  /etc/kubernetes/manifests/kube-apiserver.yaml'
   'add2487b14b50df48fc0938986bde141e48d1f4891d33f67d72024148e4f4a74  /etc/kubernetes/manifests/etcd.yaml'
 )
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8a5dff67b890
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
