@@ -21,14 +21,18 @@ Severity = Literal["error", "warning", "note"]
 
 @dataclass(frozen=True)
 class Problem:
-    """One thing a user should know: the fact (its value inside), where it stands, what to do about it. `place` is `FILE`,
-    `FILE:LINE` or `FILE:LINE:COLUMN`, both counted from 1, the file as the user named it."""
+    """An error, warning or note: what was found, where, and what to do about it.
+
+    `code` identifies the kind of problem, for example `unknown-key`. It is stable across releases; the wording is not.
+    `place` is `FILE`, `FILE:LINE` or `FILE:LINE:COLUMN`, counted from 1, with the file as the user named it.
+    """
 
     fact: str
     place: str = ""
     key: str = ""
     hint: str = ""
     severity: Severity = "error"
+    code: str = field(default="", kw_only=True)
 
     def __str__(self) -> str:
         return f"{self.fact} ({self.hint})" if self.hint else self.fact
