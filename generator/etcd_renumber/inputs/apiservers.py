@@ -45,8 +45,10 @@ def apiservers_of(
             try:
                 addresses.append(ip_address(text))
             except ValueError:
-                hint = "write an address alone: no prefix length, no port, no name"
-                problems.append(Problem(f"{text!r} is not an address", places.get(key, ""), key, hint))
+                hint = "write only the IP address, without a prefix length, port or host name"
+                problems.append(
+                    Problem(f"{text!r} is not an IP address", places.get(key, ""), key, hint, code="address-not-ip")
+                )
         if len(addresses) == len(given):
             found.append(Apiserver(one["name"], addresses[0], ssh_of(one), tuple(addresses[1:])))
     return tuple(found)
@@ -62,6 +64,14 @@ def manifests_of(mapping: Mapping) -> tuple[dict[str, str], list[Problem]]:
             found[one.name] = located_yaml.read_text(path)
             problems += not_a_pod(found[one.name], str(path))
         else:
-            hint = f"`etcd-renumber collect {mapping.facts.parent}` fetches it"
-            problems.append(Problem(f"there is no {FILE} of {one.name}", str(path), one.name, hint))
+            hint = f"run `etcd-renumber collect {mapping.facts.parent}`"
+            problems.append(
+                Problem(
+                    f"the facts of {one.name} contain no {FILE}",
+                    str(path),
+                    one.name,
+                    hint,
+                    code="apiserver-manifest-missing",
+                )
+            )
     return found, problems

@@ -40,7 +40,10 @@ MARK = "-- collect.sh --"  # what a login script prints comes before it
 SECONDS = 60
 WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
-HINT = "try `ssh {} sudo -n true`; where no ssh leads there: `etcd-renumber collect --script` prints what to run on the host"
+HINT = (
+    "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
+    "--script` prints a script to run on it"
+)
 
 Files = dict[str, bytes]  # by path below facts/NAME
 
@@ -56,8 +59,16 @@ def hosts_of(mapping: Path) -> tuple[Path, dict[str, list[str]], list[str]]:
         old = line.get("old") or line.get("address", "")
         hosts[line["name"]] = [t for t in ssh_targets(ssh_of(line), old, line.get("new", old)) if t]
         if not hosts[line["name"]]:
-            hint = "write it after `old:`, or say with `ssh:` where the host answers"
-            problems.append(Problem(f"{line['name']} has no old address", places["members"], "members", hint))
+            hint = "write the address after `old:`, or set `ssh:` to a name or address at which the host can be reached"
+            problems.append(
+                Problem(
+                    f"{line['name']} has no old address",
+                    places["members"],
+                    "members",
+                    hint,
+                    code="member-address-missing",
+                )
+            )
     if problems:
         raise Refused(*problems)
     return path.parent / data.get("facts", "facts"), hosts, [m["name"] for m in data["members"]]
@@ -73,8 +84,10 @@ def fetch(hosts: Mapping[str, list[str]], members: Collection[str] = ()) -> tupl
     problems = [p for _, its in answers.values() for p in its]
     cas = {name: fingerprint(files[CA].decode(errors="replace")) for name, files in found.items() if CA in files}
     for name in [name for name, ca in cas.items() if ca != mode(cas.values())]:
-        fact = f"{name} has the etcd of another cluster: its CA is not that of the other hosts"
-        problems.append(Problem(fact, hosts[name][0], name, "correct its address, or `ssh:` in the mapping"))
+        fact = f"the etcd on {name} belongs to another cluster: its CA differs from the CA of the other hosts"
+        problems.append(
+            Problem(fact, hosts[name][0], name, "correct its address or `ssh:` in the mapping", code="etcd-ca-differs")
+        )
         del found[name]
     return found, problems
 
@@ -93,15 +106,25 @@ def _first(name: str, targets: list[str], is_member: bool) -> tuple[Files, list[
             said == name or not is_member or (said is None and files.keys() - {ABOUT, CA})
         ):  # `plan` says what those lack
             return files, []
-        fact = f"the etcd there is {said}, not {name}" if said else f"there is no etcd on the host of {name}"
-        problems.append(Problem(fact, where, name, "correct its name, its address or `ssh:` in the mapping"))
+        if said:
+            code, fact = (
+                "wrong-member-on-host",
+                f"the etcd member on this host is named {said}, but {name} was expected",
+            )
+        else:
+            code, fact = "no-etcd-on-host", f"no etcd was found on the host of {name}"
+        problems.append(Problem(fact, where, name, "correct its name, address or `ssh:` in the mapping", code=code))
     return {}, problems
 
 
 def _ask(name: str, where: str, first: str) -> bytes:
     """As run.sh has it: the host key that is known for the first address is good for the others."""
     if not re.fullmatch(TARGET["pattern"], where):
-        raise Refused(Problem(f"{where!r} is no host for ssh", key=name, hint="write [USER@]HOST"))
+        raise Refused(
+            Problem(
+                f"{where!r} is not a valid SSH target", key=name, hint="write [USER@]HOST", code="invalid-ssh-target"
+            )
+        )
     own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
     script = f"echo '{MARK}'\n{template(SCRIPT)}".encode()
     for alias in ([], [f"-oHostKeyAlias={first.rpartition('@')[2]}"]):
@@ -110,17 +133,28 @@ def _ask(name: str, where: str, first: str) -> bytes:
             ran = subprocess.run(words, input=script, capture_output=True, timeout=SECONDS, check=False)
         except subprocess.TimeoutExpired:
             raise Refused(
-                Problem(f"{name} has not answered within {SECONDS} s", where, name, HINT.format(where))
+                Problem(
+                    f"timed out after {SECONDS} s waiting for {name}",
+                    where,
+                    name,
+                    HINT.format(where),
+                    code="ssh-timeout",
+                )
             ) from None
         except OSError as error:
-            raise Refused(Problem(f"{words[0]}: {error.strerror}", where, name)) from None
+            raise Refused(
+                Problem(f"cannot run {words[0]}: {error.strerror}", where, name, code="ssh-not-runnable")
+            ) from None
         if where == first or b"Host key verification failed" not in ran.stderr:
             break
     if ran.returncode:
-        said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit {ran.returncode}"]
+        said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit status {ran.returncode}"]
         why = re.sub(r"[^ -~]", "?", said[-1])[:300]
-        hint = "" if why.startswith(SCRIPT) else HINT.format(where)
-        raise Refused(Problem(f"nothing came from {name}: {why}", where, name, hint))
+        fact = f"could not collect the facts of {name}: {why}"
+        # collect.sh puts its name before its own errors. In that case SSH and sudo have worked.
+        if why.startswith(SCRIPT):
+            raise Refused(Problem(fact, where, name, code="collect-script-failed"))
+        raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-failed"))
     return ran.stdout.split(f"{MARK}\n".encode(), 1)[-1]
 
 
@@ -133,16 +167,37 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
                 path = member.name.removeprefix("./")
                 if member.isreg() and WANTED.fullmatch(path) and (content := tar.extractfile(member)):
                     if member.size > LARGEST or len(files) >= 100:
-                        hint = "kubelet reads every file of that folder: move out what is no manifest"
-                        raise Refused(Problem(f"{name} sent more than facts can be, at {path}", where, name, hint))
+                        hint = (
+                            "move everything that is not a manifest out of the manifests directory: kubelet reads "
+                            "every file in it"
+                        )
+                        raise Refused(
+                            Problem(
+                                f"{name} sent too many files or a file that is too large; stopped at {path}",
+                                where,
+                                name,
+                                hint,
+                                code="facts-too-large",
+                            )
+                        )
                     files[path] = content.read()
     except tarfile.TarError as error:
         hint = HINT.format(where)
-        raise Refused(Problem(f"what {name} sent is no archive: {error}", where, name, hint)) from None
+        raise Refused(
+            Problem(
+                f"the output from {name} is not a tar archive: {error}", where, name, hint, code="facts-not-archive"
+            )
+        ) from None
     for path, text in _texts(files).items():
-        if secret := "private key" if has_key(files[path]) else "token" if TOKEN.search(text) else "":
-            hint = "take it out of that file on the host: all reviewers of a change read the facts"
-            raise Refused(Problem(f"{path} of {name} holds a {secret}; nothing was written", where, name, hint))
+        is_key = has_key(files[path])
+        if is_key or TOKEN.search(text):
+            code, secret = ("private-key-in-facts", "private key") if is_key else ("token-in-facts", "token")
+            hint = (
+                "remove the secret from that file on the host, because every reviewer of the change can read the facts"
+            )
+            raise Refused(
+                Problem(f"{path} on {name} contains a {secret}; nothing was written", where, name, hint, code=code)
+            )
     return files
 
 

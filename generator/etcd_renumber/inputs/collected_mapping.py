@@ -23,12 +23,24 @@ def collected_mapping(cluster: str, found: Mapping[str, Files]) -> tuple[str, di
         flags, about = flags_of_etcd(files), about_host(files.get(ABOUT, b"").decode(errors="replace"))
         row = _row(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""))
         if row is None:
-            hint = "--host is for the members of etcd alone; write others into the mapping, as workers or apiservers"
-            problems.append(Problem(f"{host} has no etcd with a name and a peer URL by address", host, hint=hint))
+            hint = "use --host only for etcd members. Add other hosts to the mapping under `workers` or `apiservers`"
+            problems.append(
+                Problem(
+                    f"{host} has no etcd member with a name and an IP address in its peer URL",
+                    host,
+                    hint=hint,
+                    code="host-not-a-member",
+                )
+            )
             continue
         if row.name in rows:
             problems.append(
-                Problem(f"{host} and {ssh[row.name]} both have the etcd {row.name}", host, hint="name each member once")
+                Problem(
+                    f"{host} and {ssh[row.name]} both have an etcd member named {row.name}",
+                    host,
+                    hint="give --host only once for each member",
+                    code="member-on-two-hosts",
+                )
             )
             continue
         rows[row.name], ssh[row.name] = row, host
@@ -38,8 +50,15 @@ def collected_mapping(cluster: str, found: Mapping[str, Files]) -> tuple[str, di
     named = {name: found[host] for name, host in ssh.items()}
     for name in sorted(listed.keys() - rows.keys()):  # no ssh goes to an address that only a host has named
         ssh[name] = "".join(next(iter(found)).rpartition("@")[:2]) + str(listed[name].old)
-        hint = "it is in the mapping: check its `ssh:` there, then collect again without --host"
-        problems.append(Problem(f"there are no facts of {name}, a member on {listed[name].old}", key=name, hint=hint))
+        hint = "the member was added to the mapping. Check its `ssh:` there, then run collect again without --host"
+        problems.append(
+            Problem(
+                f"no facts were collected for the member {name} at {listed[name].old}",
+                key=name,
+                hint=hint,
+                code="member-not-collected",
+            )
+        )
     return mapping_text(cluster, tuple((rows | listed).values()), ssh, has), named, problems
 
 

@@ -24,7 +24,7 @@ KEYS = (
     rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF|BSSVZBVE)",
 )
 ABOUT = "host.txt"
-TAKE_IT_AWAY = "remove it from the folder: all reviewers of the change read the facts"
+TAKE_IT_AWAY = "remove the file from the facts folder, because every reviewer of the change can read the facts"
 
 
 def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> tuple[dict[str, Facts], list[Problem]]:
@@ -33,8 +33,11 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
     `beside` are hosts without a member whose folders are there too.
     """
     if not folder.is_dir():
-        hint = "run `etcd-renumber collect`, or copy /etc/kubernetes/manifests of each member to NAME/manifests/ in it"
-        return {}, [Problem("there is no facts folder", str(folder), "facts", hint)]
+        hint = (
+            "run `etcd-renumber collect`, or copy /etc/kubernetes/manifests from each member to NAME/manifests/ in "
+            "this folder"
+        )
+        return {}, [Problem("the facts folder does not exist", str(folder), "facts", hint, code="facts-folder-missing")]
     keys = keys_in(folder)
     if keys:
         return {}, keys
@@ -42,12 +45,24 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
     problems = []
     there = {p.name for p in folder.iterdir() if p.is_dir()}
     for name in sorted(there - {*members, *beside}):
-        hint = "add it to the mapping (a member that keeps its address: `stays: true`), or remove the folder"
-        problems.append(Problem(f"the mapping has no member {name}", str(folder / name), "members", hint))
+        hint = "add the member to the mapping (with `stays: true` if it keeps its address), or remove this folder"
+        problems.append(
+            Problem(
+                f"there are facts for {name}, but the mapping has no member with that name",
+                str(folder / name),
+                "members",
+                hint,
+                code="facts-of-unknown-host",
+            )
+        )
     for name in members:
         if name not in there:
-            hint = f"`etcd-renumber collect {folder.parent}` fetches them"
-            problems.append(Problem(f"there are no facts of {name}", str(folder / name / "manifests"), name, hint))
+            hint = f"run `etcd-renumber collect {folder.parent}`"
+            problems.append(
+                Problem(
+                    f"there are no facts for {name}", str(folder / name / "manifests"), name, hint, code="facts-missing"
+                )
+            )
             continue
         try:
             facts[name], found = _of_host(folder / name, name)
@@ -61,7 +76,15 @@ def keys_in(folder: Path) -> list[Problem]:
     """Files that look like a private key, by name or content; the content is never shown."""
     paths = (os.path.join(below, name) for below, _, names in os.walk(folder) for name in names)
     keys = sorted(path for path in paths if os.path.isfile(path) and (path.endswith(".key") or _holds_key(path)))
-    return [Problem("this looks like a private key; nothing more was read", path, hint=TAKE_IT_AWAY) for path in keys]
+    return [
+        Problem(
+            "this file looks like a private key, so no facts were read",
+            path,
+            hint=TAKE_IT_AWAY,
+            code="private-key-in-facts",
+        )
+        for path in keys
+    ]
 
 
 def has_key(content: bytes) -> bool:
@@ -88,7 +111,13 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
     for path in sorted(manifests.iterdir()) if manifests.is_dir() else ():
         if path.is_dir():
             problems.append(
-                Problem("a folder among the manifests", str(path), name, "remove it: kubelet ignores subfolders")
+                Problem(
+                    f"the manifests folder contains a subfolder, {path.name}",
+                    str(path),
+                    name,
+                    "remove it: kubelet ignores subfolders",
+                    code="folder-in-manifests",
+                )
             )
         elif not path.name.startswith("."):
             texts[path.name] = located_yaml.read_text(path)
@@ -96,8 +125,10 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
         raise Refused(*problem)
     unit_files = files_of_etcd(beside)
     if not manifests.is_dir() and not unit_files:
-        hint = f"`etcd-renumber collect {folder.parents[1]}` fetches them"
-        raise Refused(Problem(f"there are no manifests of {name}", str(manifests), name, hint))
+        hint = f"run `etcd-renumber collect {folder.parents[1]}`"
+        raise Refused(
+            Problem(f"the facts of {name} contain no manifests", str(manifests), name, hint, code="manifests-missing")
+        )
     ca = folder / "pki" / "etcd" / "ca.crt"
     ca_pem = located_yaml.read_text(ca) if ca.is_file() else None
     no_pods = {file: wrong for file, text in texts.items() if (wrong := not_a_pod(text, str(manifests / file)))}
@@ -118,10 +149,21 @@ def _etcd_of_unit(
     pods = [f for f, text in texts.items() if is_etcd(text)]
     if pods:
         fact = f"both {pods[0]} and {next(iter(unit_files))} run etcd"
-        problems.append(Problem(fact, str(folder), hint="remove from the facts the one that does not run on the host"))
+        problems.append(
+            Problem(
+                fact,
+                str(folder),
+                hint="check which of the two runs on the host, and remove the other from the facts",
+                code="etcd-pod-and-service",
+            )
+        )
     for file in sorted(unit_files.keys() & texts.keys()):
-        hint = "rename the one among the manifests on the host; then fetch the facts again"
-        problems.append(Problem(f"{file} stands among the manifests and beside them", str(folder), hint=hint))
+        hint = "rename the file in the manifests directory on the host, then collect the facts again"
+        problems.append(
+            Problem(
+                f"{file} exists both in manifests/ and next to it", str(folder), hint=hint, code="unit-file-name-clash"
+            )
+        )
     etcd, found = etcd_of_unit(unit_files, str(folder))
     problems += found
     return etcd

@@ -39,17 +39,40 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         if mistyped := list(decoding.mistyped_in(before, str(path))):
             raise Refused(*mistyped) from None
         place = f"{path}:{mark.line + 1}:{mark.column + 1}" if mark else str(path)
-        hint = "indent with spaces, put a space after each colon, quote values that begin with a special character"
-        raise Refused(Problem(f"this is not YAML: {error.problem or error.context}", place, hint=hint)) from None
+        hint = "indent with spaces, put a space after each colon, and quote values that start with a special character"
+        raise Refused(
+            Problem(f"invalid YAML: {error.problem or error.context}", place, hint=hint, code="invalid-yaml")
+        ) from None
     except (yaml.YAMLError, RecursionError) as error:
-        raise Refused(Problem(f"this is not YAML: {error}", str(path))) from None
+        raise Refused(Problem(f"invalid YAML: {error}", str(path), code="invalid-yaml")) from None
     except UNFIT as error:
-        hint = "remove tags (words with !! before a value), and quote dates and numbers that are meant as text"
-        raise Refused(Problem(f"a value does not fit its tag or form: {error}", str(path), hint=hint)) from None
+        hint = "remove YAML tags (such as !!int before a value), and quote dates and numbers that are meant as text"
+        raise Refused(
+            Problem(
+                f"a value is not valid for its YAML tag or type: {error}",
+                str(path),
+                hint=hint,
+                code="yaml-invalid-scalar",
+            )
+        ) from None
     if node is None:
-        raise Refused(Problem("the file is empty", str(path), hint="`etcd-renumber init DIR` writes one to begin with"))
+        raise Refused(
+            Problem(
+                "the file is empty",
+                str(path),
+                hint="run `etcd-renumber init DIR` to create a mapping that you can fill in",
+                code="file-empty",
+            )
+        )
     if has_alias:
-        raise Refused(Problem("YAML anchors and aliases are not supported", str(path), hint="write out the value"))
+        raise Refused(
+            Problem(
+                "YAML anchors and aliases are not supported",
+                str(path),
+                hint="replace each alias with its value",
+                code="yaml-alias",
+            )
+        )
     places, problems = places_of(node, path)
     for key, place in places.items():
         if key.endswith(":key") and (sign := next(filter(decoding.is_mistyped, key.rpartition(".")[2]), "")):
@@ -79,7 +102,7 @@ def read_text(path: Path) -> str:
     try:
         return content.decode("utf-8")
     except UnicodeDecodeError:
-        hint = "fetch it again with scp: an editor, or a shell of Windows, has saved it in another encoding than the host has it"
+        hint = "copy the file from the host again with scp. An editor or a Windows shell has changed its encoding"
         raise Refused(replace(decoding.unknown(content, str(path)), hint=hint)) from None
 
 
@@ -87,12 +110,22 @@ def _content(path: Path) -> bytes:
     try:
         if path.stat().st_size > LARGEST:
             raise Refused(
-                Problem(f"the file has {path.stat().st_size} bytes", str(path), hint="check that it is the right file")
+                Problem(
+                    f"the file is too large: {path.stat().st_size} bytes (the limit is {LARGEST})",
+                    str(path),
+                    hint="check that this is the right file",
+                    code="file-too-large",
+                )
             )
         return path.read_bytes()
     except OSError as error:
         raise Refused(
-            Problem(f"this cannot be read: {error.strerror}", str(path), hint="check the path and its permissions")
+            Problem(
+                f"cannot read the file: {error.strerror}",
+                str(path),
+                hint="check the path and its permissions",
+                code="file-unreadable",
+            )
         ) from None
 
 
@@ -119,7 +152,13 @@ def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str]) -
         for name, value in node.value:
             below = f"{key}.{name.value}" if key else str(name.value)
             if name.value in seen:
-                yield Problem(f"the key {name.value} is there twice", _place(path, name), below, "keep one of them")
+                yield Problem(
+                    f"the key {name.value} appears twice",
+                    _place(path, name),
+                    below,
+                    "remove one of them",
+                    code="duplicate-key",
+                )
             seen.add(name.value)
             yield from _walk(value, below, path, places)
             places[below + ":key"] = _place(path, name)
@@ -127,8 +166,14 @@ def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str]) -
         for number, value in enumerate(node.value):
             yield from _walk(value, f"{key}.{number}" if key else str(number), path, places)
     elif HALF.search(node.value):
-        hint = "write the character itself"
-        yield Problem(f"{node.value!a} holds half a character", places[key], key, hint)
+        hint = "write the character itself instead of a \\u escape"
+        yield Problem(
+            f"{node.value!a} contains an incomplete Unicode character (an unpaired surrogate)",
+            places[key],
+            key,
+            hint,
+            code="unpaired-surrogate",
+        )
 
 
 def _place(path: Path | str, node: yaml.Node) -> str:

@@ -65,14 +65,20 @@ SCHEMA: dict[str, Any] = {
     },
 }
 KEPT = SCHEMA["properties"].keys() - {"cluster", "change", "facts", "members", "workers", "apiservers"}
-HINTS = {
-    "pattern": "use letters, digits, dot, underscore and hyphen, 63 at most, beginning with a letter or digit: "
-    "a comma or = would break --initial-cluster, a slash the folder",
-    "required": "`etcd-renumber init DIR` writes a mapping with every key that is needed",
-    "anyOf": "write [USER@]HOST, or a list of them",
-    "enum": "use one of these values",
-    "type": "quote numbers and dates that are meant as text",
-    "minLength": "write a value, or remove the key",
+# The code and the hint for each keyword of the schema that a value can fail.
+SCHEMA_PROBLEMS = {
+    "pattern": (
+        "invalid-name",
+        "use at most 63 letters, digits, dots, underscores and hyphens, and start with a letter or digit. "
+        "A comma or = would break --initial-cluster, and a slash would break the folder name",
+    ),
+    "required": ("missing-key", "add the key. `etcd-renumber init DIR` writes a mapping with all required keys"),
+    "anyOf": ("invalid-ssh-target", "write [USER@]HOST, or a list of such targets"),
+    "enum": ("invalid-choice", "use one of the listed values"),
+    "type": ("wrong-type", "use a value of that type. Put quotes around numbers and dates that are meant as text"),
+    "minLength": ("empty-value", "write a value, or remove the key"),
+    "minItems": ("empty-list", "add at least one entry"),
+    "minimum": ("number-too-small", "use a number that is not below the minimum"),
 }
 
 
@@ -91,9 +97,18 @@ def read(path: Path, method: str | None = None) -> tuple[Cluster, list[Problem]]
     """
     mapping, names, problems = _mapping(path, method)
     if not mapping.change and not any(p.key == "change" for p in problems):
-        hint = "write an id after `change:`, such as the ticket's: it names the folder of this change on the hosts"
+        hint = (
+            "write an ID after `change:`, for example the ticket number. It is used to name this change's directory "
+            "on the hosts"
+        )
         problems.append(
-            Problem("the change has no id", mapping.places.get("change", mapping.places[""]), "change", hint)
+            Problem(
+                "the change has no ID",
+                mapping.places.get("change", mapping.places[""]),
+                "change",
+                hint,
+                code="change-id-missing",
+            )
         )
     facts, found = facts_of(mapping.facts, names, {a.name for a in mapping.apiservers or ()})
     of_apis, missing = apiservers.manifests_of(mapping) if mapping.facts.is_dir() else ({}, [])
@@ -157,14 +172,15 @@ def _shape(data: Any, places: dict[str, str], path: Path) -> list[Problem]:
         if error.validator == "additionalProperties":
             found += _unknown(error, key, places, path)
             continue
-        hint = HINTS.get(str(error.validator), "")
+        code, hint = SCHEMA_PROBLEMS.get(str(error.validator), ("invalid-value", ""))
         if error.validator == "type" and not key:
-            hint = "this is no mapping. From a table: etcd-renumber init DIR --from FILE"
+            code = "not-a-mapping-file"
+            hint = "this is not a mapping file. To create one from a table, run `etcd-renumber init DIR --from FILE`"
         text = error.message
         if error.validator in ("pattern", "anyOf"):  # their messages are about expressions and schemas
-            text = f"{error.instance!r} cannot be used here"
+            text = f"{error.instance!r} is not a valid {'name' if error.validator == 'pattern' else 'SSH target'}"
         fact = text if len(text) < 200 else text[:120] + " … " + text[-60:]
-        found.append(Problem(fact, places.get(key, str(path)), key, hint))
+        found.append(Problem(fact, places.get(key, str(path)), key, hint, code=code))
     return found
 
 
@@ -176,7 +192,9 @@ def _unknown(error: jsonschema.ValidationError, key: str, places: dict[str, str]
             below = f"{key}.{name}" if key else str(name)
             near = difflib.get_close_matches(str(name), known, 1)
             hint = f"did you mean {near[0]}?" if near else f"known keys: {', '.join(known)}"
-            found.append(Problem(f"unknown key {name}", places.get(below + ":key", str(path)), below, hint))
+            found.append(
+                Problem(f"unknown key {name}", places.get(below + ":key", str(path)), below, hint, code="unknown-key")
+            )
     return found
 
 
@@ -186,17 +204,27 @@ def _member(data: dict[str, Any], key: str, places: dict[str, str], problems: li
     missing = [side for side in (["old"] if stays else ["old", "new"]) if side not in data]
     if missing:
         place = places.get(f"{key}.{missing[0]}", places[key])
-        hint = "write it after `old:` or `new:`; a member that keeps its address has `stays: true` in place of `new`"
+        hint = (
+            "write the addresses after `old:` and `new:`. If the member keeps its address, write `stays: true` "
+            "instead of `new:`"
+        )
         fact = f"{data['name']} has no {' and no '.join(missing)} address"
-        problems.append(Problem(fact, place, f"{key}.{missing[0]}", hint))
+        problems.append(Problem(fact, place, f"{key}.{missing[0]}", hint, code="member-address-missing"))
     if stays and "new" in data:
-        fact = f"{data['name']} has `stays: true` and a new address"
-        problems.append(Problem(fact, places[f"{key}.new"], f"{key}.new", "remove one of them"))
+        fact = f"{data['name']} has both `stays: true` and a new address"
+        problems.append(
+            Problem(fact, places[f"{key}.new"], f"{key}.new", "remove one of them", code="stays-with-new-address")
+        )
     old_stays = data.get("old_stays", False)
     if stays and old_stays:
-        fact = f"{data['name']} has `stays: true` and `old_stays: true`"
-        hint = "remove one: `stays` is for a member that keeps its address, `old_stays` for a host that has both afterwards"
-        problems.append(Problem(fact, places[f"{key}.old_stays"], f"{key}.old_stays", hint))
+        fact = f"{data['name']} has both `stays: true` and `old_stays: true`"
+        hint = (
+            "remove one of them. Use `stays` if the member keeps its address. Use `old_stays` if the member moves "
+            "and the host keeps both addresses"
+        )
+        problems.append(
+            Problem(fact, places[f"{key}.old_stays"], f"{key}.old_stays", hint, code="stays-with-old-stays")
+        )
     found = {}
     for side in ("old", "new"):
         if side not in data:
@@ -204,9 +232,15 @@ def _member(data: dict[str, Any], key: str, places: dict[str, str], problems: li
         try:
             found[side] = ip_address(data[side])
         except ValueError:
-            hint = "write an address alone: no prefix length, no port, no name"
+            hint = "write only the IP address, without a prefix length, port or host name"
             problems.append(
-                Problem(f"{data[side]!r} is not an address", places[f"{key}.{side}"], f"{key}.{side}", hint)
+                Problem(
+                    f"{data[side]!r} is not an IP address",
+                    places[f"{key}.{side}"],
+                    f"{key}.{side}",
+                    hint,
+                    code="address-not-ip",
+                )
             )
     if "old" not in found or (not stays and "new" not in found):
         return None

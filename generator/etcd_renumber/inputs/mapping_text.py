@@ -12,18 +12,32 @@ from etcd_renumber.inputs.tables.reading import Row
 NONE: Mapping[str, str] = {}
 PLAIN = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*", re.IGNORECASE)
 MAPPING = """\
-# The change as its owner wants it: every member of the etcd cluster, its old and its new address.
+# List every member of the etcd cluster with its old and its new IP address.
 cluster: {cluster}
-change:  # TODO: the id of the change ticket: letters, digits, dot, dash, underscore
-method: rolling  # one member after another, the cluster stays up; bridge: addresses have changed, quorum is gone
-addresses: both  # a host has its old and its new address during the change; replace: never both
-snapshots: one  # on the first host; each: on every one; none
-facts: facts  # the folder beside this file: facts/MEMBER/manifests/, facts/MEMBER/pki/etcd/ca.crt
-# For the page that people sign, in your own words:
-# window: Saturday, 22:00 to 23:00 UTC
-# contacts: {{decides: who decides on a rollback, on_call: whom to call}}
+change:  # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)
 
-# In the order in which they are done. A member that keeps its address: {{name: NAME, old: ADDRESS, stays: true}}
+# rolling: changes one member at a time. The cluster stays available.
+# bridge: recovers a cluster that has lost quorum because its addresses have already changed.
+method: rolling
+
+# both: each host has its old and its new address during the change.
+# replace: a host never has both addresses at the same time.
+addresses: both
+
+# Where to take an etcd snapshot: one (on the first host), each (on every host) or none.
+snapshots: one
+
+# The folder next to this file that contains MEMBER/manifests/ and MEMBER/pki/etcd/ca.crt.
+facts: facts
+
+# Optional free text for RUNBOOK.md, which the reviewers sign.
+# window: Saturday, 22:00 to 23:00 UTC
+# contacts:
+#   decides: name and phone number of the person who decides on a rollback
+#   on_call: name and phone number of the person on call
+
+# The members are changed in this order.
+# If a member keeps its address, write: {{name: NAME, old: ADDRESS, stays: true}}
 members:
 {members}
 """

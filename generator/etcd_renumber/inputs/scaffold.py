@@ -21,8 +21,10 @@ def begin(target: Path, files: dict[str, bytes]) -> None:
     """Write the files below `target`. Raises Refused, before the first one, with every file that is there already."""
     there = [target / name for name in files if (target / name).exists() or (target / name).is_symlink()]
     if there:
-        hint = "nothing was written; name another folder, or remove it first"
-        raise Refused(*(Problem("this file exists already", str(path), hint=hint) for path in there))
+        hint = "nothing was written. Choose another folder, or remove the file first"
+        raise Refused(
+            *(Problem("this file already exists", str(path), hint=hint, code="file-exists") for path in there)
+        )
     try:
         for name, content in files.items():
             path = target / name
@@ -30,4 +32,6 @@ def begin(target: Path, files: dict[str, bytes]) -> None:
             with open(path, "xb") as file:
                 file.write(content)
     except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {error.filename}", str(target))) from None
+        raise Refused(
+            Problem(f"cannot write {error.filename}: {error.strerror}", str(target), code="file-unwritable")
+        ) from None

@@ -11,15 +11,15 @@ from etcd_renumber.manifests.pod import main_of
 from etcd_renumber.model.change import Problem
 
 RUNS_EVERY_FILE = (
-    "kubelet runs every file of its folder whose name does not begin with a dot. A copy: move it out of the folder on the "
-    "host (not the one that etcd runs from while it is up), then fetch the facts again"
+    "kubelet runs every file in its manifests directory unless the name starts with a dot. On the host, move the "
+    "copy out of that directory (not the file that the running etcd uses), then collect the facts again"
 )
-ANOTHER = "not supported: one etcd for each host is renumbered. A second one (for events) is changed by hand"
+ANOTHER = "only one etcd per host is supported. Change a second etcd (for example, one for events) manually"
 A_UNIT = (
-    "where systemd runs etcd: put its unit file and its environment file beside manifests/ (etcd.service, etcd.env); where it "
-    "runs on other hosts: the members of the mapping are those hosts. A worker is no member: remove it from members; where an "
-    "earlier change has not ended here: go on with its folder; K3s, RKE2 and k0s are not supported: `etcd-renumber reconnect` "
-    "helps where their addresses have changed"
+    "if etcd is a systemd service, put its unit file and environment file (etcd.service, etcd.env) next to "
+    "manifests/. If etcd runs on other hosts, list those hosts as the members. If this host is a worker, remove it "
+    "from `members`. If an earlier change is unfinished on this host, continue it with its own change folder. K3s, "
+    "RKE2 and k0s are not supported, but `etcd-renumber reconnect` helps if their addresses have already changed"
 )
 
 # Programs that write the files of their etcd themselves, at every start, by what only their files have.
@@ -29,8 +29,8 @@ OWNED = re.compile(
 )
 SPELLED = {"k3s": "K3s", "rke2": "RKE2", "k0s": "k0s", "microk8s": "MicroK8s"}
 RECONNECT = (
-    "where the addresses have changed already, `etcd-renumber reconnect MAPPING` lets the old ones work again, with no file "
-    "changed"
+    "If the addresses have already changed, `etcd-renumber reconnect MAPPING` makes the old addresses work again "
+    "without changing any file"
 )
 
 
@@ -39,10 +39,10 @@ def owned(texts: Mapping[str, str], folder: Path, name: str) -> list[Problem]:
     for file, text in texts.items():
         if any(word in text for word in SPELLED) and (found := OWNED.search(text)):
             owner = SPELLED[found[found.lastgroup or 0]]
-            hint = f"leave its files as they are. For new addresses go by the documentation of {owner}"
-            hint += "" if owner == "MicroK8s" else f"; {RECONNECT}"
-            fact = f"not supported: {name} is a host of {owner}, which writes the files of its control plane itself"
-            return [Problem(fact, str(folder / file), name, hint)]
+            hint = f"do not edit its files. To change the addresses, follow the {owner} documentation"
+            hint += "" if owner == "MicroK8s" else f". {RECONNECT}"
+            fact = f"{name} runs {owner}, which is not supported because it generates its own control plane files"
+            return [Problem(fact, str(folder / file), name, hint, code="unsupported-distribution")]
     return []
 
 
@@ -53,13 +53,24 @@ def the_etcd(texts: Mapping[str, str], folder: Path, name: str) -> tuple[str | N
         return files[0], []
     if files:
         folders = {program_flags(texts[f]).get("data-dir", "") for f in files}
-        hint = RUNS_EVERY_FILE if len(folders) == 1 else ANOTHER
-        return None, [
-            Problem(f"{len(files)} manifests of {name} run etcd: {', '.join(files)}", str(folder), name, hint)
-        ]
+        fact = f"{len(files)} manifests of {name} run etcd: {', '.join(files)}"
+        if len(folders) == 1:
+            return None, [Problem(fact, str(folder), name, RUNS_EVERY_FILE, code="etcd-manifest-copy")]
+        return None, [Problem(fact, str(folder), name, ANOTHER, code="second-etcd-on-host")]
     for file, text in texts.items():
         if re.search(r"\betcd\b", f"{file} {main_of(text).container.get('image', '')}"):
             by = main_of(text).by or "its image"
-            hint = "make etcd itself the command, each flag a word of its own; another program that starts etcd is not supported"
-            return None, [Problem(f"{file} starts {by[:100]}, not etcd", str(folder / file), "command", hint)]
-    return None, [Problem(f"no manifest of {name} runs etcd", str(folder), name, A_UNIT)]
+            hint = (
+                "make etcd the container's command, with each flag as a separate argument. Starting etcd through "
+                "another program is not supported"
+            )
+            return None, [
+                Problem(
+                    f"{file} starts {by[:100]} instead of etcd",
+                    str(folder / file),
+                    "command",
+                    hint,
+                    code="manifest-starts-other-program",
+                )
+            ]
+    return None, [Problem(f"no manifest of {name} runs etcd", str(folder), name, A_UNIT, code="etcd-manifest-missing")]

@@ -64,8 +64,16 @@ def prove(old: str, new: str, place: str) -> list[Problem]:
     """Nothing when the new text is the old one but for the value of --etcd-servers, by bytes and as a process."""
     before, after = WORD.sub(FLAG, old), WORD.sub(FLAG, new)
     if before != after or len(WORD.findall(old)) != 1 or servers_of(new) != WORD.findall(new)[0].split(","):
-        hint = f"write {FLAG}URL,URL as one word of the command of kube-apiserver, and once in the file"
-        return [Problem("not only the value of --etcd-servers would change", place, "etcd-servers", hint)]
+        hint = f"write {FLAG}URL,URL as a single argument of the kube-apiserver command, and only once in the file"
+        return [
+            Problem(
+                "the value of --etcd-servers cannot be rewritten without changing something else in the manifest",
+                place,
+                "etcd-servers",
+                hint,
+                code="etcd-servers-rewrite-unsafe",
+            )
+        ]
     return []
 
 

@@ -9,10 +9,11 @@ from itertools import pairwise
 from pathlib import PurePosixPath
 from typing import Any
 
-from etcd_renumber.manifests.pod import document_of, list_of, main_of, words_of
+from etcd_renumber.manifests.pod import Started, document_of, list_of, main_of, words_of
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.model.addresses import is_loopback, url_of
 from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 
 NEEDED = (
@@ -29,18 +30,18 @@ NEEDED = (
     "peer-key-file",
     "peer-trusted-ca-file",
 )
-IN_FLAGS = "write its settings into the manifest as flags, one a line, and remove this one; then fetch the facts again"
-IT_STARTS_ETCD = (
-    "make etcd itself the command, each flag a word of its own: the runbook identifies the process by its arguments"
+IN_FLAGS = (
+    "move the settings into the manifest as flags, one per line, and remove --config-file. Then collect the facts again"
 )
-HOW_IT_STARTS: Mapping[str, Callable[[str], str]] = {
-    "image": lambda by: "etcd is started by its image: the manifest has args and no command",
-    "wrapped": lambda by: f"etcd is started by {by}, not by its own command",
-    "text": lambda by: f"the command of etcd is one text of {len(by)} characters, not a list of words",
-}
-WRITE_IT = "write the value into the manifest on the host; then fetch the facts again"
-ONE_PORT = "use addresses, with one port for all but loopback; then fetch the facts again"
-STARTED_WITHOUT = "etcd has a default for it that no kubeadm host uses; write the flag into the manifest first"
+IT_STARTS_ETCD = (
+    "make etcd the container's command, with each flag as a separate argument. The runbook identifies the process by "
+    "its arguments"
+)
+WRITE_IT = "write the literal value into the manifest on the host, then collect the facts again"
+ONE_PORT = "use IP addresses, and the same port for all listeners except loopback. Then collect the facts again"
+STARTED_WITHOUT = (
+    "add the flag to the manifest first. etcd has a default for it, but kubeadm hosts do not use that default"
+)
 
 
 def container_of(text: str) -> Mapping[str, Any]:
@@ -115,19 +116,48 @@ def etcd_of(text: str, place: str) -> tuple[Etcd | None, list[Problem]]:
     started = main_of(text)
     container = started.container
     if wrong or started.how != "plain":
-        return None, wrong or [Problem(HOW_IT_STARTS[started.how](started.by), place, "command", IT_STARTS_ETCD)]
+        return None, wrong or [_indirect_start(started, place)]
     flags = flags_of(container)
     if "config-file" in flags and any(f not in flags for f in NEEDED):
-        fact = f"--config-file={flags['config-file']}: with it etcd reads no other flag, so the manifest does not say what runs"
-        return None, [Problem(fact, place, "config-file", IN_FLAGS)]
+        fact = (
+            f"--config-file={flags['config-file']} makes etcd ignore all other flags, so the manifest does not show "
+            "its configuration"
+        )
+        return None, [Problem(fact, place, "config-file", IN_FLAGS, code="etcd-config-file")]
     problems = [
-        Problem(f"{name} takes its value from {source}", place, key, WRITE_IT) for name, source, key in _open(container)
+        Problem(
+            f"{name} takes its value from {source}, which kubelet resolves only at run time",
+            place,
+            key,
+            WRITE_IT,
+            code="value-set-by-kubelet",
+        )
+        for name, source, key in _open(container)
     ]
     if problems:
         return None, problems
-    problems += [Problem(f"there is no --{f}", place, f, STARTED_WITHOUT) for f in NEEDED if f not in flags]
+    problems += [
+        Problem(f"the etcd flag --{f} is missing", place, f, STARTED_WITHOUT, code="etcd-flag-missing")
+        for f in NEEDED
+        if f not in flags
+    ]
     paths = tuple(host_paths(text).items()) if not problems else ()
     return member_of(flags, place, problems, lambda path: _on_host(path, paths), str(container.get("image", "")))
+
+
+def _indirect_start(started: Started, place: str) -> Problem:
+    """Return the problem for a container whose command is not etcd itself."""
+    if started.how == "image":
+        code, fact = (
+            "etcd-started-by-image",
+            "etcd is started by the image's entrypoint: the manifest has args but no command",
+        )
+    elif started.how == "wrapped":
+        code, fact = "etcd-started-by-wrapper", f"etcd is started by {started.by}, not directly"
+    else:
+        code = "etcd-command-is-string"
+        fact = f"the etcd command is a single string of {len(started.by)} characters, not a list of arguments"
+    return Problem(fact, place, "command", IT_STARTS_ETCD, code=code)
 
 
 def _open(container: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:
@@ -149,9 +179,9 @@ def member_of(
     for flag in ("listen-peer-urls", "listen-client-urls"):
         if flag in flags:
             try:
-                listen[flag] = _listeners(flags[flag])
-            except ValueError as error:
-                problems.append(Problem(f"--{flag}={flags[flag]} cannot be read: {error}", place, flag, ONE_PORT))
+                listen[flag] = _listeners(flag, flags[flag], place)
+            except Refused as refused:
+                problems += refused.problems
     if problems:
         return None, problems
     peer, client = listen["listen-peer-urls"], listen["listen-client-urls"]
@@ -178,19 +208,26 @@ def member_of(
     ), []
 
 
-def _listeners(urls: str) -> tuple[tuple[Address, ...], int]:
-    """(addresses, port) that others reach; a listener on loopback may have another port. Raises ValueError."""
+def _listeners(flag: str, urls: str, place: str) -> tuple[tuple[Address, ...], int]:
+    """Return the addresses and the port that other hosts can reach. A loopback listener may use another port. Raises Refused."""
+
+    def refusal(reason: str, code: str) -> Refused:
+        return Refused(Problem(f"--{flag}={urls} cannot be used: {reason}", place, flag, ONE_PORT, code=code))
+
     every = [url_of(u) for u in urls.split(",") if u.strip()]
     for one in every:
         if one.address is None and one.host != "localhost":
-            raise ValueError(
-                f"{one.host or 'this'!r} is no address, and etcd listens on addresses and on localhost only"
+            host = repr(one.host) if one.host else "its host"
+            raise refusal(
+                f"{host} is not an IP address, and etcd listens only on IP addresses and localhost", "listener-not-ip"
             )
     outside = [u for u in every if not is_loopback(u.host)] or every
     ports = {u.port for u in outside}
     port = next(iter(ports), None)
+    if port and len(ports) > 1:
+        raise refusal("its non-loopback listeners use more than one port", "listener-ports-differ")
     if port is None or len(ports) > 1:
-        raise ValueError("its listeners beside loopback have more than one port" if port else "it has no port")
+        raise refusal("the port is missing", "listener-port-missing")
     return tuple(u.address for u in outside if u.address), port
 
 

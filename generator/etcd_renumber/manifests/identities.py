@@ -17,29 +17,48 @@ from etcd_renumber.manifests.nodes import child, text_of
 from etcd_renumber.model.addresses import addresses_in, may_hold_an_address, renumber
 from etcd_renumber.model.change import Address
 
-ISSUER = (
-    "every token that is out carries it. An issuer is never replaced: add the new one as a second --service-account-issuer "
-    "after this change, in a change of its own, make it the first once every apiserver has it, and keep the old one until no "
-    "token of it is left"
-)
-AUDIENCE = "tokens that are out carry it: add the new audience beside it, in a change of its own"
-JWKS = "it is published to those who verify tokens: change it in a change of its own, together with the issuer"
-OIDC = (
-    "it must be, letter by letter, what the tokens of the identity provider carry. If the provider runs at this address: give "
-    "it a name, or keep the address on the host (old_stays: true)"
-)
-PREFIX = "every RBAC binding of that provider's users and groups begins with it"
-IMAGE = (
-    "no host has the image by another name. Where a registry answers at this address, an image that is not on a host cannot be "
-    "pulled once the address is gone: give the registry a name first, or keep the address on its host (old_stays: true)"
-)
-CERTIFIED = "it is a name in the peers' certificates, which keep it"
-TOKEN = "etcd with data does not read it, and it must be equal on all hosts"
-OWN_NAME = "it is the name of a Node, which cannot be changed"
-PATH = "no file on the host is renamed"
-BOTH = "it holds old and new addresses, as a list of peers must while the change lasts: remove the old ones after the last line"
+# The reasons for keeping a value. Each is the code of the problem that reports it.
+ISSUER = "kept-token-issuer"
+AUDIENCE = "kept-token-audience"
+JWKS = "kept-jwks-uri"
+OIDC = "kept-oidc-setting"
+PREFIX = "kept-oidc-prefix"
+IMAGE = "kept-image-name"
+CERTIFIED = "kept-certificate-name"
+TOKEN = "kept-cluster-token"
+OWN_NAME = "kept-node-name"
+PATH = "kept-path"
+BOTH = "kept-address-list"
 
-# Flag to what to know about it.
+EXPLANATIONS: Mapping[str, str] = {
+    ISSUER: (
+        "all issued tokens contain this issuer, so never replace it. In a separate change after this one, add the new "
+        "issuer as a second --service-account-issuer. Make it the first once every kube-apiserver has it. Keep the old "
+        "issuer until none of its tokens are in use"
+    ),
+    AUDIENCE: "issued tokens contain this audience. Add the new audience next to it in a separate change",
+    JWKS: "this URL is published to the services that verify tokens. Update it in a separate change, together with the issuer",
+    OIDC: (
+        "this value must exactly match the tokens of the identity provider. If the provider runs at this address, give "
+        "it a DNS name, or keep the address on the host (`old_stays: true`)"
+    ),
+    PREFIX: "the user and group names in all RBAC bindings for this identity provider start with this prefix",
+    IMAGE: (
+        "the hosts have the image only under this name. If a registry runs at this address, hosts cannot pull missing "
+        "images after the address is removed. Give the registry a DNS name first, or keep the address on its host "
+        "(`old_stays: true`)"
+    ),
+    CERTIFIED: "this is a name in the peers' certificates, and the certificates keep it",
+    TOKEN: "etcd ignores this token once it has data, and it must be the same on all hosts",
+    OWN_NAME: "this is the name of a Node, and a Node cannot be renamed",
+    PATH: "files and directories on the host are not renamed",
+    BOTH: (
+        "this list contains the old and the new addresses, as a peer list must during the change. Remove the old "
+        "addresses after the last step"
+    ),
+}
+
+# The reason for keeping the value of each flag.
 FLAGS: Mapping[str, str] = {
     "service-account-issuer": ISSUER,
     "api-audiences": AUDIENCE,
@@ -58,7 +77,7 @@ FLAGS: Mapping[str, str] = {
     "hostname-override": OWN_NAME,
 }
 VARIABLES: Mapping[str, str] = {
-    f"ETCD_{n.upper().replace('-', '_')}": why for n, why in FLAGS.items() if why in (CERTIFIED, TOKEN)
+    f"ETCD_{n.upper().replace('-', '_')}": code for n, code in FLAGS.items() if code in (CERTIFIED, TOKEN)
 }
 KEYS: Mapping[str, str] = {"image": IMAGE}
 NAMES = "|".join(sorted(FLAGS, key=len, reverse=True))
@@ -78,13 +97,13 @@ class Kept:
     name: str
     value: str
     line: int
-    why: str
+    code: str
 
 
 @dataclass(frozen=True)
 class Reading:
     """The scalars of a manifest that may hold an address, each once, in the order of the text; and those that stay as a whole, by
-    the id of their node, with (name, why). `has_key`: one of the scalars is a key."""
+    the id of their node, with (name, code). `has_key`: one of the scalars is a key."""
 
     scalars: list[Any]
     whole: Mapping[int, tuple[str, str]]
@@ -104,7 +123,7 @@ def reading(documents: list[Any], lists: Mapping[Address, Address]) -> Reading:
 
 
 def _as_a_whole(node: Any, parent: Any, before: Any, lists: Mapping[Address, Address]) -> tuple[str, str] | None:
-    """(name, why) where this scalar stays. `before` is its key, or the word before it in a list."""
+    """(name, code) where this scalar stays. `before` is its key, or the word before it in a list."""
     word, is_in_a_list = text_of(before), isinstance(parent, yaml.SequenceNode)
     if is_in_a_list and (flag := ALONE.fullmatch(word)):
         return f"--{flag['name']}", FLAGS[flag["name"]]
@@ -145,13 +164,13 @@ def kept(read: Reading, moves: Mapping[Address, Address]) -> Iterator[Kept]:
     for node in read.scalars:
         whole = read.whole.get(id(node))
         stays = [(*whole, node.value)] if whole else [_named(m) for m in WITH_VALUE.finditer(node.value)]
-        for name, why, value in stays:
+        for name, code, value in stays:
             if any(address in moves for address, _ in addresses_in(value)):
-                yield Kept(name, value.strip("\"'"), node.start_mark.line + 1, why)
+                yield Kept(name, value.strip("\"'"), node.start_mark.line + 1, code)
 
 
 def _named(match: re.Match[str]) -> tuple[str, str, str]:
-    """(name, why, value) of one match."""
+    """(name, code, value) of one match."""
     if match["path"]:
         return "path", PATH, match["path"]
     return f"--{match['name']}", FLAGS[match["name"]], match["value"]

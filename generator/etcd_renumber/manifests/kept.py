@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from etcd_renumber.manifests.identities import EXPLANATIONS
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.manifests.unit_exchange import kept_in_unit
 from etcd_renumber.model.change import Cluster
@@ -12,7 +13,12 @@ Place = tuple[str, str, int]  # host, file, line
 
 
 def kept_texts(cluster: Cluster) -> dict[tuple[str, str, str], list[Place]]:
-    """(name, value, why) to its places, of the hosts that move."""
+    """Map each kept (name, value, explanation) to its places on the hosts that move."""
+    return {(name, value, EXPLANATIONS[code]): places for (name, value, code), places in kept_values(cluster).items()}
+
+
+def kept_values(cluster: Cluster) -> dict[tuple[str, str, str], list[Place]]:
+    """Map each kept (name, value, code) to its places on the hosts that move."""
     moves = cluster.mapping.moves()
     found: dict[tuple[str, str, str], list[Place]] = {}
     for member in cluster.mapping.members:
@@ -20,7 +26,7 @@ def kept_texts(cluster: Cluster) -> dict[tuple[str, str, str], list[Place]]:
         files: Mapping[str, str] = {} if member.stays else {**facts.unit_files, **facts.manifests}
         for file, text in files.items():
             for it in kept_in(text, moves) if file in facts.manifests else kept_in_unit(text, moves):
-                found.setdefault((it.name, it.value, it.why), []).append((member.name, file, it.line))
+                found.setdefault((it.name, it.value, it.code), []).append((member.name, file, it.line))
     return found
 
 

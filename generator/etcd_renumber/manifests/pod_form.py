@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -12,6 +12,15 @@ from etcd_renumber.manifests.nodes import child, first_document, text_of
 from etcd_renumber.manifests.pod import containers_of, document_of, list_of
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.decoding import mistyped_in
+
+
+class Fault(NamedTuple):
+    """The reason why a file is not a pod, with the dotted key and the YAML node if they are known."""
+
+    code: str
+    fact: str
+    key: str = ""
+    node: Any = None
 
 
 def not_a_pod(text: str, place: str) -> list[Problem]:
@@ -26,30 +35,42 @@ def _problems(text: str, place: str) -> list[Problem]:
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         where = f"{place}:{mark.line + 1}:{mark.column + 1}" if mark else place
-        hint = "fetch the file again; if it is the same on the host, correct it there (a tab cannot indent in YAML)"
-        return [Problem(f"this is not YAML: {error.problem or error.context}", where, hint=hint)]
+        hint = (
+            "collect the file again. If it is the same on the host, correct it there (YAML does not allow tabs for "
+            "indentation)"
+        )
+        return [Problem(f"invalid YAML: {error.problem or error.context}", where, hint=hint, code="invalid-yaml")]
     except (yaml.YAMLError, ValueError, RecursionError) as error:
-        return [Problem(f"this is not YAML: {str(error).splitlines()[0]}", place, hint="fetch the file again")]
-    wrong = _first_fault(text) if node is not None else ("the file is empty", "", None)
+        return [
+            Problem(
+                f"invalid YAML: {str(error).splitlines()[0]}", place, hint="collect the file again", code="invalid-yaml"
+            )
+        ]
+    wrong = _first_fault(text) if node is not None else Fault("pod-file-empty", "the file is empty")
     if wrong is None:
         return []
-    fact, key, at = wrong
+    code, fact, key, at = wrong
     where = f"{place}:{at.start_mark.line + 1}" if at is not None else place
-    hint = "fetch it again; if it is the same on the host, correct it there, or move it out of that folder"
-    return [Problem(f"kubelet cannot read this file as a pod: {fact}", where, key, hint)]
+    hint = (
+        "collect the file again. If it is the same on the host, correct it there or move it out of the manifests "
+        "directory"
+    )
+    return [Problem(f"kubelet cannot read this file as a pod: {fact}", where, key, hint, code=code)]
 
 
 @lru_cache(maxsize=64)
-def _first_fault(text: str) -> tuple[str, str, Any] | None:
+def _first_fault(text: str) -> Fault | None:
     if wrong := _wrong(first_document(text), SHAPE, ""):
         return wrong
     if not document_of(text):
-        return "a value does not fit its tag (!!) or its form (a date)", "", None
+        return Fault("pod-invalid-scalar", "a value is not valid for its YAML tag (!!), or is not a valid date")
     named = child(child(first_document(text), "metadata"), "name")
     if re.search("[^a-z0-9.-]", text_of(named)):
-        return f"its name {text_of(named)!r} has more than a-z, 0-9, - and .", "metadata.name", named
+        fact = f"its name {text_of(named)!r} contains characters other than a-z, 0-9, hyphens and dots"
+        return Fault("pod-invalid-name", fact, "metadata.name", named)
     if name := _without_volume(text):
-        return f"a container mounts {name}, and the pod has no volume of that name", "spec.volumes", None
+        fact = f"a container mounts {name}, but the pod has no volume with that name"
+        return Fault("pod-volume-missing", fact, "spec.volumes")
     return None
 
 
@@ -84,27 +105,30 @@ SHAPE: Any = {
 }
 
 
-def _wrong(node: Any, shape: Any, key: str) -> tuple[str, str, Any] | None:
-    """(fact, dotted key, node) of the first place that is otherwise."""
+def _wrong(node: Any, shape: Any, key: str) -> Fault | None:
+    """Return the first place at which a node differs from the expected shape."""
     name = key or "the document"
     if shape is str:
-        return None if isinstance(node, yaml.ScalarNode) else (f"{name} is no text", key, node)
+        is_string = isinstance(node, yaml.ScalarNode)
+        return None if is_string else Fault("pod-expected-string", f"{name} is not a string", key, node)
     if isinstance(shape, str):
-        return None if text_of(node) == shape else (f"{name} is {text_of(node)!r}, not {shape}", key, node)
+        if text_of(node) == shape:
+            return None
+        return Fault("pod-wrong-value", f"{name} is {text_of(node)!r}, but must be {shape}", key, node)
     if isinstance(shape, list):
         if not isinstance(node, yaml.SequenceNode):
-            return f"{name} is no list", key, node
+            return Fault("pod-expected-list", f"{name} is not a list", key, node)
         below = (_wrong(item, shape[0], f"{key}.{n}") for n, item in enumerate(node.value))
         return next((found for found in below if found), None)
     if not isinstance(node, yaml.MappingNode):
-        return f"{name} is no mapping", key, node
+        return Fault("pod-expected-mapping", f"{name} is not a YAML mapping", key, node)
     there = {str(k.value): v for k, v in node.value if isinstance(k, yaml.ScalarNode)}
     for wanted, inner in shape.items():
         plain = wanted.removesuffix("?")
         value = there.get(plain)
         if value is None or (isinstance(value, yaml.ScalarNode) and not value.style and value.value in NULL):
             if plain == wanted and "<<" not in there:
-                return f"{name} has no {plain}", f"{key}.{plain}".lstrip("."), node
+                return Fault("pod-missing-key", f"{name} has no key {plain}", f"{key}.{plain}".lstrip("."), node)
             continue
         found = _wrong(value, inner, f"{key}.{plain}".lstrip("."))
         if found:

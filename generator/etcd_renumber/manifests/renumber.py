@@ -37,9 +37,14 @@ def manifests_of(facts: Facts, member: Member, moves: dict[Address, Address]) ->
     made, problems = [], []
     if renumber(member.name, moves) != member.name:
         hint = (
-            "this tool cannot make this change: the name of a member is permanent, and would change with the manifests"
+            "this tool cannot make this change: a member's name is permanent, but rewriting the manifests would "
+            "change it"
         )
-        problems.append(Problem(f"the name of member {member.name} is an address that changes", hint=hint))
+        problems.append(
+            Problem(
+                f"the member name {member.name} is an IP address that changes", hint=hint, code="member-name-is-address"
+            )
+        )
     for file, old in facts.manifests.items():
         manifest, found = _proved(file, old, tuple(here.items()), str(facts.folder / "manifests" / file))
         problems += found
@@ -116,14 +121,33 @@ def prove(old: str, new: str, moves: Mapping[Address, Address], place: str) -> l
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         where = f"{place}:{mark.line + 1}:{mark.column + 1}" if mark else place
-        return [Problem(f"this is not YAML: {error.problem}", where, hint="copy the file from the host again")]
+        return [
+            Problem(
+                f"invalid YAML: {error.problem}", where, hint="copy the file from the host again", code="invalid-yaml"
+            )
+        ]
     except yaml.YAMLError as error:
         return [
-            Problem(f"this is not YAML: {str(error).splitlines()[0]}", place, hint="copy the file from the host again")
+            Problem(
+                f"invalid YAML: {str(error).splitlines()[0]}",
+                place,
+                hint="copy the file from the host again",
+                code="invalid-yaml",
+            )
         ]
-    hint = "write the address out in full on one line, without escapes, in the manifest on the host; then fetch the facts again"
+    hint = (
+        "in the manifest on the host, write the address in full on one line, without escapes. Then collect the facts "
+        "again"
+    )
     if len(before) != len(after):
-        return [Problem("the new manifest has a different number of YAML documents", place, hint=hint)]
+        return [
+            Problem(
+                f"the rewritten manifest has {len(after)} YAML documents, but the original has {len(before)}",
+                place,
+                hint=hint,
+                code="rewrite-changes-document-count",
+            )
+        ]
     read = _read(old, moves)
     scalars = [*read.scalars, *(node for node in before if isinstance(node, yaml.ScalarNode))]
     values = {id(node): exchanged_value(node.value, moves) for node in scalars if id(node) not in read.whole}
@@ -131,7 +155,13 @@ def prove(old: str, new: str, moves: Mapping[Address, Address], place: str) -> l
         return []
     lines = sorted({line_of(node) for node in _misfits(before, after, values)})
     return [
-        Problem("this line changed by more or less than its addresses", f"{place}:{line}", hint=hint) for line in lines
+        Problem(
+            "the new file keeps an old address in this line, or changes something other than an address",
+            f"{place}:{line}",
+            hint=hint,
+            code="rewrite-mismatch",
+        )
+        for line in lines
     ]
 
 

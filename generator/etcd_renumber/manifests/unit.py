@@ -24,8 +24,10 @@ from etcd_renumber.model.etcd_on_host import Etcd, Process, Unit
 
 UNITS = "/etc/systemd/system"  # where a unit that an administrator has written lies
 ONLY_ENV = "/etc/etcd.env"  # where Kubespray and KubeKey put it; without a unit file nothing else says it
-SHELL = "start `etcd` itself in ExecStart: the runbook identifies the process by its arguments and variables"
-ON_HOST = "write the value itself into the unit or its environment file on the host; then fetch the facts again"
+SHELL = (
+    "start `etcd` directly in ExecStart. The runbook identifies the process by its arguments and environment variables"
+)
+ON_HOST = "write the literal value into the unit file or its environment file on the host, then collect the facts again"
 # `/usr/bin/etcd --name=x`, `start-etcd.sh`, `/etc/default/etcd`, `ETCD_NAME=x`; not `--etcd-servers=…` or `/pki/etcd/ca.crt`
 ETCD = re.compile(r"\betcd(?=[\s\"';]|$|\.(env|conf|sh)\b)|\bETCD_")
 A_VARIABLE = re.compile(r"(?m)^\s*ETCD_\w+\s*=")
@@ -56,8 +58,15 @@ def unit_of(files: Mapping[str, str], folder: str) -> tuple[Unit | None, list[Pr
     """The unit that these files make (name to text), or None and why they cannot be read. `folder` is theirs."""
     units, envs = ([n for n in sorted(files) if n.endswith(end)] for end in (".service", ".env"))
     if len(units) > 1 or len(envs) > 1:
-        hint = "keep the unit that runs etcd, and the one environment file that it reads"
-        return None, [Problem(f"more than one file of a kind: {', '.join([*units, *envs])}", folder, hint=hint)]
+        hint = "keep only the unit file that runs etcd and the one environment file that it reads"
+        return None, [
+            Problem(
+                f"there is more than one unit file or environment file: {', '.join([*units, *envs])}",
+                folder,
+                hint=hint,
+                code="unit-files-ambiguous",
+            )
+        ]
     name = units[0] if units else f"{envs[0].removesuffix('.env')}.service"
     place = f"{folder}/{name}"
     settings = service_of(files[units[0]]) if units else []
@@ -74,11 +83,9 @@ def unit_of(files: Mapping[str, str], folder: str) -> tuple[Unit | None, list[Pr
     for variable, value in variables.items():
         if variable.startswith("ETCD_") and variable not in {s.name for s in given}:
             whole = specified(value, name)
-            problems += (
-                []
-                if whole is not None
-                else [Problem(f"{variable}={value}: only the host knows it", place, variable, ON_HOST)]
-            )
+            if whole is None:
+                fact = f"{variable}={value} contains a systemd specifier whose value is known only on the host"
+                problems.append(Problem(fact, place, variable, ON_HOST, code="unit-host-specifier"))
             variables[variable] = whole or value
     if problems:
         return None, problems
@@ -93,23 +100,49 @@ def _path_of_env(settings: list[Setting], name: str, place: str, given: bool) ->
     """Where the host has the environment file, by EnvironmentFile=; a leading `-` says that it may be missing."""
     lines = last(settings, "EnvironmentFile")
     if len(lines) > 1:
-        hint = "put all of them into one file on the host; then fetch the facts again"
+        hint = "merge them into one file on the host, then collect the facts again"
         return "", [
-            Problem(f"it reads {len(lines)} environment files", f"{place}:{lines[1].line}", "EnvironmentFile", hint)
+            Problem(
+                f"the service reads {len(lines)} environment files, but only one is supported",
+                f"{place}:{lines[1].line}",
+                "EnvironmentFile",
+                hint,
+                code="unit-several-env-files",
+            )
         ]
     path = specified(lines[0].value.removeprefix("-"), name) if lines else ""
     if given and not lines:
-        hint = "remove the environment file from the facts, or fetch the unit again"
+        hint = "remove the environment file from the facts, or collect the unit file again"
         return "", [
-            Problem("the unit reads no environment file, and the facts have one", place, "EnvironmentFile", hint)
+            Problem(
+                "the facts contain an environment file, but the service does not read one",
+                place,
+                "EnvironmentFile",
+                hint,
+                code="unit-env-file-unused",
+            )
         ]
     if lines and (path is None or not path.startswith("/") or set(path) & set("*?[")):
         return "", [
-            Problem(f"EnvironmentFile={lines[0].value} names no single file", place, "EnvironmentFile", ON_HOST)
+            Problem(
+                f"EnvironmentFile={lines[0].value} is not the absolute path of a single file",
+                place,
+                "EnvironmentFile",
+                ON_HOST,
+                code="unit-env-path-invalid",
+            )
         ]
     if lines and not given and not lines[0].value.startswith("-"):
-        hint = f"copy it beside the unit, as {name.removesuffix('.service')}.env"
-        return "", [Problem(f"the facts lack the unit's environment file {path}", place, "EnvironmentFile", hint)]
+        hint = f"copy it next to the unit file as {name.removesuffix('.service')}.env"
+        return "", [
+            Problem(
+                f"the service's environment file {path} is missing from the facts",
+                place,
+                "EnvironmentFile",
+                hint,
+                code="unit-env-file-missing",
+            )
+        ]
     return path or "", []
 
 
@@ -119,20 +152,56 @@ def _command(
     """Program and arguments as systemd starts them."""
     lines = last(settings, "ExecStart")
     if len(lines) != 1:
-        return "", (), [Problem(f"the unit has {len(lines)} ExecStart lines, not one", place, "ExecStart", SHELL)]
+        return (
+            "",
+            (),
+            [
+                Problem(
+                    f"the service has {len(lines)} ExecStart lines, but must have exactly one",
+                    place,
+                    "ExecStart",
+                    SHELL,
+                    code="unit-execstart-count",
+                )
+            ],
+        )
     place = f"{place}:{lines[0].line}"
     words = words_of(lines[0].value)
     if not words:
-        hint = "write the line without backslashes, but for those at the ends of lines; then fetch the facts again"
-        return "", (), [Problem("ExecStart cannot be read", place, "ExecStart", hint)]
+        hint = "use backslashes only at the ends of lines and close all quotes, then collect the facts again"
+        return "", (), [Problem("cannot parse ExecStart", place, "ExecStart", hint, code="unit-execstart-unparsable")]
     program = words[0].lstrip("@-:+!")
     if PurePosixPath(program).name != "etcd":
-        return "", (), [Problem(f"etcd is started by {program}", place, "ExecStart", SHELL)]
+        return (
+            "",
+            (),
+            [
+                Problem(
+                    f"etcd is started by {program}, not directly",
+                    place,
+                    "ExecStart",
+                    SHELL,
+                    code="etcd-started-by-wrapper",
+                )
+            ],
+        )
     arguments: list[str] = []
     for word in words[1:]:
         whole = specified(word, name)
         if whole is None:
-            return "", (), [Problem(f"{word}: only the host knows it", place, "ExecStart", ON_HOST)]
+            return (
+                "",
+                (),
+                [
+                    Problem(
+                        f"{word} contains a systemd specifier whose value is known only on the host",
+                        place,
+                        "ExecStart",
+                        ON_HOST,
+                        code="unit-host-specifier",
+                    )
+                ],
+            )
         arguments += filled(whole, variables)
     return program, tuple(arguments), []
 
@@ -148,10 +217,20 @@ def etcd_of_unit(files: Mapping[str, str], folder: str) -> tuple[Etcd | None, li
     for flag in NEEDED:
         variable = f"ETCD_{flag.upper().replace('-', '_')}"
         if flag not in flags:
-            hint = "write it into the environment file or the unit on the host first; then fetch the facts again"
-            problems.append(Problem(f"there is no {variable}, and no --{flag}", place, flag, hint))
+            hint = "set it in the environment file or the unit file on the host, then collect the facts again"
+            problems.append(
+                Problem(f"neither {variable} nor --{flag} is set", place, flag, hint, code="etcd-flag-missing")
+            )
         elif flag.endswith(("-file", "-dir")) and not flags[flag].startswith("/"):
-            problems.append(Problem(f"{variable} is {flags[flag]}", place, flag, "write it as a whole path, from / on"))
+            problems.append(
+                Problem(
+                    f"{variable} is a relative path: {flags[flag]}",
+                    place,
+                    flag,
+                    "use an absolute path",
+                    code="unit-relative-path",
+                )
+            )
     etcd, problems = member_of(flags, place, problems, lambda path: path, "")
     return (replace(etcd, unit=unit) if etcd else None), problems
 
@@ -175,12 +254,13 @@ def unit_manifests(facts: Facts, moves: Mapping[Address, Address]) -> tuple[list
     problems = [p for name in old for p in prove_unit(old[name], new[name], moves, str(facts.folder / name))]
     before, after = process_of(old), process_of(new)
     if not problems and tuple(with_new_addresses_in_unit(word, moves) for word in before.argv) != after.argv:
-        hint = "write every address out in full, on one line, on the host; then fetch the facts again"
+        hint = "on the host, write every address in full on one line, then collect the facts again"
         problems = [
             Problem(
-                "the new files make another etcd than the old one with its addresses exchanged",
+                "the rewritten files would start etcd with settings that differ in more than the addresses",
                 str(facts.folder),
                 hint=hint,
+                code="unit-rewrite-changes-process",
             )
         ]
     made = [Manifest(PurePosixPath(path).name, old[name], new[name], path) for name, path in unit.paths.items()]
@@ -191,9 +271,19 @@ def prove_unit(old: str, new: str, moves: Mapping[Address, Address], place: str)
     """Nothing when every line of the new text, comments too, is the old one with its addresses exchanged; names stay."""
     before, after = old.splitlines(), new.splitlines()
     if len(before) != len(after):
-        return [Problem("the new file has a different number of lines", place)]
+        return [
+            Problem(
+                f"the rewritten file has {len(after)} lines, but the original has {len(before)}",
+                place,
+                code="rewrite-changes-line-count",
+            )
+        ]
     return [
-        Problem("this line changed by more or less than its addresses", f"{place}:{n}")
+        Problem(
+            "the new file keeps an old address in this line, or changes something other than an address",
+            f"{place}:{n}",
+            code="rewrite-mismatch",
+        )
         for n, (a, b) in enumerate(zip(before, after, strict=True), 1)
         if with_new_addresses_in_unit(a, moves) != b
     ]

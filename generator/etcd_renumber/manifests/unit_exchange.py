@@ -25,13 +25,13 @@ def with_new_addresses_in_unit(text: str, moves: Mapping[Address, Address]) -> s
 
 def kept_in_unit(text: str, moves: Mapping[Address, Address]) -> Iterator[Kept]:
     """Every text in it that holds a moving address and stays."""
-    for start, _, name, value, why in _names(text):
+    for start, _, name, value, code in _names(text):
         if any(address in moves for address, _ in addresses_in(value)):
-            yield Kept(name, value.strip("\"'"), text.count("\n", 0, start) + 1, why)
+            yield Kept(name, value.strip("\"'"), text.count("\n", 0, start) + 1, code)
 
 
 def _names(text: str) -> list[tuple[int, int, str, str, str]]:
-    """(start, end, name, value, why) of each, in order."""
+    """(start, end, name, value, code) of each, in order."""
     found = [(*m.span(), m["name"], m["value"], VARIABLES[m["name"]]) for m in A_VARIABLE.finditer(text)]
     found += [
         (*m.span(), f"--{m['name']}", m["value"], FLAGS[m["name"]]) for m in WITH_VALUE.finditer(text) if m["name"]

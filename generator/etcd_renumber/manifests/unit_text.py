@@ -14,7 +14,10 @@ from dataclasses import dataclass
 from etcd_renumber.model.change import Problem
 
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
-PLAIN = "write the value plainly, on one line, in the file on the host; then fetch the facts again"
+PLAIN = (
+    "in the file on the host, write the value on one line, without backslashes or inner quotes. Then collect the "
+    "facts again"
+)
 COMMENT = ("#", ";")
 
 
@@ -34,13 +37,25 @@ def environment_of(text: str, place: str) -> tuple[list[Setting], list[Problem]]
         name, equals, value = line.strip().partition("=")
         if line.lstrip().startswith(COMMENT):
             if line.endswith("\\"):
-                problems.append(Problem("a comment ends with a backslash", f"{place}:{number}", hint=PLAIN))
+                problems.append(
+                    Problem(
+                        "a comment ends with a backslash", f"{place}:{number}", hint=PLAIN, code="env-comment-continued"
+                    )
+                )
             continue
         if not equals or not NAME.fullmatch(name.strip()):
             continue
         plain, value = _unquoted(value.strip()), value.strip()
         if plain is None:
-            problems.append(Problem(f"the value of {name} cannot be read: {value}", f"{place}:{number}", name, PLAIN))
+            problems.append(
+                Problem(
+                    f"cannot parse the value of {name}: {value}",
+                    f"{place}:{number}",
+                    name,
+                    PLAIN,
+                    code="env-value-unparsable",
+                )
+            )
         else:
             found.append(Setting(name.strip(), plain, number))
     return found, problems
@@ -94,7 +109,12 @@ def variables_of(settings: list[Setting], place: str) -> tuple[dict[str, str], l
         words = words_of(setting.value)
         if words is None:
             problems.append(
-                Problem(f"Environment={setting.value} cannot be read", f"{place}:{setting.line}", hint=PLAIN)
+                Problem(
+                    f"cannot parse Environment={setting.value}",
+                    f"{place}:{setting.line}",
+                    hint=PLAIN,
+                    code="unit-environment-unparsable",
+                )
             )
         for word in words or ():
             name, _, value = word.partition("=")

@@ -19,8 +19,8 @@ MARKS = ((codecs.BOM_UTF8, "utf-8-sig"), (codecs.BOM_UTF16_LE, "utf-16"), (codec
 LEGACY = ("cp1252", "gb18030", "cp950", "cp932", "cp949", "cp1250", "cp1251", "cp1254", "cp1256", "cp1258")
 WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 CONVERT = (
-    "save it as UTF-8 (in Excel: CSV UTF-8), or convert it: `iconv -f CP1252 -t UTF-8 FILE` where it was written in "
-    "Western Europe, `-f GB18030` in China, `-f CP1250` in Central Europe, `-f CP1251` for Cyrillic"
+    "save the file as UTF-8 (in Excel: CSV UTF-8), or convert it with `iconv -f CP1252 -t UTF-8 FILE`. CP1252 is for "
+    "Western Europe; use GB18030 for Chinese, CP1250 for Central Europe and CP1251 for Cyrillic"
 )
 LIKE = r"([^\w\x20-\x7e])"
 # Where YAML has a blank or a sign of its own: at the beginning of a line, behind another sign, behind a key, before the next one.
@@ -29,7 +29,7 @@ ADDRESS = rf"(?:{QUAD}|[0-9A-Fa-f:]*::[0-9A-Fa-f:]*)"
 BESIDE = re.compile(
     rf"(?:^|[:,{{\[-]) *(?:{LIKE}{ADDRESS}|{ADDRESS}{LIKE})[^\w,}}\]]*(?:[,}}\]]|$)"
 )  # a value with nothing else
-KINDS = {"Pd": "hyphen", "Ps": "quote", "Pi": "quote", "Pf": "quote", "Po": "sign"}
+KINDS = {"Pd": "hyphen", "Ps": "quote", "Pi": "quote", "Pf": "quote", "Po": "punctuation mark"}
 OTHER = re.compile("[\udc80-\udcff]")  # a byte that is no UTF-8, as `surrogateescape` keeps it
 
 
@@ -38,26 +38,46 @@ def content_of(source: str) -> bytes:
     try:
         return sys.stdin.buffer.read() if source == "-" else Path(source).read_bytes()
     except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {source}", hint="name a file, or - for standard input")) from None
+        raise Refused(
+            Problem(
+                f"cannot read {source}: {error.strerror}",
+                hint="give the path of a file, or - for standard input",
+                code="file-unreadable",
+            )
+        ) from None
 
 
 def text_of(content: bytes, place: str) -> str | None:
     """The text without its byte order mark; None where the encoding is open. Raises Refused for what is no text."""
     if content.startswith(WORKBOOKS):
-        hint = "save the sheet as CSV (in Excel: File, Save As, CSV UTF-8), and give that file"
+        hint = "save the sheet as CSV (in Excel: File, Save As, CSV UTF-8) and use that file"
         raise Refused(
-            Problem("this is a workbook of Excel or LibreOffice, or an archive, and no text", place, hint=hint)
+            Problem(
+                "this is an Excel or LibreOffice workbook or an archive, not a text file",
+                place,
+                hint=hint,
+                code="file-is-workbook",
+            )
         )
     encoding = next((name for mark, name in MARKS if content.startswith(mark)), None) or _unmarked(content)
     if encoding == "utf-8" and b"\0" in content:
-        hint = "check that it is the right file"
-        raise Refused(Problem("this is no text: it has characters of value 0", place, hint=hint))
+        hint = "check that this is the right file"
+        raise Refused(
+            Problem("this is not a text file: it contains NUL bytes", place, hint=hint, code="file-is-binary")
+        )
     try:
         return content.decode(encoding)
     except UnicodeDecodeError:
         if encoding == "utf-8":
             return None
-        raise Refused(Problem(f"this begins as {encoding} text and is none", place, hint=CONVERT)) from None
+        raise Refused(
+            Problem(
+                f"the file starts as {encoding} text but is not valid {encoding}",
+                place,
+                hint=CONVERT,
+                code="encoding-broken",
+            )
+        ) from None
 
 
 def guesses(content: bytes) -> Iterator[str]:
@@ -74,8 +94,8 @@ def unknown(content: bytes, place: str) -> Problem:
     text = content.decode("utf-8", "surrogateescape")
     other = next(OTHER.finditer(text))
     line, column = text.count("\n", 0, other.start()) + 1, other.start() - text.rfind("\n", 0, other.start())
-    fact = f"this is not UTF-8 text: the byte 0x{ord(other[0]) - 0xDC00:02X} is of another encoding"
-    return Problem(fact, f"{place}:{line}:{column}", hint=CONVERT)
+    fact = f"the file is not UTF-8 text: the byte 0x{ord(other[0]) - 0xDC00:02X} belongs to another encoding"
+    return Problem(fact, f"{place}:{line}:{column}", hint=CONVERT, code="encoding-not-utf8")
 
 
 def _unmarked(content: bytes) -> str:
@@ -97,10 +117,15 @@ def is_mistyped(sign: str) -> bool:
 
 def mistyped(sign: str, place: str) -> Problem:
     """Such a sign, by its name."""
-    kind, name = KINDS.get(unicodedata.category(sign), "blank"), unicodedata.name(sign, "TAB")
-    fact = f"this {kind} is {name} (U+{ord(sign):04X}), which YAML does not take for one"
-    hint = "delete it and type it again: an editor or a web page has exchanged it, and it looks the same"
-    return Problem(fact, place, hint="write spaces in its place" if sign == "\t" else hint)
+    kind, name = KINDS.get(unicodedata.category(sign), "space"), unicodedata.name(sign, "TAB")
+    fact = f"this {kind} is the character {name} (U+{ord(sign):04X}), which YAML does not accept as a {kind}"
+    hint = (
+        "delete the character and type it again. An editor or a web page has probably replaced it with one that "
+        "looks the same"
+    )
+    return Problem(
+        fact, place, hint="replace the tab with spaces" if sign == "\t" else hint, code="lookalike-character"
+    )
 
 
 def mistyped_in(text: str, place: str, where: re.Pattern[str] = SIGN) -> Iterator[Problem]:

@@ -23,4 +23,6 @@ def refusing(place: Path, hint: str = "") -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {error.filename or place}", str(place), hint=hint)) from None
+        raise Refused(
+            Problem(f"{error.strerror}: {error.filename or place}", str(place), hint=hint, code="file-access-failed")
+        ) from None

@@ -91,16 +91,19 @@ def read_change(text: str, place: str) -> tuple[dict[str, Any] | None, list[Prob
     try:
         data = json.loads(text)
         errors = list(jsonschema.Draft202012Validator(SCHEMA).iter_errors(data))
-        problems = [Problem(e.message[:200], place, ".".join(map(str, e.absolute_path)), hint) for e in errors]
+        problems = [
+            Problem(e.message[:200], place, ".".join(map(str, e.absolute_path)), hint, code="change-json-schema")
+            for e in errors
+        ]
         if not problems:
             for member in data["members"]:
                 ip_address(member["old"]), ip_address(member["new"])
             for one in data["mapping"].get("apiservers", []):
                 _ = [ip_address(address) for address in (one["address"], *one.get("calls_from", []))]
     except ValueError as error:
-        problems = [Problem(str(error), place, hint=hint)]
+        problems = [Problem(str(error), place, hint=hint, code="change-json-invalid")]
     except RecursionError:
-        problems = [Problem("it is nested too deeply", place, hint=hint)]
+        problems = [Problem("the JSON is nested too deeply", place, hint=hint, code="change-json-too-deep")]
     return (None if problems else data), problems
 
 

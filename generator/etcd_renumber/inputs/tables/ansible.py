@@ -29,7 +29,12 @@ def read(lines: list[Line], reading: Reading) -> bool:
         try:
             host, *pairs = shlex.split(line.text, comments=True) or [""]
         except ValueError as error:
-            reading.refuse(f"{line.text.strip()[:100]}: {error}", line.number, "close the quote")
+            reading.refuse(
+                f"cannot parse {line.text.strip()[:100]}: {error}",
+                line.number,
+                "close the quote",
+                code="inventory-line-unparsable",
+            )
             continue
         if host and kind == "children":
             inventory.children.setdefault(group, []).append(host)
@@ -38,7 +43,11 @@ def read(lines: list[Line], reading: Reading) -> bool:
     if inventory.hosts:
         take(inventory, reading)
     elif not reading.problems:
-        reading.refuse("this Ansible inventory has no hosts", hint="give the file in which they are")
+        reading.refuse(
+            "this Ansible inventory has no hosts",
+            hint="use the inventory file that lists the hosts",
+            code="inventory-empty",
+        )
     return True
 
 

@@ -34,8 +34,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
         elif not addresses(line.text) or OURS.match(line.text):
             reading.skip(line)
         else:
-            fact = f"this line has addresses and no arrow, as the others have: {line.text.strip()[:100]}"
-            reading.refuse(fact, line.number, "write NAME OLD -> NEW, or remove it")
+            fact = f"this line has addresses but no arrow, unlike the other lines: {line.text.strip()[:100]}"
+            reading.refuse(fact, line.number, "write NAME OLD -> NEW, or remove the line", code="arrow-missing")
     return True
 
 
@@ -51,7 +51,12 @@ def _take(line: Line, reading: Reading) -> None:
     text, whole = line.text.strip()[:100], labelled(line.text.replace(UNKNOWN, "unknown")).strip()
     is_back = bool(BACK.search(whole))
     if BOTH_WAYS.search(whole) or (is_back and ARROWS.search(whole)):
-        reading.refuse(f"this arrow points both ways: {text}", line.number, "write NAME OLD -> NEW")
+        reading.refuse(
+            f"the arrows in this line point in both directions: {text}",
+            line.number,
+            "write NAME OLD -> NEW",
+            code="arrow-both-ways",
+        )
         return
     *before, after = (BACK if is_back else ARROWS).split(whole)
     left, right = (_words(part) for part in (" ".join(before), after))
@@ -63,17 +68,25 @@ def _take(line: Line, reading: Reading) -> None:
     olds, news = ([a for word in part for a in addresses(word)] for part in (begin, end))
     hint = "write NAME OLD -> NEW"
     if broken:
-        reading.refuse(f"{broken[0]} is not an address: {text}", line.number, hint)
-    elif len(names) != 1:
-        fact = f"{' and '.join(names)} can each be the name" if names else "this line has no name"
-        reading.refuse(f"{fact}: {text}", line.number, hint)
+        reading.refuse(f"{broken[0]} is not an IP address: {text}", line.number, hint, code="address-not-ip")
+    elif not names:
+        reading.refuse(f"this line has no member name: {text}", line.number, hint, code="table-name-missing")
+    elif len(names) > 1:
+        fact = f"the member name could be {' or '.join(names)}: {text}"
+        reading.refuse(fact, line.number, hint, code="table-name-ambiguous")
     elif len(olds) != 1 or len(news) > 1:
-        fact = f"{len(olds)} addresses where the arrow begins and {len(news)} at its head, expected are an old one and a new one"
-        reading.refuse(f"{fact}: {text}", line.number, hint)
+        fact = (
+            f"expected one old and one new address, but found {len(olds)} at the start of the arrow and {len(news)} "
+            "at its tip"
+        )
+        reading.refuse(f"{fact}: {text}", line.number, hint, code="arrow-address-count")
     else:
         new = news[0] if news and news[0] != olds[0] else None
         if news and new is None:
-            reading.note(f"{names[0]} has {news[0]} as old and as new address: write `stays: true` if it keeps it")
+            reading.note(
+                f"the old and the new address of {names[0]} are both {news[0]}. Write `stays: true` if it keeps "
+                "its address"
+            )
         reading.take(line.number, Row(names[0], olds[0], new))
 
 

@@ -20,22 +20,39 @@ def ask(grid: Grid, can: Candidates, reading: Reading) -> None:
     grid = replace(grid, rows=(_telling(grid, held), *grid.rows))
     line = grid.rows[0][0]
     if len(can.names) != 1:
-        fact = f"{_listed(grid, can.names)} can each be the name of the member" if can.names else _no_name(grid)
+        if can.names:
+            code, fact = "table-name-ambiguous", f"{_listed(grid, can.names)} could each be the member name"
+        else:
+            code, fact = _no_name(grid)
         is_open = len(can.olds) != 1 or len(can.news) > 1 or bool(can.others)
         takes = [{"name": n} if is_open else _with(name=n, held=held, can=can) for n in can.names]
-        reading.refuse(fact, line, _hint(grid, takes) or f"add one, or name it: {OPTION} name=TITLE")
+        reading.refuse(
+            fact, line, _hint(grid, takes) or f"add the names, or select them with `{OPTION} name=TITLE`", code=code
+        )
     if not held:
-        reading.refuse(f"no {grid.what} holds addresses", line, "add the members' old addresses")
+        reading.refuse(
+            f"no {grid.what} contains IP addresses",
+            line,
+            "add the members' old addresses",
+            code="table-address-column-missing",
+        )
     elif not can.olds and len(held) == 1:
-        fact = f"{_listed(grid, held)} is the new address by its title, and there is no old one"
-        reading.refuse(fact, line, "add the members' old addresses: the ones that etcd has today")
+        fact = f"the title of {_listed(grid, held)} marks it as the new address, but there is no old address"
+        reading.refuse(
+            fact, line, "add the members' old addresses, which etcd uses now", code="table-old-column-missing"
+        )
     elif len(can.olds) != 1 or len(can.news) > 1 or can.others:
         known = (*can.olds, *can.news)
         if len(can.olds) == len(can.news) == 1:
-            fact = f"{_listed(grid, can.others)} holds addresses and is neither the old nor the new one: {len(held)} addresses"
+            code = "table-extra-address-column"
+            fact = (
+                f"{_listed(grid, can.others)} contains addresses but is neither the old nor the new address "
+                f"({len(held)} addresses per member)"
+            )
             takes = [_with(name=name, held=list(known), can=can)]
         else:
-            fact = f"{_listed(grid, held)} hold different addresses, and nothing says which are the old and which the new ones"
+            code = "table-addresses-ambiguous"
+            fact = f"{_listed(grid, held)} contain different addresses, and it is not clear which are old and which are new"
             inside = [n for n in held if not is_outside(grid.titles[n])]
             first = sorted(inside, key=lambda n: n not in can.olds) if len(inside) == 2 else can.olds or inside
             olds = [n for n in first if n in inside and n not in can.news] or can.olds or held
@@ -43,7 +60,7 @@ def ask(grid: Grid, can: Candidates, reading: Reading) -> None:
             both = [_roles(name, a, b) for a, b in pairs[:3]]
             one = [_roles(name, n, None) for n in inside or held if n not in can.news]
             takes = both if grid.what == "column" and inside == held else one + both
-        reading.refuse(fact, line, _hint(grid, takes))
+        reading.refuse(fact, line, _hint(grid, takes), code=code)
 
 
 def _telling(grid: Grid, held: list[int]) -> Cells:
@@ -71,7 +88,7 @@ def _hint(grid: Grid, takes: list[Roles]) -> str:
         cell = {role: cells[n] if n < len(cells) else "" for role, n in roles.items()}
         what = f"{cell.get('name', 'NAME')} {cell.get('old', '')}" + (f" -> {cell['new']}" if "new" in cell else "")
         if "name" in roles or grid.what != "column":
-            said.append(f"`{option(grid, roles)}` takes {what.strip()}")
+            said.append(f"`{option(grid, roles)}` gives {what.strip()}")
     return "; ".join(said)
 
 
@@ -85,15 +102,17 @@ def _roles(name: int | None, old: int | None, new: int | None) -> Roles:
     return {role: n for role, n in (("name", name), ("old", old), ("new", new)) if n is not None}
 
 
-def _no_name(grid: Grid) -> str:
+def _no_name(grid: Grid) -> tuple[str, str]:
+    """Return the code and the message for a table without member names."""
     if empty := [
         title
         for n, title in enumerate(grid.titles)
         if title and not any(grid.column(n)) and meaning(title, False) == "name"
     ]:
-        return f"the {grid.what} {empty[0]} is empty, and no other one is the name of the member"
+        fact = f"the {grid.what} {empty[0]} is empty, and no other {grid.what} contains the member name"
+        return "table-name-column-empty", fact
     titles = ", ".join(title for title in grid.titles if title)
-    return f"no {grid.what} is the name of the member; there are: {titles}"
+    return "table-name-column-missing", f"no {grid.what} contains the member name. The {grid.what}s are: {titles}"
 
 
 def _listed(grid: Grid, numbers: list[int] | tuple[int, ...]) -> str:

@@ -10,7 +10,10 @@ from etcd_renumber.model.errors import Refused
 
 ROLES = ("name", "old", "new")
 OPTION, GROUP = "--columns", "--group"
-FORMS = "write `name,old,new` in the order of the columns, `-` for one that is not read; or `name=TITLE,old=TITLE,new=TITLE`"
+FORMS = (
+    "list the columns in order, such as `name,old,new`, with `-` for a column to ignore. Or select them by title: "
+    "`name=TITLE,old=TITLE,new=TITLE`"
+)
 
 
 @dataclass(frozen=True)
@@ -33,13 +36,19 @@ def choice(columns: str | None, group: str | None) -> Choice:
         titles = {role.strip(): title.strip() for role, title in pairs if title.strip() != "-"}
         _refuse_unknown([role.strip() for role, _ in pairs], columns)
         if not all(titles.values()):
-            raise Refused(Problem(f"{OPTION} {columns} has a title that is empty", hint=FORMS))
+            raise Refused(
+                Problem(f"{OPTION} {columns} contains an empty title", hint=FORMS, code="columns-title-empty")
+            )
         return Choice(titles=titles, group=group)
     roles = tuple(part for part in parts if part != "-")
     _refuse_unknown(list(roles), columns)
     missing = [role for role in ("name", "old") if parts and role not in roles]
     if missing:
-        raise Refused(Problem(f"{OPTION} {columns} does not say where {' and '.join(missing)} is", hint=FORMS))
+        raise Refused(
+            Problem(
+                f"{OPTION} {columns} has no column for {' and '.join(missing)}", hint=FORMS, code="columns-role-missing"
+            )
+        )
     return Choice(order=tuple(parts), group=group)
 
 
@@ -47,8 +56,15 @@ def _refuse_unknown(roles: list[str], columns: str | None) -> None:
     wrong = [role for role in roles if role not in ROLES]
     twice = [role for role in ROLES if roles.count(role) > 1]
     problems = [
-        Problem(f"{OPTION} {columns} has {role or 'an empty part'}, which is no role", hint=FORMS) for role in wrong
+        Problem(
+            f"{OPTION} {columns} contains {role or 'an empty entry'}, which is not name, old or new",
+            hint=FORMS,
+            code="columns-role-unknown",
+        )
+        for role in wrong
     ]
-    problems += [Problem(f"{OPTION} {columns} has {role} twice", hint=FORMS) for role in twice]
+    problems += [
+        Problem(f"{OPTION} {columns} contains {role} twice", hint=FORMS, code="columns-role-twice") for role in twice
+    ]
     if problems:
         raise Refused(*problems)

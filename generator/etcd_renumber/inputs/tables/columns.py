@@ -89,8 +89,11 @@ def _chosen(grid: Grid, reading: Reading) -> Roles | None:
             chosen[role] = there[0]
         else:
             titles = ", ".join(title for title in grid.titles if title)
-            fact = f"{OPTION} names the {grid.what} {title}, which is {'there twice' if there else 'not there'}"
-            reading.refuse(fact, hint=f"there are: {titles}")
+            code, state = (
+                ("columns-title-ambiguous", "appears twice") if there else ("columns-title-unknown", "does not exist")
+            )
+            fact = f"{OPTION} refers to the {grid.what} {title}, which {state}"
+            reading.refuse(fact, hint=f"the {grid.what}s are: {titles}", code=code)
     return chosen if len(reading.problems) == before else None
 
 

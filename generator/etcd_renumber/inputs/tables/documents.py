@@ -20,7 +20,10 @@ JSON = re.compile(r"\s*(\{\s*(\"|\})|\[\s*[\[{\"\]])")
 # A key with nothing behind it, a list of mappings, or what every file of Kubernetes begins with.
 YAML = re.compile(r"^(---\s*$|(apiVersion|kind):\s|[\w\"'.-]+:\s*(#.*)?$|\s*-\s+(\{|[\w\"'-]+:\s))", re.MULTILINE)
 SURE = re.compile(r"^((apiVersion|kind):\s|\s*-\s+\{|\s+(hosts|children):\s*$)", re.MULTILINE)
-LIST = "give `etcdctl member list`, `kubectl get nodes -o wide`, or a CSV with name, old and new"
+LIST = (
+    "use the output of `etcdctl member list` or `kubectl get nodes -o wide`, or a CSV with the columns name, old and "
+    "new"
+)
 
 
 def read(lines: list[Line], reading: Reading) -> bool:
@@ -31,15 +34,15 @@ def read(lines: list[Line], reading: Reading) -> bool:
             found = list(_json(text))
         except (ValueError, RecursionError) as error:
             line = getattr(error, "lineno", 0)
-            hint = "paste all of it, and nothing behind it"
-            reading.refuse(f"this begins as JSON and is none: {getattr(error, 'msg', error)}", line, hint)
+            hint = "paste the complete JSON, with no other text after it"
+            reading.refuse(f"invalid JSON: {getattr(error, 'msg', error)}", line, hint, code="invalid-json")
             return True
         if not any(isinstance(part, dict | list) for _, one in found for part in _parts(one)):
             known = read_records([one for _, one in found], "", lambda key: found[int(key)][0], reading)
         else:
             known = any([_one(one, lambda key: 0, reading) for _, one in found])
         if not known:
-            reading.refuse("no members are found in this JSON", hint=LIST)
+            reading.refuse("no members were found in this JSON", hint=LIST, code="json-without-members")
         return True
     return bool(YAML.search(text)) and _yaml(text, reading)
 
@@ -57,7 +60,7 @@ def _json(text: str) -> Iterator[tuple[int, Any]]:
 def _each_key_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     keys = [key for key, _ in pairs]
     if twice := next((key for key in keys if keys.count(key) > 1), None):
-        raise ValueError(f"the key {twice} is there twice")
+        raise ValueError(f"the key {twice} appears twice")
     return dict(pairs)
 
 
@@ -69,19 +72,29 @@ def _yaml(text: str, reading: Reading) -> bool:
     is_sure = bool(SURE.search(text))
     try:
         if any(isinstance(event, yaml.AliasEvent) for event in yaml.parse(text, Loader=yaml.BaseLoader)):
-            reading.refuse("YAML anchors and aliases are not supported", hint="write out the values")
+            reading.refuse(
+                "YAML anchors and aliases are not supported",
+                hint="replace each alias with its value. For an Ansible inventory, use the output of "
+                "`ansible-inventory --list`",
+                code="yaml-alias",
+            )
             return True
         nodes = list(yaml.compose_all(text, Loader=yaml.BaseLoader))
         documents = list(yaml.load_all(text, Loader=yaml.BaseLoader))  # texts only, whatever the tag
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         if is_sure:
-            hint = "indent with spaces, and paste the file as it is"
-            reading.refuse(f"this is not YAML: {error.problem or error.context}", mark.line + 1 if mark else 0, hint)
+            hint = "indent with spaces, and paste the file unchanged"
+            reading.refuse(
+                f"invalid YAML: {error.problem or error.context}",
+                mark.line + 1 if mark else 0,
+                hint,
+                code="invalid-yaml",
+            )
         return is_sure
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         if is_sure:
-            reading.refuse(f"this is not YAML: {error}")
+            reading.refuse(f"invalid YAML: {error}", code="invalid-yaml")
         return is_sure
     known = False
     for node, data in zip(nodes, documents, strict=True):
@@ -91,7 +104,7 @@ def _yaml(text: str, reading: Reading) -> bool:
             known = True
             reading.problems[told:told] = twice
     if not known and is_sure:
-        reading.refuse("no members are found in this YAML", hint=LIST)
+        reading.refuse("no members were found in this YAML", hint=LIST, code="yaml-without-members")
     return known or is_sure
 
 
@@ -111,15 +124,17 @@ def _one(data: Any, line_of: Callable[[str], int], reading: Reading) -> bool:
     elif kind == "Node" or any(item.get("kind") == "Node" for item in mappings_of(items)):
         kubectl_nodes.of_documents(mappings_of(items) or [data], reading)
     elif "sealos" in api:
-        fact = "this is a Clusterfile of sealos: it has addresses of masters, and no names of members"
-        reading.refuse(fact, line_of("kind"), LIST)
+        fact = "this is a sealos Clusterfile, which has the addresses of the masters but no member names"
+        reading.refuse(fact, line_of("kind"), LIST, code="sealos-clusterfile")
     elif installers.read(data, line_of, reading):
         return True
     elif api.startswith("kubeadm.k8s.io") or "ClusterConfiguration" in mapping_of(data.get("data")):
-        fact = f"this is kubeadm's {kind or 'configuration'}, which does not list the members of etcd"
-        reading.refuse(fact, line_of("kind"), LIST)
+        fact = f"this is a kubeadm {kind or 'configuration'}, which does not list the etcd members"
+        reading.refuse(fact, line_of("kind"), LIST, code="kubeadm-config-without-members")
     elif listed := next((key for key in ("members", "nodes", "hosts") if mappings_of(data.get(key))), None):
-        reading.note(f"everything in {listed} is taken: remove from mapping.yaml what is no member of etcd")
+        reading.note(
+            f"all entries of `{listed}` were included. Remove hosts that are not etcd members from mapping.yaml"
+        )
         return read_records(data[listed], listed, line_of, reading)
     elif data and all(any(is_title(str(key)) for key in mapping_of(said)) for said in data.values()):
         named = [{"name": str(name), **said} for name, said in data.items()]

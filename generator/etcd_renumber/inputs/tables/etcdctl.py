@@ -22,7 +22,7 @@ FIELD = re.compile(r'\s*"(\w+)" : (.*)')
 STATUS = re.compile(
     rf"\s*\S+:\d+, {ID}, \d+\.\d+\.\d+,|\s*\|?\s*ENDPOINT\s*\||\s*\"Endpoint\" : |\S+ is (un)?healthy: "
 )
-INSTEAD = "give `etcdctl member list` instead; simple, table, json and fields are all read"
+INSTEAD = "use the output of `etcdctl member list` instead. The formats simple, table, json and fields are supported"
 
 
 def read(lines: list[Line], reading: Reading) -> bool:
@@ -40,8 +40,10 @@ def read(lines: list[Line], reading: Reading) -> bool:
         if member:
             take(member, reading)
         elif addresses_in(line.text):
-            fact = f"this is no line of `etcdctl member list`: {line.text.strip()[:100]}"
-            reading.refuse(fact, line.number, "remove it, or give the list alone")
+            fact = f"this line is not output of `etcdctl member list`: {line.text.strip()[:100]}"
+            reading.refuse(
+                fact, line.number, "remove the line, or paste only the member list", code="member-list-foreign-line"
+            )
         elif not RULER.fullmatch(line.text) and not HEAD.match(line.text):
             reading.skip(line)
     return True
@@ -49,8 +51,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
 
 def endpoint_status(reading: Reading, line: int = 0) -> None:
     """It names endpoints and ids, and no member."""
-    fact = "this is `etcdctl endpoint status` or `endpoint health`, which has no names of members"
-    reading.refuse(fact, line, INSTEAD)
+    fact = "this is the output of `etcdctl endpoint status` or `endpoint health`, which has no member names"
+    reading.refuse(fact, line, INSTEAD, code="endpoint-status-output")
 
 
 def of_json(data: dict[str, Any], reading: Reading) -> None:

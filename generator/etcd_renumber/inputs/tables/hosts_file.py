@@ -23,15 +23,23 @@ def read(lines: list[Line], reading: Reading) -> bool:
         if _is_own([text, name]):
             reading.skip(line)
         elif not is_name(name):
-            reading.refuse(f"{name} is no name of a member", line.number, "remove the line if it is of no member")
+            reading.refuse(
+                f"{name} is not a valid member name",
+                line.number,
+                "remove the line if this host is not a member",
+                code="invalid-name",
+            )
         else:
             reading.take(line.number, Row(name, _address(text), None))
             left += aliases
     if reading.rows:
-        reading.note("read as /etc/hosts, every host of it: remove from mapping.yaml what is no member")
+        reading.note(
+            "the input was read as /etc/hosts, and all hosts were included. Remove hosts that are not etcd "
+            "members from mapping.yaml"
+        )
     if left:
-        also = f"the first name of each line is taken, not {', '.join(left)}"
-        reading.note(f"{also}; the right one is the value of `etcd --name`")
+        also = f"the first name in each line was used, and these aliases were ignored: {', '.join(left)}"
+        reading.note(f"{also}. Each name must match the value of `etcd --name`")
     return True
 
 

@@ -12,8 +12,8 @@ VALUE = rf"[\"']?({PART}(?:,{PART})*)"
 FLAG = re.compile(rf"(?:--initial-cluster[= ]|ETCD_INITIAL_CLUSTER=|\binitial-cluster:\s*){VALUE}")
 BARE = re.compile(rf"\s*(?!ETCD_|\w+URLs=){VALUE}[,\"']*\s*")
 NOTE = (
-    "read from --initial-cluster, which etcd reads only when a member is new: "
-    "compare it with `etcdctl member list`, which says who is a member today"
+    "the members were read from --initial-cluster, which etcd uses only when a member first starts. Compare them "
+    "with the current members in `etcdctl member list`"
 )
 
 

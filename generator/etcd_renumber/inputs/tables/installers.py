@@ -13,8 +13,11 @@ from etcd_renumber.inputs.tables.roles import role, tell
 from etcd_renumber.inputs.tables.shapes import mapping_of, mappings_of, texts_of
 from etcd_renumber.inputs.tables.titled import read_records, read_roles
 
-K0S = "k0s starts its etcd itself, which `plan` does not take: of this tool only `etcd-renumber reconnect` is for it"
-STATUS = "read from kubeadm's ClusterStatus, which lists apiservers: etcd on hosts of its own is not among them"
+K0S = "k0s manages its own etcd, which `plan` does not support. Only `etcd-renumber reconnect` works with k0s"
+STATUS = (
+    "the hosts were read from kubeadm's ClusterStatus, which lists kube-apiserver hosts. External etcd hosts are not "
+    "included"
+)
 
 
 def read(data: dict[str, Any], line_of: Callable[[str], int], reading: Reading) -> bool:
@@ -42,9 +45,9 @@ def _kubekey(spec: dict[str, Any], line_of: Callable[[str], int], reading: Readi
         left = [str(host.get("name")) for host in hosts if host.get("name") not in etcd]
         hosts = [host for host in hosts if host.get("name") in etcd] or hosts
         if left:
-            reading.note(f"left out: {', '.join(left)}, not in the group etcd")
+            reading.note(f"skipped because they are not in the group etcd: {', '.join(left)}")
     else:
-        reading.note("every host is taken: remove from mapping.yaml what is no member of etcd")
+        reading.note("all hosts were included. Remove hosts that are not etcd members from mapping.yaml")
     places = {id(host): n for n, host in enumerate(spec["hosts"])}
     return read_records(hosts, "spec.hosts", line_of, reading, places)
 

@@ -49,14 +49,22 @@ def take(inventory: Inventory, reading: Reading) -> None:
         return
     ranges = [host for host in members if "[" in host]
     for host in ranges:
-        fact = f"{host} is a range of hosts, which is not expanded"
-        reading.refuse(fact, inventory.hosts[host][0], "write a line for each host, or give `ansible-inventory --list`")
+        fact = f"{host} is a host range, and ranges are not expanded"
+        reading.refuse(
+            fact,
+            inventory.hosts[host][0],
+            "write one line per host, or use the output of `ansible-inventory --list`",
+            code="inventory-host-range",
+        )
     if ranges:
         return
     said = {host: inventory.hosts[host][1] for host in members}
     named = {key for variables in said.values() for key in variables if meaning(key, False) == "name"} - {NODE}
     if "kube_master" in inventory.groups and all(map(is_address, members)) and not (named or reading.choice.titles):
-        reading.note(f"read as a file of kubeasz: its etcd is called etcd-ADDRESS; {NODE} is the name of the Node")
+        reading.note(
+            f"the input was read as a kubeasz inventory, whose members are named etcd-ADDRESS. {NODE} is the Node "
+            "name, not the member name"
+        )
         said = {h: {"etcd_name": f"etcd-{h}", **{k: v for k, v in said[h].items() if k != NODE}} for h in members}
     names = list(dict.fromkeys(key for variables in said.values() for key in variables))
     chosen = set(reading.choice.titles.values())
@@ -64,9 +72,10 @@ def take(inventory: Inventory, reading: Reading) -> None:
     rows = tuple((inventory.hosts[host][0], (host, *(said[host].get(key, "") for key in kept))) for host in members)
     if not any(holds_address(cell) for _, cells in rows for cell in cells):
         reading.refuse(
-            f"no host of this inventory has an address of its own: {', '.join(members[:5])}",
+            f"no host in this inventory has its own IP address: {', '.join(members[:5])}",
             rows[0][0],
-            "add ansible_host or ip to each host; variables of groups and of group_vars/ are not read",
+            "add ansible_host or ip to each host. Group variables and group_vars/ are not read",
+            code="inventory-without-addresses",
         )
         return
     read_grid(Grid((HOST, *kept), rows, "variable"), reading)
@@ -88,23 +97,35 @@ def _members(inventory: Inventory, reading: Reading) -> list[str]:
     if asked is not None:
         found = every if asked == "all" else inventory.of(asked)
         if not found:
-            reading.refuse(f"{GROUP} {asked}: no host is in a group of this name", hint=f"there are: {', '.join(full)}")
+            reading.refuse(
+                f"{GROUP} {asked}: this group does not exist or has no hosts",
+                hint=f"the groups are: {', '.join(full)}",
+                code="inventory-group-unknown",
+            )
         return found
     etcd = next((found for g in MEMBERS if (found := inventory.of(g))), [])
     masters = next((found for g in MASTERS if (found := inventory.of(g))), [])
     found = etcd or masters
     if etcd and masters and set(etcd) != set(masters):
-        fact = f"the group etcd has {', '.join(etcd)}, the control plane {', '.join(masters)}"
+        fact = f"the group etcd contains {', '.join(etcd)}, but the control plane group contains {', '.join(masters)}"
         reading.refuse(
-            fact, hint="with stacked etcd they are the same hosts: name the group of the members with --group"
+            fact,
+            hint="select the group of the etcd members with --group. With stacked etcd, both groups would contain the "
+            "same hosts",
+            code="inventory-groups-differ",
         )
         return []
     if not found and len({tuple(sorted(inventory.of(g))) for g in full if set(inventory.of(g)) != set(every)}) > 1:
-        fact = f"none of the groups is etcd or a control plane: {', '.join(full)}"
-        reading.refuse(fact, hint="name the group whose hosts are the members of etcd with --group")
+        fact = f"none of these groups is named like an etcd or control plane group: {', '.join(full)}"
+        reading.refuse(fact, hint="select the group of the etcd members with --group", code="inventory-group-ambiguous")
         return []
     if not found and every:
-        reading.note("every host of the inventory is taken: remove from mapping.yaml what is no member of etcd")
+        reading.note(
+            "all hosts in the inventory were included. Remove hosts that are not etcd members from mapping.yaml"
+        )
     elif left := [host for host in every if host not in found]:
-        reading.note(f"left out: {', '.join(left)}, not in the group of the members; --group names another group")
+        reading.note(
+            f"skipped because they are not in the members' group: {', '.join(left)}. Use --group to select "
+            "another group"
+        )
     return found or every

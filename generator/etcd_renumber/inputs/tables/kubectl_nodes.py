@@ -14,7 +14,7 @@ from etcd_renumber.model.addresses import addresses_in
 Node = tuple[int, str, set[str] | None, str]  # line, name, roles where they are known, INTERNAL-IP
 ROLES = {"control-plane", "controlplane", "master", "etcd"}
 BARE = re.compile(r"\s*\S+\s+(Not)?Ready\S*\s+\S+\s+\S+\s+v\d+\.\d+\S*\s+\S")
-WIDE = "give `kubectl get nodes -o wide`, with its first line"
+WIDE = "use the output of `kubectl get nodes -o wide`, including the header line"
 
 
 def read(lines: list[Line], reading: Reading) -> bool:
@@ -26,7 +26,12 @@ def read(lines: list[Line], reading: Reading) -> bool:
         lines[head].text.split() if head is not None else ["NAME", "STATUS", "ROLES", "AGE", "VERSION", "INTERNAL-IP"]
     )
     if "INTERNAL-IP" not in titles:
-        reading.refuse("this is `kubectl get nodes` without addresses", lines[head or 0].number, WIDE)
+        reading.refuse(
+            "this output of `kubectl get nodes` has no INTERNAL-IP column",
+            lines[head or 0].number,
+            WIDE,
+            code="nodes-without-addresses",
+        )
         return True
     nodes: list[Node] = []
     external: list[str] = []
@@ -44,7 +49,7 @@ def read(lines: list[Line], reading: Reading) -> bool:
         nodes.append((line.number, cells["NAME"], roles, cells.get("INTERNAL-IP", "")))
         external += [f"{address} of {cells['NAME']}" for address in addresses(cells.get("EXTERNAL-IP", ""))]
     if external:
-        reading.note(f"EXTERNAL-IP is not read, since it is no new address of etcd: {', '.join(external)}")
+        reading.note(f"EXTERNAL-IP was ignored because it is not a new address for etcd: {', '.join(external)}")
     _take(nodes, reading)
     return True
 
@@ -62,7 +67,7 @@ def of_documents(nodes: list[dict[str, Any]], reading: Reading) -> None:
         found.append((0, str(meta.get("name", "")), roles, inner[0] if inner else ""))
         if len(inner) > 1:
             reading.note(
-                f"{meta.get('name')} has {len(inner)} addresses of its own, {', '.join(inner)}: the first is taken"
+                f"{meta.get('name')} has {len(inner)} internal addresses ({', '.join(inner)}). The first one was used"
             )
     _take(found, reading)
 
@@ -79,12 +84,23 @@ def _take(nodes: list[Node], reading: Reading) -> None:
             continue
         if not address:
             reading.refuse(
-                f"{name} has no INTERNAL-IP: {inner or 'it is empty'}", line, "write its address, or " + WIDE
+                f"{name} has no valid INTERNAL-IP: {inner or 'the value is empty'}",
+                line,
+                "add its address, or " + WIDE,
+                code="node-address-missing",
             )
         elif not is_name(name):
-            reading.refuse(f"{name} is no name of a member", line, "write the value of its `etcd --name`")
+            reading.refuse(
+                f"{name} is not a valid member name",
+                line,
+                "use the value of `etcd --name` on that host",
+                code="invalid-name",
+            )
         else:
             reading.take(line, Row(name, address[0], None))
     tell(workers, bool(nodes) and len(workers) == len(nodes), reading)
     if nodes and all(roles is None for _, _, roles, _ in nodes):
-        reading.note("the column ROLES is not there: remove from mapping.yaml what is no control plane host")
+        reading.note(
+            "there is no ROLES column, so all nodes were included. Remove nodes that are not control plane hosts "
+            "from mapping.yaml"
+        )

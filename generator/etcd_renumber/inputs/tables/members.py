@@ -29,37 +29,50 @@ def take(member: Listed, reading: Reading) -> None:
     urls = " and ".join(member.peers) or "none"
     update = f"`etcdctl member update {member.id or 'ID'} --peer-urls=https://ADDRESS:2380`"
     if not member.name:
-        fact = f"the member {member.id} (peer URL {urls}) has no name: it was added and has never started"
-        hint = f"start it, or remove it with `etcdctl member remove {member.id}`; then give the list again"
-        reading.refuse(fact, member.line, hint)
+        fact = f"the member {member.id} (peer URL {urls}) has no name because it was added but has never started"
+        hint = (
+            f"start it, or remove it with `etcdctl member remove {member.id}`. Then try again with the new member list"
+        )
+        reading.refuse(fact, member.line, hint, code="member-not-started")
         return
     if not is_name(member.name):
-        hint = "a name has letters, digits, dot, dash and underscore, at most 63"
-        reading.refuse(f"{member.name} is a name that this tool does not take", member.line, hint)
+        hint = "a name may contain at most 63 letters, digits, dots, hyphens and underscores"
+        reading.refuse(f"{member.name} is not a valid member name", member.line, hint, code="invalid-name")
         return
     if len(member.peers) != 1:
-        fact = f"{member.name} has {len(member.peers)} peer URLs: {urls}; exactly one can be changed"
-        reading.refuse(fact, member.line, f"leave one of them with {update}, and give the list again")
+        fact = f"{member.name} has {len(member.peers)} peer URLs ({urls}), but this tool requires exactly one"
+        reading.refuse(
+            fact,
+            member.line,
+            f"set a single peer URL with {update}, then try again with the new member list",
+            code="several-peer-urls",
+        )
         return
     host, address = _host(member.peers[0])
     if address is None:
-        told = "; its client URL has " + ", ".join(map(str, _of(member.clients))) if _of(member.clients) else ""
-        fact = f"the peer URL of {member.name} is {urls}, and {host} is no address{told}, which is not taken for it"
-        fact = fact if told else fact.removesuffix(", which is not taken for it")
+        fact = f"the peer URL of {member.name} is {urls}, and {host} is not an IP address"
+        if clients := _of(member.clients):
+            fact += f". The address in its client URL ({', '.join(map(str, clients))}) is not used as a substitute"
         hint = (
-            "a member that is called by name is moved in DNS, not by this tool; "
-            "if it is called by address all the same, write a CSV with name, old and new"
+            "if peers connect to this member by host name, change its address in DNS instead of using this tool. If "
+            "they connect by IP address, write a CSV with the columns name, old and new"
         )
-        reading.refuse(fact, member.line, hint)
+        reading.refuse(fact, member.line, hint, code="peer-url-host-name")
     elif address.is_loopback or address.is_unspecified:
-        fact = f"the peer URL of {member.name} is {urls}: other members cannot call {host}, so it is no old address"
+        fact = (
+            f"the peer URL of {member.name} is {urls}. Other members cannot connect to {host}, so it cannot be the "
+            "old address"
+        )
         told = f" (its client URL has {', '.join(map(str, _of(member.clients)))})" if _of(member.clients) else ""
         reading.refuse(
-            fact, member.line, f"first record the host's address{told} with {update}; then give the list again"
+            fact,
+            member.line,
+            f"register the host's address{told} with {update}, then try again with the new member list",
+            code="peer-url-unreachable",
         )
     else:
         if member.is_learner:
-            reading.note(f"{member.name} is a learner: the runbook's gate refuses a cluster that has one")
+            reading.note(f"{member.name} is a learner. The runbook's health check fails if the cluster has a learner")
         reading.take(member.line, Row(member.name, address, None))
 
 

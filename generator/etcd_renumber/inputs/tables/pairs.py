@@ -25,10 +25,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
         if pairs is None:
             reading.skip(line)
         elif len(addresses(" ".join(pairs.values()))) < len(addresses(line.text)):
-            fact = (
-                f"not every address of this line says whether it is the old or the new one: {line.text.strip()[:100]}"
-            )
-            reading.refuse(fact, line.number, "write NAME old=ADDRESS new=ADDRESS")
+            fact = f"not every address in this line is labelled as old or new: {line.text.strip()[:100]}"
+            reading.refuse(fact, line.number, "write NAME old=ADDRESS new=ADDRESS", code="table-address-unlabelled")
         else:
             rows.append((line.number, tuple(pairs.get(title, "") for title in titles)))
     if rows:

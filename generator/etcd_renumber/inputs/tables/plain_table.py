@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from etcd_renumber.inputs.tables import pairs
-from etcd_renumber.inputs.tables.ask import WORDS, option
+from etcd_renumber.inputs.tables.ask import option
 from etcd_renumber.inputs.tables.cells import (
     NUMBER,
     Cells,
@@ -25,7 +25,7 @@ from etcd_renumber.inputs.tables.slips import grown_together, is_damaged
 from etcd_renumber.inputs.tables.titled import read_grid, read_roles
 from etcd_renumber.inputs.tables.titles import are_titles, is_title, is_title_with_network, meaning
 
-HINT = "write a name, its old address and, if it is known, its new address"
+HINT = "write the member name, its old address and, if known, its new address"
 
 
 def read(lines: list[Line], reading: Reading) -> bool:
@@ -46,7 +46,12 @@ def read(lines: list[Line], reading: Reading) -> bool:
         ):
             members.append((number, cells))
         elif n >= first and titles and cells != titles and are_titles(" ".join(cells)):
-            reading.refuse(f"a second line of titles: {' '.join(cells)}", number, "give each table alone")
+            reading.refuse(
+                f"the input has a second header line: {' '.join(cells)}",
+                number,
+                "use one table at a time",
+                code="table-second-header",
+            )
         elif cells != titles[: len(cells)]:
             reading.skip(shown[number])
     if titles and members:
@@ -90,16 +95,21 @@ def _titles(rows: list[Cells], first: int, shown: dict[int, Line], reading: Read
     is_understood = not is_sentence and bool(
         {"old", "new"} & {*means} or (len(cells) > 1 and {*means} <= {"address", "other"})
     )
-    hint = f"separate the columns by commas, or name them in their order, as in {OPTION} name,old,new"
+    hint = f"separate the columns with commas, or list them in order, for example `{OPTION} name,old,new`"
     if not is_separated and len(cells) == below and "" in means and "new" in means and "old" not in means:
-        reading.refuse(f"these can be titles or a sentence: {' '.join(cells)}", line, f"remove it, {hint}")
+        reading.refuse(
+            f"this line could be a header or a sentence: {' '.join(cells)}",
+            line,
+            f"remove it, {hint}",
+            code="table-header-ambiguous",
+        )
     elif len(cells) == below or (is_understood and is_separated and len(cells) > below):
         return cells
     elif is_understood and len(cells) < below and _stand_above(cells, rows[first:]):
         return (*cells, *[""] * (below - len(cells)))
     elif is_understood:
-        fact = f"{len(cells)} titles stand above {below} columns: {', '.join(cells)}"
-        reading.refuse(fact, line, hint)
+        fact = f"the header has {len(cells)} titles, but the table has {below} columns: {', '.join(cells)}"
+        reading.refuse(fact, line, hint, code="table-header-width")
     return ()
 
 
@@ -119,8 +129,16 @@ def _by_order(rows: list[Cells], shown: dict[int, Line], reading: Reading) -> No
         if not members and not any(map(holds_address, cells)):
             reading.skip(shown[number])
         elif len(cells) != len(order):
-            fact = f"{len(cells)} columns here, and {OPTION} names {len(order)}: {shown[number].text.strip()[:100]}"
-            reading.refuse(fact, number, "name every column in its order; `-` for one that is not read")
+            fact = (
+                f"this line has {len(cells)} columns, but {OPTION} lists {len(order)}: "
+                f"{shown[number].text.strip()[:100]}"
+            )
+            reading.refuse(
+                fact,
+                number,
+                "list every column in order, with `-` for a column to ignore",
+                code="columns-count-mismatch",
+            )
         else:
             members.append((number, cells))
     read_roles(without_workers(tuple(members), reading), roles, reading)
@@ -143,26 +161,41 @@ def _by_shape(members: list[Cells], shown: dict[int, Line], reading: Reading) ->
         names = _names([word for word in words if is_name(word) and not is_address(word)], cells, reading)
         urls = [cell for cell in cells if "://" in cell]
         if any(broken):
-            reading.refuse(f"{next(filter(None, broken))} is not an address: {text}", number, HINT)
-        elif not found:
-            reading.refuse(f"this line has no address: {text}", number, HINT)
-        elif _has_hole(cells, columns):
-            fact = f"the first address is left out here, and others have it: {text}"
-            reading.refuse(fact, number, f"write the old address, or name the columns: {OPTION} name,old,new")
-        elif told:
-            fact = f"{told[0]} says something of an address, and without = or : it is not read: {text}"
             reading.refuse(
-                fact, number, "write NAME old=ADDRESS new=ADDRESS, or name the columns: " + f"{OPTION} {_order(cells)}"
+                f"{next(filter(None, broken))} is not an IP address: {text}", number, HINT, code="address-not-ip"
+            )
+        elif not found:
+            reading.refuse(f"this line has no IP address: {text}", number, HINT, code="table-address-missing")
+        elif _has_hole(cells, columns):
+            fact = f"the first address is empty in this line, but not in other lines: {text}"
+            reading.refuse(
+                fact,
+                number,
+                f"add the old address, or list the columns with `{OPTION} name,old,new`",
+                code="table-first-address-empty",
+            )
+        elif told:
+            fact = f"the word '{told[0]}' looks like an address label, but is not followed by = or a colon: {text}"
+            reading.refuse(
+                fact,
+                number,
+                f"write NAME old=ADDRESS new=ADDRESS, or list the columns with `{OPTION} {_order(cells)}`",
+                code="table-label-without-separator",
             )
         elif not names:
-            reading.refuse(f"this line has no name: {text}", number, HINT)
+            reading.refuse(f"this line has no member name: {text}", number, HINT, code="table-name-missing")
         elif len(names) > 1:
             if not is_asked:
                 _ask(cells, names, text, number, reading)
             is_asked = True
         elif len(found) > 2 or (len(found) > 1 and urls):
-            fact = f"{len(found)} addresses in one line; expected are an old one and a new one: {text}"
-            reading.refuse(fact, number, f"remove the others, or name the columns: {OPTION} {_order(cells)}")
+            fact = f"expected one old and one new address, but found {len(found)} addresses in this line: {text}"
+            reading.refuse(
+                fact,
+                number,
+                f"remove the extra addresses, or list the columns with `{OPTION} {_order(cells)}`",
+                code="table-too-many-addresses",
+            )
         else:
             reading.take(number, Row(names[0], found[0], found[1] if len(found) == 2 else None))
 
@@ -176,7 +209,10 @@ def _names(words: list[str], cells: tuple[str, ...], reading: Reading) -> list[s
     known = [name for name in names if name in ahead]
     if len(names) == 1 or len(known) != 1 or meaning(known[0].rstrip("-_0123456789"), False) == "other":
         return names
-    reading.note("without titles, the word before the addresses is the name; words behind them are not read")
+    reading.note(
+        "the table has no header, so the word before the addresses was used as the name. Words after the "
+        "addresses were ignored"
+    )
     return known
 
 
@@ -206,6 +242,6 @@ def _ask(cells: tuple[str, ...], names: list[str], text: str, number: int, readi
         where = next(n for n, cell in enumerate(cells) if cleaned(cell).rstrip(":") == name)
         roles = {"name": where, **dict(zip(("old", "new"), at, strict=False))}
         values = " -> ".join(cells[n] for n in at)
-        takes.append(f"`{option(Grid(tuple('' for _ in cells), ((number, cells),)), roles)}` takes {name} {values}")
-    fact = f"{' and '.join(names[:3])} can each be {WORDS['name']} of the member, and no title says which: {text}"
-    reading.refuse(fact, number, "; ".join(takes))
+        takes.append(f"`{option(Grid(tuple('' for _ in cells), ((number, cells),)), roles)}` gives {name} {values}")
+    fact = f"the table has no header, and the member name could be {' or '.join(names[:3])}: {text}"
+    reading.refuse(fact, number, "; ".join(takes), code="table-name-ambiguous")

@@ -47,17 +47,24 @@ def read_table(text: str, place: str = "input", choice: Choice | None = None) ->
     """Read a table of members. `place` is the file's name in the problems; `choice` is what the user says about it."""
     reading = Reading(place, choice or Choice())
     if len(text) > LARGEST:
-        reading.refuse(f"the input has {len(text)} characters", hint="check that it is the right file")
+        reading.refuse(
+            f"the input is too large: {len(text)} characters (the limit is {LARGEST})",
+            hint="check that this is the right file",
+            code="file-too-large",
+        )
     else:
         lines = [Line(n, t) for n, t in enumerate(plain(text).splitlines(), start=1)]
         _read([line for line in lines if not RULER.fullmatch(line.text) or line.text.rstrip() == "---"], reading)
         _refuse_unused(reading)
     if not reading.rows and not reading.problems:
-        hint = "paste `etcdctl member list`, or a CSV with name, old and new"
-        reading.refuse("no line holds a name and an address", hint=hint)
+        hint = "paste the output of `etcdctl member list`, or a CSV with the columns name, old and new"
+        reading.refuse("no line contains a member name and an IP address", hint=hint, code="table-empty")
     _refuse_twice(reading)
     if called := [row.name for row in reading.rows if "worker" in row.name.casefold()]:
-        reading.note(f"called workers: {', '.join(called)}; remove from mapping.yaml what is no member of etcd")
+        reading.note(
+            f"these names look like workers: {', '.join(called)}. Remove hosts that are not etcd members from "
+            "mapping.yaml"
+        )
     return Table(
         tuple(reading.rows), tuple(sorted(reading.skipped.items())), tuple(reading.problems), tuple(reading.notes)
     )
@@ -99,12 +106,16 @@ def _refuse_unused(reading: Reading) -> None:
         return
     if (said.order or said.titles) and OPTION not in reading.used:
         hint = (
-            "leave it out where the columns are known, as in `etcdctl member list`; "
-            "name variables, keys and titles as in old=ip, columns without titles in their order"
+            "omit the option for a fixed format such as `etcdctl member list`. Select variables, keys and titled "
+            "columns by name, as in old=ip. List columns without titles in order"
         )
-        reading.refuse(f"{OPTION} in this form has no meaning for this input", hint=hint)
+        reading.refuse(f"this form of {OPTION} does not apply to this input", hint=hint, code="columns-not-applicable")
     if said.group is not None and GROUP not in reading.used:
-        reading.refuse(f"{GROUP} is for an Ansible inventory, and this is none", hint="leave it out")
+        reading.refuse(
+            f"{GROUP} is for an Ansible inventory, but this input is not one",
+            hint="omit the option",
+            code="group-not-applicable",
+        )
 
 
 def _refuse_twice(reading: Reading) -> None:
@@ -114,17 +125,23 @@ def _refuse_twice(reading: Reading) -> None:
     have_words = any(not row.name.isdigit() for row in reading.rows)
     for row, place in reading.rows.items():
         if have_words and row.name.isdigit():
-            fact = f"{row.name} is the name of a member here, where others have words"
+            fact = f"the member name in this line is a number, {row.name}, unlike the other names"
             reading.problems.append(
-                Problem(fact, place, hint="join the line with the one before it, or write the name")
+                Problem(
+                    fact,
+                    place,
+                    hint="join this line with the previous line, or add the member name",
+                    code="table-name-numeric",
+                )
             )
         others = dict.fromkeys(owners[a] for a in (row.old, row.new) if a in owners and owners[a] != row.name)
         if row.name in names:
-            fact, hint = f"{row.name} is there twice, with different addresses", "keep one of them"
-            reading.problems.append(Problem(fact, place, hint=hint))
+            fact, hint = f"{row.name} is listed twice, with different addresses", "remove one of the entries"
+            reading.problems.append(Problem(fact, place, hint=hint, code="member-listed-twice"))
         for other in others:
-            fact, hint = f"{row.name} and {other} share an address", "correct one of them"
-            reading.problems.append(Problem(fact, place, hint=hint))
+            shared = next(a for a in (row.old, row.new) if a and owners.get(a) == other)
+            fact, hint = f"{row.name} and {other} have the same address {shared}", "correct one of them"
+            reading.problems.append(Problem(fact, place, hint=hint, code="duplicate-address"))
         names.add(row.name)
         for address in (row.old, row.new):
             if address:

@@ -67,6 +67,6 @@ class Reading:
         if text not in self.notes:
             self.notes.append(text)
 
-    def refuse(self, fact: str, line: int = 0, hint: str = "") -> None:
-        """What cannot be read, and what to do."""
-        self.problems.append(Problem(fact, self.at(line), hint=hint))
+    def refuse(self, fact: str, line: int = 0, hint: str = "", *, code: str) -> None:
+        """Record an error in the input."""
+        self.problems.append(Problem(fact, self.at(line), hint=hint, code=code))

@@ -46,9 +46,10 @@ def _can_be_name(cell: str) -> bool:
 def tell(workers: list[str], are_all: bool, reading: Reading) -> None:
     """Which hosts were left out; where nobody is left, that is a mistake."""
     if are_all:
-        reading.refuse("no node here has the role control-plane or master", hint="give the control plane's nodes, too")
-    elif workers:
-        are = "is a worker" if len(workers) == 1 else "are workers"
-        reading.note(
-            f"left out: {', '.join(workers)}, which {are} by ROLES; only members of etcd belong into `members`"
+        reading.refuse(
+            "no node in the input has the role control-plane or master",
+            hint="include the control plane nodes",
+            code="only-workers",
         )
+    elif workers:
+        reading.note(f"skipped because of the worker role: {', '.join(workers)}. Only etcd members belong in `members`")

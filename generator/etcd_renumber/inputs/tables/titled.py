@@ -27,7 +27,10 @@ def read_grid(grid: Grid, reading: Reading) -> None:
         ask(grid, can, reading)
         return
     roles = {"name": can.names[0], "old": can.olds[0], **({"new": can.news[0]} if can.news else {})}
-    reading.note("read by title: " + ", ".join(f"{WORDS[role]} from {grid.titles[n]}" for role, n in roles.items()))
+    reading.note(
+        "columns were selected by title: "
+        + ", ".join(f"{WORDS[role]} from {grid.titles[n]}" for role, n in roles.items())
+    )
     read_roles(grid.rows, roles, reading)
 
 
@@ -39,20 +42,39 @@ def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading) -> None:
         found = {role: addresses(word.get(role, "")) for role in ("old", "new")}
         name, before = word["name"], len(reading.problems)
         if not is_name(name) or is_title(name) or EMPTY.fullmatch(name.casefold()):
-            fact = f"{name} is no name of a member" if name else "this line has no name"
-            reading.refuse(fact, line, "write the value of `etcd --name`: letters, digits, dot, dash, underscore")
+            hint = "use the value of `etcd --name` (letters, digits, dots, hyphens, underscores)"
+            if name:
+                reading.refuse(f"{name} is not a valid member name", line, hint, code="invalid-name")
+            else:
+                reading.refuse("this line has no member name", line, hint, code="table-name-missing")
         both = grown_together(cells, (a for there in found.values() for a in there)) if len(cells) < width else ""
         if both:
-            fact = f"{both} holds an address, and {len(cells)} columns are here where others have {width}"
-            reading.refuse(fact, line, "separate them")
+            fact = f"{both} contains an address, and this line has {len(cells)} columns instead of {width}"
+            reading.refuse(fact, line, "add the missing separator", code="table-separator-missing")
         for role, there in found.items():
             text = word.get(role, "")
             if len(there) > 1:
-                reading.refuse(f"{name} has {len(there)} {WORDS[role]}es: {text}", line, "keep one of them")
+                reading.refuse(
+                    f"{name} has {len(there)} {role} addresses: {text}",
+                    line,
+                    "keep only one of them",
+                    code="table-cell-several-addresses",
+                )
             elif is_damaged(text) or (not there and not EMPTY.fullmatch(text.casefold())):
-                reading.refuse(f"{text} is not an address", line, f"write the {WORDS[role]} of {name}, not a name")
+                reading.refuse(
+                    f"{text} is not an IP address",
+                    line,
+                    f"write {WORDS[role]} of {name} as an IP address, without leading zeros. Host names are not "
+                    "accepted",
+                    code="address-not-ip",
+                )
             elif not there and role == "old":
-                reading.refuse(f"{name or 'this line'} has no old address", line, "write it, or remove the line")
+                reading.refuse(
+                    f"{name or 'this line'} has no old address",
+                    line,
+                    "add the old address, or remove the line",
+                    code="member-address-missing",
+                )
         if len(reading.problems) == before:
             new = found["new"][0] if found["new"] else None
             if new == found["old"][0]:

@@ -12,7 +12,7 @@ from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Address, Cluster, Member, Problem
 from etcd_renumber.planning.ranges import of_pods
 
-TWO_CHANGES = "make two changes: first to addresses that no host has, then to the wanted ones"
+TWO_CHANGES = "make two changes: first move to addresses that no host uses, then to the final addresses"
 
 
 def address_rules(cluster: Cluster) -> Iterator[Problem]:
@@ -22,8 +22,14 @@ def address_rules(cluster: Cluster) -> Iterator[Problem]:
     yield from _names(cluster)
     families = {a.version for m in members for a in (m.old, m.new)}
     if len(families) > 1:
-        hint = "use one family; a change from IPv4 to IPv6 needs both on every listener first"
-        yield Problem("the mapping mixes IPv4 and IPv6", places.get("members", ""), "members", hint)
+        hint = "use one address family. To move from IPv4 to IPv6, every listener would first need both"
+        yield Problem(
+            "the mapping mixes IPv4 and IPv6 addresses",
+            places.get("members", ""),
+            "members",
+            hint,
+            code="mixed-address-families",
+        )
     for number, member in enumerate(members):
         for side in ("old", "new") if not member.stays else ("old",):
             place = places.get(f"members.{number}.{side}", "")
@@ -41,39 +47,52 @@ def _names(cluster: Cluster) -> Iterator[Problem]:
     for number, member in enumerate(cluster.mapping.members):
         if member.name.lower() in seen:
             place = cluster.mapping.places.get(f"members.{number}.name", "")
-            yield Problem(f"the member {member.name} is listed twice", place, f"members.{number}.name", "keep one line")
+            yield Problem(
+                f"the member {member.name} is listed twice",
+                place,
+                f"members.{number}.name",
+                "remove one of the entries",
+                code="member-listed-twice",
+            )
         seen.add(member.name.lower())
 
 
 def _usable(address: Address, place: str, key: str) -> Iterator[Problem]:
-    why = ""
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
-        why = "an IPv4-mapped address: write the IPv4 address"
+        code, why = "address-ipv4-mapped", f"an IPv4-mapped IPv6 form of {address.ipv4_mapped}"
     elif isinstance(address, IPv6Address) and (address.scope_id or address.is_link_local):
-        why = "valid on one link only"
+        code, why = "address-link-local", "valid on only one network link"
     elif address.is_loopback or address.is_unspecified or address.is_multicast or address.is_link_local:
-        why = "not an address that another host can call"
-    if why:
-        yield Problem(f"{address} is {why}", place, key, "write the address by which the other members call this one")
+        code, why = "address-unreachable", "not an address that other hosts can connect to"
+    else:
+        return
+    hint = "write the plain IP address that the other members use to connect to this member"
+    yield Problem(f"{address} is {why}", place, key, hint, code=code)
 
 
 def _new_is_new(member: Member, members: tuple[Member, ...], place: str, key: str) -> Iterator[Problem]:
     if member.new == member.old:
         yield Problem(
-            f"{member.name}: old and new address are both {member.old}",
+            f"the old and the new address of {member.name} are both {member.old}",
             place,
             key,
-            "for a member that keeps its address write `stays: true` and no `new`",
+            "if the member keeps its address, write `stays: true` instead of `new:`",
+            code="address-unchanged",
         )
         return
     for other in members:
         if other is not member and other.old == member.new:
-            fact = f"{member.name}'s new address {member.new} is {other.name}'s old one"
+            fact = f"the new address {member.new} of {member.name} is the old address of {other.name}"
             if other.stays:
-                yield Problem(f"{fact}, and {other.name} keeps it", place, key, "choose another address")
+                yield Problem(
+                    f"{fact}, which keeps it", place, key, "choose another address", code="address-kept-by-other-member"
+                )
+            elif other.new == member.old:
+                yield Problem(f"{fact}: the two members swap addresses", place, key, TWO_CHANGES, code="address-swap")
             else:
-                what = "a swap" if other.new == member.old else "a chain or a cycle"
-                yield Problem(f"{fact}: {what}", place, key, TWO_CHANGES)
+                yield Problem(
+                    f"{fact}: the addresses form a chain or a cycle", place, key, TWO_CHANGES, code="address-chain"
+                )
 
 
 def _twice(cluster: Cluster) -> Iterator[Problem]:
@@ -84,7 +103,13 @@ def _twice(cluster: Cluster) -> Iterator[Problem]:
             if address in seen:
                 key = f"members.{number}.{side}"
                 fact = f"{member.name} and {seen[address]} have the same {side} address {address}"
-                yield Problem(fact, cluster.mapping.places.get(key, ""), key, "give every member its own address")
+                yield Problem(
+                    fact,
+                    cluster.mapping.places.get(key, ""),
+                    key,
+                    "give every member its own address",
+                    code="duplicate-address",
+                )
             seen.setdefault(address, member.name)
 
 
@@ -104,13 +129,20 @@ def _in_ranges(cluster: Cluster, member: Member, place: str, key: str) -> Iterat
                 fact = f"{member.new} is inside the range {network} of --{flag} ({name}/{file})"
                 if member.old in network:
                     hint = (
-                        "the old address is inside as well, so the hosts work with it today. Check that no pod and no "
-                        "Service has the new one, and keep it out of the pool: kubectl get pods,services -A -o wide"
+                        "the hosts already work with an address in this range. Check that no pod or Service uses the "
+                        "new address (`kubectl get pods,services -A -o wide`), and exclude it from the address pool"
                     )
-                    yield Problem(f"{fact}, as {member.old} is", place, key, hint, "warning")
+                    yield Problem(
+                        f"{fact}, and so is the old address {member.old}",
+                        place,
+                        key,
+                        hint,
+                        "warning",
+                        code="both-addresses-in-cluster-range",
+                    )
                 else:
-                    hint = "choose another address: packets to this one would never leave the host"
-                    yield Problem(fact, place, key, hint)
+                    hint = "choose another address: packets to this address would never leave the host"
+                    yield Problem(fact, place, key, hint, code="address-in-cluster-range")
 
 
 def _virtual(cluster: Cluster, member: Member, place: str, key: str) -> Iterator[Problem]:
@@ -120,8 +152,14 @@ def _virtual(cluster: Cluster, member: Member, place: str, key: str) -> Iterator
         for file, text in facts.manifests.items():
             if main_of(text).program in PROGRAMS or member.new not in {a for a, _ in addresses_in(text)}:
                 continue
-            prepared = {a for k in kept_in(text, moves) if k.why == BOTH for a, _ in addresses_in(k.value)}
+            prepared = {a for k in kept_in(text, moves) if k.code == BOTH for a, _ in addresses_in(k.value)}
             if member.new not in prepared:
-                fact = f"{member.new} is already in {name}/{file}: a virtual address, or one of another program"
-                hint = "choose another address, or remove this one from that manifest first. In a list it stands beside the old one"
-                yield Problem(fact, place, key, hint)
+                fact = (
+                    f"{member.new} already appears in {name}/{file}, as a virtual IP or as the address of another "
+                    "program"
+                )
+                hint = (
+                    "choose another address, or remove this address from that manifest first. If it is part of a "
+                    "list, the list must also contain the old address"
+                )
+                yield Problem(fact, place, key, hint, code="address-used-by-pod")

@@ -27,10 +27,14 @@ from etcd_renumber.planning.checks.unit import place_of
 from etcd_renumber.planning.checks.workers import worker_rules
 
 HALF_DONE = {
-    True: "expected in a change that is half done; otherwise these are not the facts of this host. Where the manifest was edited "
-    "and etcd has no leader since, set method: bridge",
-    False: "expected in a change that is half done, or where the manifest was edited while etcd still had the old address "
-    "recorded: this method records the new one; otherwise these are not the facts of this host",
+    True: (
+        "this is expected if a change is partly complete. Otherwise, check that these facts come from this host. If the "
+        "manifest was edited and etcd has had no leader since then, set `method: bridge`"
+    ),
+    False: (
+        "this is expected if a change is partly complete, or if the manifest was edited while the old address was still "
+        "registered in etcd. This method registers the new address. Otherwise, check that these facts come from this host"
+    ),
 }
 RANK = {"error": 0, "warning": 1, "note": 2}
 
@@ -70,26 +74,33 @@ def _authorities(cluster: Cluster) -> Iterator[Problem]:
         print_of = fingerprint(facts.ca_pem)
         if not print_of:
             yield Problem(
-                "this file contains no certificate", place, member.name, "copy /etc/kubernetes/pki/etcd/ca.crt again"
+                "this file contains no certificate",
+                place,
+                member.name,
+                "copy /etc/kubernetes/pki/etcd/ca.crt again",
+                code="ca-file-invalid",
             )
             continue
         seen.setdefault(print_of, member.name)
         if len(seen) > 1:
             first = next(iter(seen.values()))
             yield Problem(
-                f"{member.name} has another etcd CA than {first}",
+                f"the etcd CA of {member.name} differs from the CA of {first}",
                 place,
                 member.name,
-                "check that these facts are of one cluster: its members share their CA",
+                "check that all facts come from the same cluster: its members share one CA",
+                code="etcd-ca-differs",
             )
             seen.pop(print_of)
     if missing and not seen:
         yield Problem(
-            "no host's facts contain etcd's public CA: another cluster with the same names could not be told apart",
+            "the facts contain no etcd CA certificate, so the runbook cannot distinguish this cluster from "
+            "another with the same member names",
             str(cluster.mapping.facts / missing[0] / "pki/etcd/ca.crt"),
             "ca.crt",
-            "copy /etc/kubernetes/pki/etcd/ca.crt of one host there",
+            "copy /etc/kubernetes/pki/etcd/ca.crt from one of the hosts to this path",
             "warning",
+            code="etcd-ca-missing",
         )
 
 
@@ -99,17 +110,19 @@ def _size(cluster: Cluster) -> Iterator[Problem]:
     if tolerance(size)[1] == 0 and METHODS[cluster.mapping.method].keeps_quorum:
         without = silence(NO_WRITES, cluster.election_timeouts)
         yield Problem(
-            f"a cluster of {size} tolerates no failure: it takes no writes for {without} in every move",
+            f"a {size}-member cluster has no fault tolerance: it accepts no writes for {without} during each move",
             cluster.mapping.places.get("members", ""),
             "members",
-            "choose a time with little load; nothing else is different",
+            "schedule the change for a time of low load. The steps are the same as for a larger cluster",
             "warning",
+            code="no-fault-tolerance",
         )
     if all(m.stays for m in cluster.mapping.members):
         yield Problem(
-            "every member keeps its address: there is nothing to do",
+            "every member keeps its address, so there is nothing to do",
             cluster.mapping.places.get("members", ""),
             "members",
+            code="nothing-to-change",
         )
 
 
@@ -129,11 +142,13 @@ def _proof(cluster: Cluster) -> Iterator[Problem]:
         if facts.etcd is not None and not member.stays and not manifests[0].changes and _is_on(facts.etcd, member):
             moved.append(
                 Problem(
-                    f"{member.name} has moved already: its etcd manifest contains no old address and is rendered unchanged",
+                    f"{member.name} has already moved: its etcd manifest contains no old address and is rendered "
+                    "unchanged",
                     str(place_of(facts, manifests[0].file)),
                     member.name,
                     HALF_DONE[METHODS[cluster.mapping.method].needs_quorum],
                     "note",
+                    code="member-already-moved",
                 )
             )
     going = [m for m in cluster.mapping.members if not m.stays]
@@ -153,17 +168,17 @@ def _all_have_moved(cluster: Cluster) -> Iterator[Problem]:
     mapping = cluster.mapping
     place = mapping.places.get("members", "")
     if not METHODS[mapping.method].needs_quorum:
-        fact = "the manifests of all members are on the new addresses already"
+        fact = "the manifests of all members already use the new addresses"
         hint = (
-            "right where they were edited while etcd still had the old addresses recorded: this method records the new ones. "
-            "Where etcd works, old and new are exchanged in the mapping"
+            "this is expected if they were edited while the old addresses were still registered in etcd. This method "
+            "registers the new addresses. If etcd is healthy, `old` and `new` are swapped in the mapping"
         )
-        yield Problem(fact, place, "members", hint, "note")
+        yield Problem(fact, place, "members", hint, "note", code="all-manifests-already-edited")
         return
-    fact = "every member is on its new address already: no etcd manifest names an old one"
+    fact = "every member already uses its new address: no etcd manifest contains an old address"
     hint = (
-        "where etcd works on these addresses, old and new are exchanged in the mapping, or nothing is left to do but the rest of "
-        "a rendered change. Where the manifests were edited and etcd has no leader since, its record still has the old "
-        "addresses: set method: bridge"
+        "if etcd is healthy on these addresses, either `old` and `new` are swapped in the mapping, or you only need "
+        "to finish a change that is already rendered. If the manifests were edited and etcd has had no leader since "
+        "then, the old addresses are still registered in etcd: set `method: bridge`"
     )
-    yield Problem(fact, place, "members", hint)
+    yield Problem(fact, place, "members", hint, code="all-members-already-moved")

@@ -15,22 +15,39 @@ def endpoint_rules(cluster: Cluster) -> Iterator[Problem]:
     place, first = mapping.places.get("endpoint", ""), mapping.members[0]
     if mapping.endpoint != first.name:
         if mapping.endpoint in {m.name for m in mapping.members}:
-            fact, hint = f"{mapping.endpoint} is not the first member", "move its line to the top: the others follow it"
+            code, fact = "endpoint-not-first", f"the endpoint {mapping.endpoint} is not the first member"
+            hint = "move it to the top of `members`: it must move before the others"
         else:
-            names = ", ".join(m.name for m in mapping.members)
-            fact, hint = f"no member is called {mapping.endpoint}", f"name the member; they are {names}"
-        yield Problem(f"endpoint: {fact}", place, "endpoint", hint)
+            code, fact = "endpoint-unknown-member", f"the endpoint {mapping.endpoint} is not the name of a member"
+            hint = f"use one of the members: {', '.join(m.name for m in mapping.members)}"
+        yield Problem(fact, place, "endpoint", hint, code=code)
         return
     if first.stays:
-        fact = f"endpoint: {first.name} keeps its address"
-        yield Problem(fact, place, "endpoint", "remove this key: nothing that calls it has to follow")
+        fact = f"the endpoint {first.name} keeps its address"
+        yield Problem(fact, place, "endpoint", "remove `endpoint`: its clients need no change", code="endpoint-stays")
         return
     if mapping.addresses == "replace":
         fact = (
-            f"not supported: endpoint with addresses: replace. While {first.name} has no address, no kubelet has an API"
+            f"`endpoint` is not supported with `addresses: replace`: while {first.name} has no address, no kubelet "
+            "can reach the API"
         )
-        yield Problem(fact, place, "endpoint", "use addresses: both; or put a load balancer in front of the API first")
+        yield Problem(
+            fact,
+            place,
+            "endpoint",
+            "use `addresses: both`, or put a load balancer in front of the API first",
+            code="endpoint-with-replace",
+        )
     for member in mapping.members:
         if member.stays:
-            fact = f"not supported: endpoint where a member keeps its address. Nothing exchanges the kubeconfigs of {member.name}"
-            yield Problem(fact, place, "endpoint", "put a load balancer in front of the API first")
+            fact = (
+                "`endpoint` is not supported if a member keeps its address: no phase would update the kubeconfigs on "
+                f"{member.name}"
+            )
+            yield Problem(
+                fact,
+                place,
+                "endpoint",
+                "put a load balancer in front of the API first",
+                code="endpoint-with-staying-member",
+            )

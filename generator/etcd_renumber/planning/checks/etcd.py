@@ -44,8 +44,14 @@ def etcd_rules(cluster: Cluster) -> Iterator[Problem]:
         yield from unit_rules(cluster, member, etcd, place)
         yield from url_rules(cluster, member, etcd, place)
         if etcd.name != member.name:
-            hint = "use etcd's own name in the mapping, or correct the facts: this may be the folder of another host"
-            yield Problem(f"--name={etcd.name} in the facts of {member.name}", place, "name", hint)
+            hint = "use the value of --name in the mapping, or check whether these facts come from another host"
+            yield Problem(
+                f"the facts of {member.name} contain an etcd with a different name: --name={etcd.name}",
+                place,
+                "name",
+                hint,
+                code="member-name-mismatch",
+            )
         first = first or etcd
         yield from _equal(first, etcd, place)
         if member.stays:
@@ -65,8 +71,15 @@ def _forgets(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
     """`member update` of 3.5.1 to 3.5.19 does not reach what 3.6 reads. A restore makes all members anew."""
     tag = re.search(r":v?(3\.5\.([1-9]|1[0-9]))\b", etcd.image.partition("@")[0])
     if tag and METHODS[cluster.mapping.method].same_cluster:
-        fact = f"etcd {tag[1]} leaves the old addresses where etcd 3.6 reads them"
-        yield Problem(fact, place, "image", "before etcd 3.6: first 3.5.26 or later on every member", "note")
+        fact = f"etcd {tag[1]} keeps the old addresses in the part of its data that etcd 3.6 reads"
+        yield Problem(
+            fact,
+            place,
+            "image",
+            "before you upgrade to etcd 3.6, upgrade every member to 3.5.26 or later",
+            "note",
+            code="etcd-upgrade-needs-patch",
+        )
 
 
 def _flags(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
@@ -78,22 +91,33 @@ def _flags(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
         if flag is None:
             holds = [str(a) for a, _ in addresses_in(value) if a in known] + [n for n in names if n in value]
             if holds:
-                fact = f"unknown flag --{name}={value}: it contains {holds[0]}"
+                fact = f"the unknown flag --{name}={value} contains {holds[0]}"
                 yield Problem(
-                    fact, place, name, "remove the flag for the change: what it does with an old address is unknown"
+                    fact,
+                    place,
+                    name,
+                    "remove the flag during the change: its effect with an old address is unknown",
+                    code="etcd-flag-unknown-with-host",
                 )
             else:
-                fact = f"unknown flag --{name}: no etcd from 3.3 to 3.7 has it, as far as this tool knows"
-                yield Problem(fact, place, name, "it is kept as it is", "warning")
+                fact = f"the flag --{name} is not in this tool's list of flags for etcd 3.3 to 3.7"
+                yield Problem(fact, place, name, "the flag is left unchanged", "warning", code="etcd-flag-unknown")
         elif flag.kind == "refused" and value != "false":
-            yield Problem(f"--{name}={value}: {flag.why}", place, name, "remove the flag first, then plan again")
-        elif flag.kind == "noted" and value != "false":
             yield Problem(
-                f"--{name}: {flag.why}",
+                f"--{name}={value} is not supported: {flag.why}",
                 place,
                 name,
-                "the gate checks connections in both directions all the same",
+                "remove the flag, then run plan again",
+                code="etcd-flag-unsupported",
+            )
+        elif flag.kind == "noted" and value != "false":
+            yield Problem(
+                f"--{name} is set: {flag.why}",
+                place,
+                name,
+                "the health check still tests the connections in both directions",
                 "note",
+                code="peer-san-check-skipped",
             )
 
 
@@ -104,22 +128,38 @@ def _minor(etcd: Etcd, in_words: set[str], place: str) -> Iterator[Problem]:
         why = out_of_place(name, minor)
         if why and name in in_words:
             other = instead_of(name, minor)
-            hint = f"{f'use {other}' if other else 'remove it'}; or correct the image's tag, {etcd.image}"
-            yield Problem(f"--{name}: {why}, and the image is {minor}: it does not start with it", place, name, hint)
+            hint = f"{f'use {other} instead' if other else 'remove the flag'}, or correct the tag of the image {etcd.image}"
+            yield Problem(
+                f"etcd {minor} (the image's version) does not start with --{name}: {why}",
+                place,
+                name,
+                hint,
+                code="etcd-flag-wrong-version",
+            )
         elif why:
-            fact = f"ETCD_{name.upper().replace('-', '_')}: {why}, and the image is {minor}"
-            yield Problem(fact, place, name, "etcd of this minor version logs a warning and ignores it", "warning")
+            fact = f"etcd {minor} (the image's version) does not use ETCD_{name.upper().replace('-', '_')}: {why}"
+            yield Problem(
+                fact,
+                place,
+                name,
+                "this etcd version logs a warning and ignores the variable",
+                "warning",
+                code="etcd-variable-wrong-version",
+            )
 
 
 def _no_minor(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
     """With etcd down the tag alone says which tools are right; a method that keeps the quorum asks the etcd that runs."""
     if etcd.unit or minor_of_image(etcd.image) or METHODS[cluster.mapping.method].keeps_quorum:
         return
-    fact = f"the tag of the image {etcd.image} names no version: while etcd is down, only the image itself has the right tools"
-    hint = (
-        "keep the image on the host, or write the version into its tag (a digest may follow it); else preflight refuses"
+    fact = (
+        f"the tag of the image {etcd.image} contains no version, so while etcd is stopped only the image itself can "
+        "provide matching tools"
     )
-    yield Problem(fact, place, "image", hint, "warning")
+    hint = (
+        "keep the image on the host, or put the version in its tag (a digest may follow). Otherwise `preflight` fails"
+    )
+    yield Problem(fact, place, "image", hint, "warning", code="image-version-unknown")
 
 
 def _allowed_names(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
@@ -130,17 +170,27 @@ def _allowed_names(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem
         listed = [a for a, _ in addresses_in(value)]
         held = [a for a in listed if a in going and going[a] not in listed]
         if held and cluster.mapping.certificates == "narrow":
-            fact = f"--{flag}={value}: certificates: narrow takes {held[0]} out of the certificates, and etcd would refuse them"
-            hint = f"write {going[held[0]]} beside it, on every host, and fetch the facts again; or remove `certificates: narrow`"
-            yield Problem(fact, place, flag, hint)
+            fact = (
+                f"`certificates: narrow` removes {held[0]} from the certificates, and etcd would then reject them "
+                f"because of --{flag}={value}"
+            )
+            hint = (
+                f"add {going[held[0]]} to the flag on every host and collect the facts again, or remove "
+                "`certificates: narrow`"
+            )
+            yield Problem(fact, place, flag, hint, code="narrow-removes-allowed-name")
         if value and flag.startswith("client"):
             name = value.split(",")[0].strip()
-            fact = f"--{flag}={value}: etcd answers no other client, and the runbook asks with etcd's own certificates"
-            hint = (
-                f"see on the host that they have that name, else preflight ends with 3: openssl x509 -noout "
-                f"-check{'ip' if addresses_in(name) else 'host'} {name} -in {etcd.peer_cert_file}; the same for {etcd.cert_file}"
+            fact = (
+                f"--{flag}={value} makes etcd reject clients with other names, and the runbook connects with etcd's "
+                "own certificates"
             )
-            yield Problem(fact, place, flag, hint, "warning")
+            hint = (
+                "check on the host that these certificates contain the name, or `preflight` exits with status 3. Run "
+                f"`openssl x509 -noout -check{'ip' if addresses_in(name) else 'host'} {name} -in "
+                f"{etcd.peer_cert_file}`, then the same for {etcd.cert_file}"
+            )
+            yield Problem(fact, place, flag, hint, "warning", code="client-name-restricted")
 
 
 def _twice(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
@@ -149,24 +199,45 @@ def _twice(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
     for name in sorted(names):
         variable = f"ETCD_{name.upper().replace('-', '_')}"
         starts = minor in ("", "3.3")
-        fact = f"--{name} and {variable} are both set: {'from 3.4 on ' if starts else ''}etcd does not start with it"
-        yield Problem(fact, place, name, f"remove {variable}", "warning" if starts else "error")
+        fact = (
+            f"--{name} and {variable} are both set, which prevents etcd {'3.4 and later ' if starts else ''}from "
+            "starting"
+        )
+        yield Problem(
+            fact, place, name, f"remove {variable}", "warning" if starts else "error", code="etcd-flag-and-variable"
+        )
 
 
 def _equal(first: Etcd, etcd: Etcd, place: str) -> Iterator[Problem]:
-    hint = "make it the same on all hosts of the cluster"
+    hint = "use the same value on all hosts of the cluster"
     for what, one, other in (
         ("peer port", first.peer_port, etcd.peer_port),
         ("client port", first.client_port, etcd.client_port),
         *((f"--{f}", first.flags.get(f, ""), etcd.flags.get(f, "")) for f in EQUAL),
     ):
         if one != other:
-            yield Problem(f"{_has(etcd, what, other)}, {_has(first, what, one)}", place, what.lstrip("-"), hint)
+            yield Problem(
+                f"{_has(etcd, what, other)}, but {_has(first, what, one)}",
+                place,
+                what.lstrip("-"),
+                hint,
+                code="etcd-setting-differs",
+            )
     what = "--initial-cluster-token"
     mine, theirs = etcd.flags.get("initial-cluster-token", ""), first.flags.get("initial-cluster-token", "")
     if mine != theirs:
-        hint = "etcd with data does not read it; make it the same everywhere with the next change of the manifests"
-        yield Problem(f"{_has(etcd, what, mine)}, {_has(first, what, theirs)}", place, what.lstrip("-"), hint, "note")
+        hint = (
+            "etcd ignores this flag once it has data. Make it the same on all hosts the next time you edit the "
+            "manifests"
+        )
+        yield Problem(
+            f"{_has(etcd, what, mine)}, but {_has(first, what, theirs)}",
+            place,
+            what.lstrip("-"),
+            hint,
+            "note",
+            code="cluster-token-differs",
+        )
 
 
 def _has(etcd: Etcd, what: str, value: object) -> str:
@@ -180,7 +251,15 @@ def _stays(cluster: Cluster, facts: Facts) -> Iterator[Problem]:
         for word in words_of(container_of(text)):
             held = [str(a) for a, _ in addresses_in(word) if a in going]
             if held and not word.startswith("--initial-cluster="):
-                fact = f"{facts.member} keeps its address, but its {file} names the old address {held[0]}: {word.split('=')[0]}"
+                fact = (
+                    f"{facts.member} keeps its address, but its {file} contains the old address {held[0]} in "
+                    f"{word.split('=')[0]}"
+                )
                 yield Problem(
-                    fact, str(facts.folder / "manifests" / file), file, "change it by hand after this change", "warning"
+                    fact,
+                    str(facts.folder / "manifests" / file),
+                    file,
+                    "update it manually after this change",
+                    "warning",
+                    code="staying-member-has-old-address",
                 )

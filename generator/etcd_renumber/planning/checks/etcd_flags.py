@@ -71,33 +71,33 @@ GATES = {
     "experimental-txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
 }
 OTHER_EXPERIMENTAL = "experimental-enable-v2v3 experimental-backend-bbolt-freelist-type"
-DISCOVERY = "discovery finds the members at a first start; the plan must name them"
+DISCOVERY = "discovery finds the members at the first start, but the plan needs an explicit list"
 OF_DISCOVERY = (
     "discovery-cacert discovery-cert discovery-dial-timeout discovery-insecure-skip-tls-verify"
     " discovery-insecure-transport discovery-keepalive-time discovery-keepalive-timeout discovery-key"
     " discovery-password discovery-request-timeout discovery-user"
 )
 REFUSED = {
-    "force-new-cluster": "it removes all other members at every start",
-    "config-file": "with it etcd reads no other flag, so the manifest does not say what runs",
+    "force-new-cluster": "it removes all other members each time etcd starts",
+    "config-file": "it makes etcd ignore all other flags, so the manifest does not show its configuration",
     "discovery": DISCOVERY,
-    "discovery-srv": "members are named in DNS: change their addresses there",
-    "discovery-srv-name": "members are named in DNS: change their addresses there",
+    "discovery-srv": "the members are listed in DNS, so their addresses must be changed there",
+    "discovery-srv-name": "the members are listed in DNS, so their addresses must be changed there",
     "discovery-fallback": DISCOVERY,
     "discovery-proxy": DISCOVERY,
     "discovery-token": DISCOVERY,
     "discovery-endpoints": DISCOVERY,
-    **dict.fromkeys(OF_DISCOVERY.split(), "it belongs to discovery-endpoints"),
-    "auto-tls": "etcd makes its own certificates: no address can be added to them, and no CA can verify them",
-    "peer-auto-tls": "etcd makes its own certificates: no address can be added to them, and no CA can verify them",
-    "peer-client-cert-file": "from 3.5 on peers identify themselves with it, and the runbook uses the peer certificate",
-    "peer-client-key-file": "it belongs to peer-client-cert-file",
-    "client-cert-file": "the runbook uses the server certificate",
-    "client-key-file": "it belongs to client-cert-file",
-    "ca-file": "it is the old name of trusted-ca-file, which the runbook reads",
-    "peer-ca-file": "it is the old name of peer-trusted-ca-file, which the runbook reads",
+    **dict.fromkeys(OF_DISCOVERY.split(), "it is used with --discovery-endpoints, which is not supported"),
+    "auto-tls": "etcd generates its own certificates, so no address can be added to them and no CA can verify them",
+    "peer-auto-tls": "etcd generates its own certificates, so no address can be added to them and no CA can verify them",
+    "peer-client-cert-file": "peers of etcd 3.5 and later authenticate with it, but the runbook uses --peer-cert-file",
+    "peer-client-key-file": "it is used with --peer-client-cert-file, which is not supported",
+    "client-cert-file": "the runbook uses the server certificate (--cert-file) instead",
+    "client-key-file": "it is used with --client-cert-file, which is not supported",
+    "ca-file": "it is the old name of --trusted-ca-file, and the runbook reads only the new name",
+    "peer-ca-file": "it is the old name of --peer-trusted-ca-file, and the runbook reads only the new name",
 }
-SKIP = "the server does not compare a caller's address with its certificate: a wrong source address is not detected"
+SKIP = "etcd does not compare a peer's address with its certificate, so it does not detect a wrong source address"
 
 # First and last minor of those that are not in all of them.
 LIFE = {
@@ -173,8 +173,8 @@ def out_of_place(name: str, minor: str) -> str:
     if not flag or number not in MINORS or flag.first <= number <= flag.last:
         return ""
     if number < flag.first:
-        return f"etcd has it from 3.{flag.first} on"
-    return f"etcd has it up to 3.{flag.last}"
+        return f"the flag was added in etcd 3.{flag.first}"
+    return f"the flag was removed after etcd 3.{flag.last}"
 
 
 def instead_of(name: str, minor: str) -> str:

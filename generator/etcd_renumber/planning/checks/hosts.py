@@ -28,12 +28,27 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
     for key in ("kubelet", "etcd"):
         minors = {".".join(said.split(".")[:2]): m.name for m, about in hosts if (said := getattr(about, key))}
         if len(minors) > 1:
-            fact = f"{key}s of different versions: {', '.join(f'{minor} on {name}' for minor, name in minors.items())}"
-            yield Problem(fact, "", key, "end the upgrade first, or see that it is meant so", "warning")
+            fact = (
+                f"the hosts run different versions of {key}: "
+                f"{', '.join(f'{minor} on {name}' for minor, name in minors.items())}"
+            )
+            yield Problem(
+                fact,
+                "",
+                key,
+                "finish the upgrade first, or confirm that the difference is intended",
+                "warning",
+                code="versions-differ",
+            )
     if strangers := {name for _, about in hosts for name, _ in about.members} - cluster.facts.keys():
-        fact = f"etcd has members that the mapping lacks: {', '.join(sorted(strangers))}"
-        hint = "add them, with `stays: true` where one keeps its address; remove from etcd one that is gone for good"
-        yield Problem(fact, cluster.mapping.places.get("members", ""), "members", hint, "warning")
+        fact = f"etcd has members that are not in the mapping: {', '.join(sorted(strangers))}"
+        hint = (
+            "add them to the mapping, with `stays: true` if they keep their address. If a member is permanently "
+            "gone, remove it from etcd"
+        )
+        yield Problem(
+            fact, cluster.mapping.places.get("members", ""), "members", hint, "warning", code="member-not-in-mapping"
+        )
 
 
 def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
@@ -42,11 +57,22 @@ def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) ->
     local = [(m, server) for m, server in calls if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES]
     if local and not cluster.mapping.workers:
         member, server = local[0]
-        fact = f"kubelet of {member.name} calls {server}: workers may each have a balancer that lists the old addresses"
-        hint = (
-            "add the new addresses there before an old one goes. Name them under `workers:`, and their `move` checks it"
+        fact = (
+            f"kubelet on {member.name} connects to {server}, so each worker may have a local load balancer that lists "
+            "the old addresses"
         )
-        yield Problem(fact, str(cluster.facts[member.name].folder / "host.txt"), "workers", hint, "warning")
+        hint = (
+            "add the new addresses to those load balancers before an old address is removed. If you list the workers "
+            "under `workers:`, their `move` phase checks this"
+        )
+        yield Problem(
+            fact,
+            str(cluster.facts[member.name].folder / "host.txt"),
+            "workers",
+            hint,
+            "warning",
+            code="local-load-balancer",
+        )
 
 
 def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
@@ -55,9 +81,14 @@ def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) ->
     others = {m.old: m.name for m in mapping.members if not m.stays and m.name not in (name, mapping.endpoint)}
     for file, server in about.servers:
         if (address := url_of(server).address) in others:
-            hint = f"where that is the controlPlaneEndpoint, write `endpoint: {others[address]}` into the mapping"
+            hint = f"if this address is the controlPlaneEndpoint, add `endpoint: {others[address]}` to the mapping"
             yield Problem(
-                f"{file} of {name} calls {address}, the old address of another member", place, name, hint, "warning"
+                f"{file} on {name} points to {address}, the old address of another member",
+                place,
+                name,
+                hint,
+                "warning",
+                code="kubeconfig-uses-other-member",
             )
     if member.stays:
         return
@@ -65,13 +96,30 @@ def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) ->
     known |= {a for api in mapping.apiservers or () for a in (api.address, *api.calls_from)}
     known |= {interface.ip for f in cluster.facts.values() if f.about for interface, _ in f.about.addresses}
     if callers := [str(a) for a in about.callers if a not in known and not a.is_loopback]:
-        fact = f"etcd of {name} has clients that the mapping lacks: {', '.join(callers[:10])}"
-        yield Problem(fact, place, name, f"give them {member.new} beside {member.old}, before its move", "warning")
+        fact = f"etcd on {name} has clients that are not in the mapping: {', '.join(callers[:10])}"
+        yield Problem(
+            fact,
+            place,
+            name,
+            f"configure these clients with both {member.old} and {member.new} before this member moves",
+            "warning",
+            code="unknown-etcd-clients",
+        )
     targets = ssh_targets(member.ssh, str(member.old), str(member.new))
     if about.reached == str(member.old) and len(targets) == 1 and not member.old_stays:
         user = "".join(targets[0].rpartition("@")[:2])
-        hint = f"run.sh would lose the host, unless that name follows: write `ssh: [{targets[0]}, {user}{member.new}]`"
-        yield Problem(f"ssh to {targets[0]} arrives at {member.old}, which goes", place, name, hint, "warning")
+        hint = (
+            f"run.sh will lose access to the host unless that name is updated. Write `ssh: [{targets[0]}, "
+            f"{user}{member.new}]`"
+        )
+        yield Problem(
+            f"SSH to {targets[0]} connects to {member.old}, which will be removed",
+            place,
+            name,
+            hint,
+            "warning",
+            code="ssh-uses-old-address",
+        )
 
 
 def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
@@ -83,43 +131,91 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
             continue
         recorded = {address for address, _ in addresses_in(etcd.flags.get("initial-advertise-peer-urls", ""))}
         if not there & {member.old, member.new}:
-            fact = f"{member.name} has neither {member.old} nor {member.new}, but {', '.join(sorted(map(str, there)))}"
-            hint = "correct its addresses in the mapping, or `ssh:`, if another host has answered"
-            yield Problem(fact, cluster.mapping.places.get("members", ""), member.name, hint)
+            fact = (
+                f"{member.name} has neither {member.old} nor {member.new}. Its addresses are "
+                f"{', '.join(sorted(map(str, there)))}"
+            )
+            hint = "correct its addresses in the mapping, or correct `ssh:` if the facts came from the wrong host"
+            yield Problem(
+                fact, cluster.mapping.places.get("members", ""), member.name, hint, code="host-address-mismatch"
+            )
         elif member.old not in there and member.old in recorded:
             down.append(member.name)
     if down and method.needs_quorum:
-        fact = f"the old address is gone from {', '.join(down)}, and etcd there still has it"
-        hint = "method: bridge: its first line lets the old addresses work again"
-        yield Problem(fact, cluster.mapping.places.get("method", ""), "method", hint, "warning")
+        fact = f"the old address is no longer configured on {', '.join(down)}, but etcd there still uses it"
+        hint = "use `method: bridge`. Its first step makes the old addresses work again"
+        yield Problem(
+            fact,
+            cluster.mapping.places.get("method", ""),
+            "method",
+            hint,
+            "warning",
+            code="old-address-already-removed",
+        )
     elif not down and method.begins_down and len(hosts) == len(cluster.mapping.members):
         fact = "every host still has its old address"
-        hint = "method: rolling, which keeps the cluster up"
-        yield Problem(fact, cluster.mapping.places.get("method", ""), "method", hint, "warning")
+        hint = "use `method: rolling`, which keeps the cluster available"
+        yield Problem(
+            fact, cluster.mapping.places.get("method", ""), "method", hint, "warning", code="bridge-not-needed"
+        )
 
 
 def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
     name = member.name
     if about.collected and datetime.now(timezone.utc) - about.collected > FRESH:
-        fact = f"the facts of {name} are of {about.collected:%Y-%m-%d %H:%M} UTC"
-        yield Problem(fact, place, name, "collect them again: `preflight` refuses what has changed since", "warning")
+        fact = (
+            f"the facts of {name} are more than a day old: they were collected on {about.collected:%Y-%m-%d %H:%M} UTC"
+        )
+        yield Problem(
+            fact,
+            place,
+            name,
+            "collect them again: `preflight` fails if the host has changed since then",
+            "warning",
+            code="facts-outdated",
+        )
     for interface, is_leased in about.addresses:
         if is_leased and interface.ip in (member.old, member.new):
-            fact = f"{interface.ip} of {name} is leased by DHCP"
-            yield Problem(fact, place, name, "reserve it there, or set it on the host: a lease can end", "warning")
+            fact = f"{interface.ip} on {name} is a DHCP lease"
+            yield Problem(
+                fact,
+                place,
+                name,
+                "reserve the address on the DHCP server or configure it statically, because a lease can expire",
+                "warning",
+                code="address-from-dhcp",
+            )
     if about.free and about.free < 2 * about.data + SPARE:
-        fact = f"{name} has {about.free // 1024} MiB free in /var/lib, and a database of {about.data // 1024} MiB"
-        yield Problem(fact, place, name, "make room for a snapshot and copies of the files", "warning")
+        fact = (
+            f"{name} has only {about.free // 1024} MiB free in /var/lib, and its database uses {about.data // 1024} MiB"
+        )
+        yield Problem(
+            fact, place, name, "free up space for a snapshot and the file backups", "warning", code="low-disk-space"
+        )
     if member.stays:
         return
     if str(member.old) in about.resolves.split() and not cluster.mapping.hosts_file:
-        fact = f"the name of {name} leads to {member.old} there"
-        hint = "in /etc/hosts: `hosts_file: true` in the mapping, else correct it in DNS"
-        yield Problem(fact, place, name, hint, "note")
+        fact = f"on {name}, the host's own name resolves to {member.old}"
+        hint = "if the name is in /etc/hosts, set `hosts_file: true` in the mapping. Otherwise, update DNS"
+        yield Problem(fact, place, name, hint, "note", code="host-name-resolves-to-old-address")
     for address, file in about.networks:
         if address == str(member.old) and not member.old_stays:
-            fact = f"{file} of {name} brings {member.old} back at the next boot"
-            yield Problem(fact, place, name, f"write {member.new} there when the old address goes", "note")
+            fact = f"{file} on {name} will restore {member.old} at the next boot"
+            yield Problem(
+                fact,
+                place,
+                name,
+                f"write {member.new} into that file when you remove the old address",
+                "note",
+                code="old-address-in-network-config",
+            )
     if not about.has_ca_key:
-        fact = f"the key of etcd's CA is not on {name}"
-        yield Problem(fact, place, name, "`prepare` asks for certificates that you sign where it is", "note")
+        fact = f"the etcd CA key is not on {name}"
+        yield Problem(
+            fact,
+            place,
+            name,
+            "`prepare` writes certificate requests. Sign them on the machine that has the key",
+            "note",
+            code="ca-key-not-on-host",
+        )

@@ -44,16 +44,21 @@ def _ranges(cluster: Cluster) -> Iterator[Problem]:
     for (name, text, is_proxied), places in found.items():
         lost = outside[name, text, is_proxied]
         old, new = next(iter(lost.items()))
-        fact = f"{name} has {text}, which holds {old} and not {new}, in {where(places)}"
-        hint = f"add {','.join(map(str, lost.values()))} to it on every host, or their range, and fetch the facts again"
+        fact = f"{name} in {where(places)} contains the range {text}, which includes {old} but not {new}"
+        hint = (
+            f"add {','.join(map(str, lost.values()))} or their range to this setting on every host, then collect the "
+            "facts again"
+        )
+        code = "range-misses-new-address"
         if is_proxied:
-            hint += ". Else these processes call the hosts by way of the proxy as soon as those have moved"
+            code = "no-proxy-misses-new-address"
+            hint += ". Otherwise these processes connect to the new addresses through the proxy"
         elif name.lower() != "no_proxy":
-            hint = f"see what it decides. Where it must hold the hosts: {hint}"
+            hint = f"check what this setting controls. If it must include the hosts, {hint}"
         host, file, _ = places[0]
         place = cluster.mapping.facts / host / "manifests" / file
         place = place_of(cluster.facts[host], file) if host in cluster.facts else place
-        yield Problem(fact, str(place), name.lstrip("-"), hint, "error" if is_proxied else "warning")
+        yield Problem(fact, str(place), name.lstrip("-"), hint, "error" if is_proxied else "warning", code=code)
 
 
 def _processes(facts: Facts) -> Iterator[tuple[str, dict[str, str]]]:
@@ -110,12 +115,13 @@ def _virtual_addresses(cluster: Cluster) -> Iterator[Problem]:
                 found.setdefault(address, []).append((host, file, 0))
                 first.setdefault(address, place)
     for address, places in found.items():
-        fact = f"{address}, a virtual address in {where(places)}, is near the old addresses: does it stay reachable?"
+        fact = f"the virtual IP {address} in {where(places)} seems to be in the old network and may become unreachable"
         hint = (
-            "announced by ARP it needs a host in its own network. If it goes with the old addresses, first give the API a name or "
-            "an address that stays, in its certificates and in the kubeconfigs of all hosts, workers too"
+            "a virtual IP that is announced by ARP needs a host in its own network. If it will disappear with the "
+            "old addresses, first give the API a DNS name or an address that stays. Add that to the API certificates "
+            "and to the kubeconfigs of all hosts, including workers"
         )
-        yield Problem(fact, first[address], "", hint, "warning")
+        yield Problem(fact, first[address], "", hint, "warning", code="virtual-ip-in-old-network")
 
 
 def _announced(facts: Facts) -> Iterator[tuple[Address, str, str]]:

@@ -38,10 +38,15 @@ def _missing(cluster: Cluster) -> Iterator[Problem]:
         missing = sorted(set().union(*pods.values()) - own - {"etcd"})
         if missing:
             others = [name for name, there in pods.items() if there & set(missing)]
-            fact = f"the facts of {host} have no {', '.join(missing)}, those of {', '.join(others)} do"
-            hint = "right where this host runs none. Else fetch its manifests again: preflight refuses a host that has a file more"
+            fact = f"the facts of {host} do not contain {', '.join(missing)}, unlike the facts of {', '.join(others)}"
+            hint = (
+                "ignore this if the host does not run these pods. Otherwise, collect its manifests again: "
+                "`preflight` fails if the host has a manifest that is not in the facts"
+            )
             severity: Severity = "warning" if set(missing) & set(PROGRAMS) else "note"
-            yield Problem(fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity)
+            yield Problem(
+                fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity, code="pod-missing-on-host"
+            )
 
 
 def _passwords(cluster: Cluster) -> Iterator[Problem]:
@@ -51,9 +56,11 @@ def _passwords(cluster: Cluster) -> Iterator[Problem]:
             env = [pair for container in containers_of(text) for pair in variables_of(container).items()]
             found = [name for name, value in env if value and SECRET.search(name)]
             if found := found + ["a URL"] * bool(IN_A_URL.search(text)):
-                fact = f"{file} of {host} seems to hold a password, in {', '.join(found)}"
-                hint = "the change folder holds this manifest: do not attach it to a ticket that others can read"
-                yield Problem(fact, str(facts.folder / "manifests" / file), file, hint, "warning")
+                fact = f"{file} of {host} seems to contain a password in {', '.join(found)}"
+                hint = "the change folder contains this manifest, so do not attach it to a ticket that others can read"
+                yield Problem(
+                    fact, str(facts.folder / "manifests" / file), file, hint, "warning", code="password-in-manifest"
+                )
 
 
 def _kind(file: str, text: str) -> str:
@@ -69,9 +76,16 @@ def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
         return
     for file, text in facts.manifests.items():
         if main_of(text).program == API and program_flags(text).get("advertise-address") == str(member.new):
-            fact = f"kube-apiserver of {member.name} is on {member.new} already, and its etcd on {member.old}"
-            hint = "where the host has its new address alone, etcd cannot start there: use method: bridge"
-            yield Problem(fact, str(facts.folder / "manifests" / file), "advertise-address", hint, "warning")
+            fact = f"kube-apiserver on {member.name} already uses {member.new}, but etcd still uses {member.old}"
+            hint = "if the host has only its new address, etcd cannot start there: use `method: bridge`"
+            yield Problem(
+                fact,
+                str(facts.folder / "manifests" / file),
+                "advertise-address",
+                hint,
+                "warning",
+                code="apiserver-moved-before-etcd",
+            )
 
 
 def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:
@@ -81,15 +95,31 @@ def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:
     for file in (f for f, program in programs.items() if program == API):
         missing = [f"--{flag}" for flag in SERVING if not program_flags(facts.manifests[file]).get(flag)]
         if missing:
-            fact = f"kube-apiserver of {facts.member} has no {', '.join(missing)}: its serving certificate is not found"
-            hint = "no phase puts the new address into it: issue it with both addresses by hand, before the move of this host"
-            yield Problem(fact, str(folder / file), missing[0].lstrip("-"), hint, "warning")
+            fact = (
+                f"kube-apiserver on {facts.member} has no {', '.join(missing)}, so its serving certificate cannot be "
+                "found"
+            )
+            hint = (
+                "no phase adds the new address to this certificate. Reissue it manually with both addresses before "
+                "this host moves"
+            )
+            yield Problem(
+                fact,
+                str(folder / file),
+                missing[0].lstrip("-"),
+                hint,
+                "warning",
+                code="apiserver-certificate-not-found",
+            )
     if API not in programs.values():
         named = [f for f, text in facts.manifests.items() if re.search(rf"\b{API}\b", text)]
         if named:
-            fact = f"{named[0]} of {facts.member} names kube-apiserver, and no container that starts it is found"
-            hint = "its certificate is not widened and its health is not asked: make kube-apiserver the command, with its flags"
-            yield Problem(fact, str(folder / named[0]), API, hint, "warning")
+            fact = f"{named[0]} of {facts.member} mentions kube-apiserver, but no container that starts it was found"
+            hint = (
+                "make kube-apiserver the container's command, with its flags. Otherwise the new address is not added "
+                "to its certificate, and its health is not checked"
+            )
+            yield Problem(fact, str(folder / named[0]), API, hint, "warning", code="apiserver-container-not-found")
 
 
 def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
@@ -104,17 +134,23 @@ def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
         if not held:
             continue
         is_vrrp = re.search("keepalived|vrrp", text, re.IGNORECASE)
-        fact = f"{file} of {member.name} names {held[0]}, the old address of another member"
+        code = "vrrp-lists-old-address" if is_vrrp else "pod-lists-old-address"
+        fact = f"{file} of {member.name} contains {held[0]}, the old address of another member"
         hint = (
-            "write the new address of every member beside its old one, in the same list, on every host, and fetch the facts again. "
-            "Such a list stays as it is, and the old ones are removed after the last line. "
+            "on every host, add the new address of each member to the list that has its old address, then collect "
+            "the facts again. Such a list is left unchanged; remove the old addresses after the last step. "
         )
         hint += (
-            "Else each host would lose its peers for a while, and two would hold the virtual address"
+            "Otherwise each host would lose its peers for a while, and two hosts would claim the virtual IP"
             if is_vrrp
-            else "Else it is exchanged at once on each host: right only where the other end answers on both addresses"
+            else (
+                "Otherwise the whole list is rewritten when this host moves, which works only if the other hosts are "
+                "reachable on both addresses"
+            )
         )
-        yield Problem(fact, str(facts.folder / "manifests" / file), file, hint, "error" if is_vrrp else "warning")
+        yield Problem(
+            fact, str(facts.folder / "manifests" / file), file, hint, "error" if is_vrrp else "warning", code=code
+        )
 
 
 def _etcd_servers(cluster: Cluster) -> Iterator[Problem]:
@@ -131,21 +167,27 @@ def _etcd_servers(cluster: Cluster) -> Iterator[Problem]:
             for text_of_it in urls:
                 called = url_of(text_of_it)
                 if called.address not in known and not is_loopback(called.host):
-                    fact = f"kube-apiserver of {member.name} calls {text_of_it}, which is no member of the mapping"
-                    hint = "it stays, and no gate looks at it: see that it leads to a member on its old and on its new address"
-                    yield Problem(fact, place, "etcd-servers", hint, "warning")
+                    fact = f"kube-apiserver on {member.name} connects to {text_of_it}, which is not a member in the mapping"
+                    hint = (
+                        "this URL is not changed, and no health check tests it. Make sure that it reaches a member "
+                        "both before and after that member moves"
+                    )
+                    yield Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-server-not-member")
             if not member.stays and _calls_others_only(urls, cluster, member):
                 yield _of_others_only(urls, cluster, member, place)
             elif not member.stays and len([u for u in urls if url_of(u).address in known]) > 1:
                 several.append(member.name)
     if several:
-        fact = f"kube-apiserver of {', '.join(several)} has several members in --etcd-servers"
+        fact = f"kube-apiserver on {', '.join(several)} has several members in --etcd-servers"
         hint = (
-            "expected: all of them are exchanged in the host's own move. Until the others have moved too it works with those "
-            "that listen on their new address already, at first with its own alone. An apiserver on a host without a member, if "
-            "there is one, calls the same addresses: nothing here changes it"
+            "this is expected. The whole list is rewritten when the host moves. Until the other members have moved, "
+            "kube-apiserver uses those that already listen on their new address, at first only the local one. If a "
+            "host without a member also runs kube-apiserver, it uses the same addresses, and this change does not "
+            "update it"
         )
-        yield Problem(fact, str(cluster.mapping.facts), "etcd-servers", hint, "note")
+        yield Problem(
+            fact, str(cluster.mapping.facts), "etcd-servers", hint, "note", code="etcd-servers-several-members"
+        )
 
 
 def _calls_others_only(urls: list[str], cluster: Cluster, member: Member) -> bool:
@@ -157,13 +199,13 @@ def _calls_others_only(urls: list[str], cluster: Cluster, member: Member) -> boo
 def _of_others_only(urls: list[str], cluster: Cluster, member: Member, place: str) -> Problem:
     etcd = cluster.facts[member.name].etcd
     own = url(member.old, etcd.client_port if etcd else 2379)
-    fact = f"kube-apiserver of {member.name} calls etcd of other hosts only: {','.join(urls)}"
+    fact = f"kube-apiserver on {member.name} connects only to etcd on other hosts: {','.join(urls)}"
     hint = (
-        "its list is exchanged in the move of its own host, and each member listens on its new address from its own move on: "
-        f"between the two this API may have no etcd, and its move may end with exit 5. Write its own etcd into the list too, "
-        f"{own}, and fetch the facts again"
+        f"add the local member, {own}, to the list and collect the facts again. The list is rewritten when this host "
+        "moves, but each member listens on its new address only after its own move. In between, this kube-apiserver "
+        "may have no etcd, and `move` may exit with status 5"
     )
-    return Problem(fact, place, "etcd-servers", hint, "warning")
+    return Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-servers-only-remote")
 
 
 def _sni_certificates(cluster: Cluster) -> Iterator[Problem]:
@@ -177,9 +219,12 @@ def _sni_certificates(cluster: Cluster) -> Iterator[Problem]:
         )
     ]
     if names:
-        fact = f"kube-apiserver of {', '.join(names)} has --tls-sni-cert-key: no phase looks at those certificates"
+        fact = f"kube-apiserver on {', '.join(names)} has --tls-sni-cert-key, and no phase checks those certificates"
         hint = (
-            "an old address in the flag's names is exchanged, and the certificate stays as it is. If one is for clients that call "
-            "the API by a host's address, have it issued with the old and the new address before the move of that host"
+            "an old address among the flag's names is rewritten, but the certificate is not changed. If clients use "
+            "such a certificate to connect to the API by a host's address, reissue it with the old and the new "
+            "address before that host moves"
         )
-        yield Problem(fact, str(cluster.mapping.facts), "tls-sni-cert-key", hint, "note")
+        yield Problem(
+            fact, str(cluster.mapping.facts), "tls-sni-cert-key", hint, "note", code="sni-certificates-not-checked"
+        )

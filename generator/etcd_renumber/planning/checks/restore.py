@@ -8,7 +8,10 @@ from etcd_renumber.manifests.container import process
 from etcd_renumber.model.change import Cluster, Problem
 
 PODS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
-HINT = "not supported: restore by hand. Where a majority has its data, method: rolling or bridge loses nothing"
+HINT = (
+    "this is not supported, so restore manually. If a majority of the members still has its data, use `method: "
+    "rolling` or `method: bridge`, which lose no data"
+)
 
 
 def restore_rules(cluster: Cluster) -> Iterator[Problem]:
@@ -16,10 +19,11 @@ def restore_rules(cluster: Cluster) -> Iterator[Problem]:
     for name, facts in cluster.facts.items():
         if facts.etcd and facts.etcd.wal_dir:
             yield Problem(
-                f"{name}: --wal-dir is {facts.etcd.wal_dir}, and restore exchanges the data folder alone",
+                f"{name} has --wal-dir={facts.etcd.wal_dir}, but `restore` replaces only the data directory",
                 "",
                 "method",
                 HINT,
+                code="restore-with-wal-dir",
             )
         for file, text in facts.manifests.items():
             program = process(text)
@@ -27,8 +31,10 @@ def restore_rules(cluster: Cluster) -> Iterator[Problem]:
                 file.removesuffix(".yaml") in PODS and program.argv
             ):
                 yield Problem(
-                    f"{name}: {file} runs {program.name}, and restore knows it by kubeadm's name and command alone",
+                    f"{file} on {name} runs {program.name}, but `restore` recognizes this pod only by kubeadm's "
+                    "file name and command",
                     "",
                     "method",
                     HINT,
+                    code="restore-nonstandard-pod",
                 )

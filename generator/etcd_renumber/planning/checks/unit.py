@@ -10,7 +10,7 @@ from etcd_renumber.model.addresses import addresses_in, is_loopback, url_of
 from etcd_renumber.model.change import Cluster, Facts, Member, Problem
 from etcd_renumber.model.etcd_on_host import Etcd
 
-API_UNITS = "kube-apiserver as a unit of systemd, kubeconfigs in other folders than /etc/kubernetes"
+API_UNITS = "kube-apiserver as a systemd service, kubeconfigs outside /etc/kubernetes"
 
 
 def unit_rules(cluster: Cluster, member: Member, etcd: Etcd, place: str) -> Iterator[Problem]:
@@ -19,21 +19,43 @@ def unit_rules(cluster: Cluster, member: Member, etcd: Etcd, place: str) -> Iter
     if unit is None:
         return
     if not METHODS[mapping.method].same_cluster:
-        hint = "use bridge, which loses nothing, while a majority has its data"
+        hint = "if a majority of the members still has its data, use `method: bridge`, which loses no data"
         yield Problem(
-            f"{unit.name} runs etcd on {member.name}: {mapping.method} needs a static pod", place, "method", hint
+            f"etcd on {member.name} is a systemd service ({unit.name}), but `method: {mapping.method}` requires a "
+            "static pod",
+            place,
+            "method",
+            hint,
+            code="restore-needs-static-pod",
         )
     if mapping.addresses == "replace":
-        hint = "use addresses: both, and give each host its new address beside the old one"
-        fact = f"{unit.name} runs etcd on {member.name}: addresses: replace needs a static pod"
-        yield Problem(fact, place, "addresses", hint)
+        hint = "use `addresses: both`, and give each host its new address in addition to the old one"
+        fact = (
+            f"etcd on {member.name} is a systemd service ({unit.name}), but `addresses: replace` requires a static pod"
+        )
+        yield Problem(fact, place, "addresses", hint, code="replace-needs-static-pod")
     if not cluster.facts[member.name].manifests:
-        fact = f"the facts of {member.name} have no static pod: Kubernetes is neither changed nor checked on this host"
-        hint = f"change by hand what is not a static pod ({API_UNITS}); finish lists the files that still name an old address"
-        yield Problem(fact, place, member.name, hint, "warning")
+        fact = (
+            f"the facts of {member.name} contain no static pod, so Kubernetes is neither changed nor checked on this "
+            "host"
+        )
+        hint = (
+            f"manually update everything that is not a static pod ({API_UNITS}). `finish` lists the files that still "
+            "contain an old address"
+        )
+        yield Problem(fact, place, member.name, hint, "warning", code="no-static-pods")
         if mapping.objects == "kubeadm" and member is mapping.members[0] and not mapping.apiservers:
-            fact = f"objects: kubeadm needs kubeadm's files on the first member, and the facts of {member.name} have no static pod"
-            yield Problem(fact, place, "objects", "put a member with static pods first, or set objects: list")
+            fact = (
+                f"`objects: kubeadm` requires kubeadm's files on the first member, but the facts of {member.name} "
+                "contain no static pod"
+            )
+            yield Problem(
+                fact,
+                place,
+                "objects",
+                "list a member with static pods first, or set `objects: list`",
+                code="objects-need-static-pods",
+            )
     if member.stays:
         yield from _stays(cluster, member, place)
 
@@ -50,8 +72,15 @@ def _stays(cluster: Cluster, member: Member, place: str) -> Iterator[Problem]:
                 and not line.startswith(("#", ";"))
                 and "initial-cluster" not in line.lower().replace("_", "-")
             ):
-                fact = f"{member.name} keeps its address, but its {file} names the old address {address}"
-                yield Problem(fact, f"{place}:{number}", file, "change it by hand after this change", "warning")
+                fact = f"{member.name} keeps its address, but its {file} contains the old address {address}"
+                yield Problem(
+                    fact,
+                    f"{place}:{number}",
+                    file,
+                    "update it manually after this change",
+                    "warning",
+                    code="staying-member-has-old-address",
+                )
 
 
 def place_of(facts: Facts, file: str) -> Path:

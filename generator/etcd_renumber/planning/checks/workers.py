@@ -17,23 +17,47 @@ def worker_rules(cluster: Cluster) -> Iterator[Problem]:
         place, name = mapping.places.get(key, ""), worker.name.lower()
         if name in members:
             fact, hint = (
-                f"the worker {worker.name} is a member, too",
-                "remove it here: kubelet of a member moves with it",
+                f"the worker {worker.name} is also a member",
+                "remove it from `workers`: the kubelet of a member is updated when that member moves",
             )
-            yield Problem(fact, place, key, hint)
+            yield Problem(fact, place, key, hint, code="worker-is-member")
         if name in seen:
-            yield Problem(f"the worker {worker.name} is listed twice", place, key, "keep one line")
+            yield Problem(
+                f"the worker {worker.name} is listed twice",
+                place,
+                key,
+                "remove one of the entries",
+                code="worker-listed-twice",
+            )
         if worker.name != name:
-            hint = "write its Node's name, as `kubectl get nodes` shows it"
-            yield Problem(f"{worker.name} is not the name of a Node: they have no capitals", place, key, hint)
+            hint = "use the Node name that `kubectl get nodes` shows"
+            yield Problem(
+                f"{worker.name} is not a valid Node name: it contains uppercase letters",
+                place,
+                key,
+                hint,
+                code="node-name-uppercase",
+            )
         seen.add(name)
         called = members.get(worker.calls.lower())
         key = f"workers.{number}.calls"
         place = mapping.places.get(key, mapping.places.get(f"workers.{number}", ""))
         if called is None and worker.calls:
             names = ", ".join(m.name for m in mapping.members)
-            hint = f"name the member whose address is in its kubelet.conf; the members are {names}"
-            yield Problem(f"{worker.name} calls {worker.calls}, and no member has that name", place, key, hint)
+            hint = f"set `calls` to the member whose address is in the worker's kubelet.conf. The members are {names}"
+            yield Problem(
+                f"the worker {worker.name} has `calls: {worker.calls}`, but there is no member with that name",
+                place,
+                key,
+                hint,
+                code="worker-unknown-member",
+            )
         elif called is not None and called.stays:
-            hint = "remove this worker: nothing changes for it"
-            yield Problem(f"{worker.name} calls {called.name}, which keeps its address", place, key, hint)
+            hint = "remove this worker from the mapping: it needs no change"
+            yield Problem(
+                f"the worker {worker.name} connects to {called.name}, which keeps its address",
+                place,
+                key,
+                hint,
+                code="worker-unaffected",
+            )
