@@ -15,9 +15,11 @@ import pytest
 from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.methods import METHODS
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
+from tests.expected import Expected
 from tests.external import external
 from tests.scenario import hosts, rendered, scenario
 from tests.unit_shapes import SHAPES, facts
@@ -58,17 +60,17 @@ def changed(seed: int, text: str) -> str:
     return "".join(lines)
 
 
-def taken(mapping: Path) -> list[str]:
-    """As `plan` and `render` take it: the facts that keep it from being rendered, none where it is."""
+def taken(mapping: Path) -> list[Problem]:
+    """As `plan` and `render` take it: the errors that keep it from being rendered, none where it is."""
     try:
         cluster = load(mapping)
-        found = [p.fact for p in check(cluster) if p.severity == "error"]
+        found = [p for p in check(cluster) if p.severity == "error"]
         if not found:
             render(plan(cluster))
         return found
     except Refused as refused:
-        assert refused.problems
-        return [p.fact for p in refused.problems]
+        assert refused.problems and all(p.code for p in refused.problems)
+        return list(refused.problems)
 
 
 def kubeadm(tmp: Path) -> None:
@@ -120,34 +122,43 @@ def test_no_change_of_a_good_file_ends_in_a_traceback(name: str, tmp_path: Path)
             pytest.fail(f"{type(error).__name__} with change {seed}:\n{text}")
 
 
-# file, what stands in it, what it becomes, and words of the refusal; nothing where it is planned
-ENDED_SO: dict[str, tuple[str, str, str, str]] = {
-    "a list as method": ("a mapping", "snapshots: each", "method: [rolling]", "['rolling'] is not one of"),
-    "a mapping as method": ("a mapping", "snapshots: each", "method: {a: b}", "{'a': 'b'} is not one of"),
-    "a tag in a mapping": ("a mapping", "cluster: test", "cluster: !!timestamp z", "does not fit its tag"),
-    "a number as command of etcd": ("etcd.yaml", "  - command:\n", "  - command: 5\n    words:\n", "command is no list"),
-    "a number as command": ("kube-scheduler.yaml", "  - command:\n", "  - command: 5\n    words:\n", "command is no list"),
-    "a mapping as command": ("kube-scheduler.yaml", "  - command:\n", "  - command: {a: b}\n    words:\n", "command is no list"),
-    "a tag in a pod": ("etcd.yaml", "tier: control-plane", "tier: !!bool z", "does not fit its tag"),
-    "no YAML, with a new address": ("kube-scheduler.yaml", "kind: Pod\n", "kind: Pod\n  x: 192.168.110.11\n", "this is not YAML"),
+COMMAND = "spec.containers.0.command"
+# File, original text, replacement, and the expected error (None if the change can be planned).
+ENDED_SO: dict[str, tuple[str, str, str, Expected | None]] = {
+    "a list as method": ("a mapping", "snapshots: each", "method: [rolling]",
+     Expected("invalid-choice", "['rolling']", key="method")),
+    "a mapping as method": ("a mapping", "snapshots: each", "method: {a: b}",
+     Expected("invalid-choice", "{'a': 'b'}", key="method")),
+    "a tag in a mapping": ("a mapping", "cluster: test", "cluster: !!timestamp z",
+     Expected("yaml-invalid-scalar", place="mapping.yaml")),
+    "a number as command of etcd": ("etcd.yaml", "  - command:\n", "  - command: 5\n    words:\n",
+     Expected("pod-expected-list", key=COMMAND)),
+    "a number as command": ("kube-scheduler.yaml", "  - command:\n", "  - command: 5\n    words:\n",
+     Expected("pod-expected-list", key=COMMAND)),
+    "a mapping as command": ("kube-scheduler.yaml", "  - command:\n", "  - command: {a: b}\n    words:\n",
+     Expected("pod-expected-list", key=COMMAND)),
+    "a tag in a pod": ("etcd.yaml", "tier: control-plane", "tier: !!bool z", Expected("pod-invalid-scalar", place="etcd.yaml")),
+    "no YAML, with a new address": ("kube-scheduler.yaml", "kind: Pod\n", "kind: Pod\n  x: 192.168.110.11\n",
+     Expected("invalid-yaml")),
     "a port that is none": (
         "kube-apiserver.yaml on a host of its own", "https://192.168.100.10:2379", "https://192.168.100.10:99999",
-        "calls https://192.168.100.10:99999, which is no URL",
+        Expected("etcd-server-invalid-url", "https://192.168.100.10:99999"),
     ),
-    "no YAML behind the document": ("kube-apiserver.yaml on a host of its own", "\nstatus: {}\n", "\nstatus: {}\n---\n- {\n", ""),
+    "no YAML behind the document": ("kube-apiserver.yaml on a host of its own", "\nstatus: {}\n", "\nstatus: {}\n---\n- {\n",
+     None),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", ENDED_SO)
 def test_what_ended_in_a_traceback_is_refused_or_planned(case: str, tmp_path: Path) -> None:
-    name, old, new, words = ENDED_SO[case]
+    name, old, new, expected = ENDED_SO[case]
     made, file = FILES[name]
     made(tmp_path)
     path = tmp_path / file
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new, 1))
     found = taken(tmp_path / "mapping.yaml")
-    assert (words in " ".join(found)) if words else found == []
+    assert (expected in found) if expected else found == []
 
 
 # What happens to a manifest in an editor or on its way: a line is gone, doubled, cut, shifted, or has another one's value.

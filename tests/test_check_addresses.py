@@ -8,19 +8,17 @@ from pathlib import Path
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.checks.cluster import check
 from tests.checked_example import ETCD, EXAMPLE, MAPPING, found, pod
+from tests.expected import Expected
 
 
 def test_two_members_that_swap_their_addresses_are_told_to_do_it_in_two_changes(tmp_path: Path) -> None:
     problems = found(
         tmp_path, (MAPPING, "192.168.110.10", "192.168.100.11"), (MAPPING, "new: 192.168.110.11", "new: 192.168.100.10")
     )
-    assert [(p.severity, p.fact) for p in problems if "swap" in p.fact] == [
-        ("error", "master1's new address 192.168.100.11 is master2's old one: a swap"),
-        ("error", "master2's new address 192.168.100.10 is master1's old one: a swap"),
+    assert [p for p in problems if p.code == "address-swap"] == [
+        Expected("address-swap", "192.168.100.11", "master2", key="members.0.new", hint="two changes"),
+        Expected("address-swap", "192.168.100.10", "master1", key="members.1.new", hint="two changes"),
     ]
-    assert all(
-        p.hint.startswith("make two changes: first to addresses that no host has") for p in problems if "swap" in p.fact
-    )
 
 
 def test_wildcard_listeners_pass(tmp_path: Path) -> None:
@@ -39,7 +37,7 @@ def test_wildcard_listeners_pass(tmp_path: Path) -> None:
 
 def test_a_host_that_moved_last_week_is_a_note_and_rendered_unchanged(tmp_path: Path) -> None:
     problems = found(tmp_path, (ETCD, "192.168.100.10", "192.168.110.10"))
-    assert [(p.severity, "has moved already" in p.fact) for p in problems] == [("note", True)]
+    assert problems == [Expected("member-already-moved", key="master1", severity="note")]
 
 
 def test_a_member_that_stays_keeps_its_manifests_and_is_told_what_they_hold(tmp_path: Path) -> None:
@@ -50,8 +48,15 @@ def test_a_member_that_stays_keeps_its_manifests_and_is_told_what_they_hold(tmp_
         (MAPPING, "new: 192.168.110.12", "stays: true"),
         (apiserver, servers, servers + ",https://192.168.100.10:2379"),
     )
-    assert [p.fact for p in problems if p.severity == "warning"] == [
-        "master3 keeps its address, but its kube-apiserver.yaml names the old address 192.168.100.10: --etcd-servers"
+    assert [p for p in problems if p.severity == "warning"] == [
+        Expected(
+            "staying-member-has-old-address",
+            "master3",
+            "192.168.100.10",
+            "--etcd-servers",
+            key="kube-apiserver.yaml",
+            severity="warning",
+        )
     ]
 
 
@@ -59,4 +64,6 @@ def test_a_virtual_address_in_another_static_pod_is_no_new_address(tmp_path: Pat
     shutil.copytree(EXAMPLE, tmp_path / "e")
     text = pod("k", "kube-vip, --address, 192.168.110.11")
     (tmp_path / "e/facts/master1/manifests/kube-vip.yaml").write_text(text)
-    assert any("a virtual address" in p.fact for p in check(load(tmp_path / "e" / "mapping.yaml")))
+    assert Expected("address-used-by-pod", "192.168.110.11", "kube-vip.yaml") in check(
+        load(tmp_path / "e" / "mapping.yaml")
+    )

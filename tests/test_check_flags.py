@@ -12,6 +12,7 @@ import pytest
 from etcd_renumber.planning.checks.etcd_flags import IGNORED, TABLE, classify, out_of_place
 from tests.checked_example import ETCD, FLAG, found
 from tests.conftest import MINORS
+from tests.expected import Expected
 
 
 @pytest.mark.parametrize(
@@ -27,12 +28,13 @@ from tests.conftest import MINORS
 )
 def test_a_flag_that_cannot_be_carried_over_is_refused_with_the_reason(flag: str, tmp_path: Path) -> None:
     problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --{flag}\n"))
-    assert [p for p in problems if p.severity == "error" and flag.split("=")[0] in p.fact and ": " in p.fact]
+    name = flag.partition("=")[0]
+    assert Expected("etcd-flag-unsupported", flag, TABLE[name].why, key=name) in problems
 
 
 def test_a_flag_in_the_environment_counts_as_a_flag(tmp_path: Path) -> None:
     env = "    env:\n    - {name: ETCD_FORCE_NEW_CLUSTER, value: 'true'}\n    image:"
-    assert any("force-new-cluster" in p.fact for p in found(tmp_path, (ETCD, "    image:", env)))
+    assert Expected("etcd-flag-unsupported", key="force-new-cluster") in found(tmp_path, (ETCD, "    image:", env))
 
 
 KUBEADM_1_33 = (
@@ -52,16 +54,16 @@ KUBEADM_1_34 = "    - --feature-gates=InitialCorruptCheck=true\n    - --watch-pr
             "3.7.1-0@sha256:3b5",
             KUBEADM_1_33,
             {
-                "experimental-initial-corrupt-check": "use --feature-gates=InitialCorruptCheck=true;",
-                "experimental-watch-progress-notify-interval": "use --watch-progress-notify-interval;",
+                "experimental-initial-corrupt-check": "--feature-gates=InitialCorruptCheck=true",
+                "experimental-watch-progress-notify-interval": "--watch-progress-notify-interval",
             },
         ),
         (
             "3.5.21-0",
             KUBEADM_1_34,
-            {"feature-gates": "remove it;", "watch-progress-notify-interval": "remove it;"},
+            {"feature-gates": "remove", "watch-progress-notify-interval": "remove"},
         ),
-        ("3.6.10-0", "    - --proxy=off\n    - --not-ours=1\n", {"proxy": "remove it;"}),
+        ("3.6.10-0", "    - --proxy=off\n    - --not-ours=1\n", {"proxy": "remove"}),
     ],
 )
 def test_a_flag_that_etcd_of_the_images_minor_does_not_start_with_is_a_problem(
@@ -71,7 +73,7 @@ def test_a_flag_that_etcd_of_the_images_minor_does_not_start_with_is_a_problem(
     errors = {p.key: p for p in problems if p.severity == "error"}
     assert set(errors) == set(said)
     for name, hint in said.items():
-        assert errors[name].fact.startswith(f"--{name}: etcd has it ") and errors[name].hint.startswith(hint)
+        assert errors[name] == Expected("etcd-flag-wrong-version", f"--{name}", image[:3], hint=hint)
 
 
 # Flags that `--help` leaves out, in whichever minor.

@@ -14,9 +14,11 @@ from etcd_renumber.change_folder.review import review
 from etcd_renumber.cli.messages import order
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.apiserver import manifests, prove, servers_of
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import from_json
+from tests.expected import Expected
 from tests.external import apis, external, members
 
 OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
@@ -120,32 +122,34 @@ def test_none_at_all_is_an_answer_too(tmp_path: Path) -> None:
     assert [p for p in review(made.folder) if p.severity != "note"] == []
 
 
-# --- what is refused: a key, what it becomes, words of the fact ---
+# --- what is refused: the changed keys, and the expected problem ---
 
 ONE = {"name": "master1", "address": "192.168.100.30"}
-WRONG: dict[str, tuple[dict[str, object], str]] = {
-    "another method": ({"method": "bridge"}, "not supported: apiservers with method: bridge"),
-    "the name of a member": ({"apiservers": [ONE | {"name": "etcd1"}]}, "the apiserver etcd1 has the name of a member"),
-    "twice": ({"apiservers": [ONE, dict(ONE)]}, "the apiserver master1 is listed twice"),
+WRONG: dict[str, tuple[dict[str, object], Expected]] = {
+    "another method": ({"method": "bridge"}, Expected("apiservers-unsupported-method", "bridge")),
+    "the name of a member": ({"apiservers": [ONE | {"name": "etcd1"}]}, Expected("apiserver-is-member", "etcd1")),
+    "twice": ({"apiservers": [ONE, dict(ONE)]}, Expected("apiserver-listed-twice", "master1")),
     "the same address": (
-        {"apiservers": [ONE, {"name": "master2", "address": "192.168.100.30"}]}, "have the same address 192.168.100.30"
+        {"apiservers": [ONE, {"name": "master2", "address": "192.168.100.30"}]},
+     Expected("apiserver-duplicate-address", "192.168.100.30")
     ),
     "the address of a member": (
-        {"apiservers": [ONE | {"address": "192.168.110.11"}]}, "master1 has the address 192.168.110.11, which is etcd2's"
+        {"apiservers": [ONE | {"address": "192.168.110.11"}]},
+     Expected("apiserver-has-member-address", "master1", "192.168.110.11", "etcd2")
     ),
-    "workers": ({"workers": [{"name": "worker1"}]}, "workers has no effect beside apiservers"),
-    "kubeadm's objects": ({"apiservers": [], "objects": "kubeadm"}, "objects: kubeadm has no effect: apiservers: []"),
-    "nobody": ({"apiservers": None}, "which apiservers use this etcd?"),
+    "workers": ({"workers": [{"name": "worker1"}]}, Expected("key-unused-with-apiservers", key="workers")),
+    "kubeadm's objects": ({"apiservers": [], "objects": "kubeadm"}, Expected("objects-without-kubernetes", "kubeadm")),
+    "nobody": ({"apiservers": None}, Expected("apiservers-not-declared")),
 }  # fmt: skip
 
 
-def faults(tmp: Path, **keys: object) -> str:
+def faults(tmp: Path, **keys: object) -> list[Problem]:
     """What check, or the reading, says of the mapping with these keys."""
     external(tmp)
     return faults_of(tmp, **keys)
 
 
-def faults_of(tmp: Path, **keys: object) -> str:
+def faults_of(tmp: Path, **keys: object) -> list[Problem]:
     """The same of what lies there."""
     path = tmp / "mapping.yaml"
     data = yaml.safe_load(path.read_text()) | keys
@@ -159,17 +163,15 @@ def faults_of(tmp: Path, **keys: object) -> str:
             (tmp / "master1/manifests/kube-apiserver.yaml").read_text()
         )
     try:
-        found = check(load(path))
+        return check(load(path))
     except Refused as refused:
-        found = list(refused.problems)
-    return "\n".join(f"{p.severity}: {p}" for p in found)
+        return list(refused.problems)
 
 
 @pytest.mark.parametrize("case", WRONG)
 def test_a_mapping_that_cannot_be_meant_is_refused(case: str, tmp_path: Path) -> None:
-    keys, words = WRONG[case]
-    text = faults(tmp_path, **keys)
-    assert any(line.startswith("error: ") and words in line for line in text.splitlines()), text
+    keys, expected = WRONG[case]
+    assert expected in faults(tmp_path, **keys)
 
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
@@ -179,15 +181,14 @@ def test_no_page_expects_the_words_of_an_api_that_is_not_there(method: str, tmp_
     assert "the API answers" not in page and "| `apply narrow on etcd1: done` |" in page
 
 
-ASKED = "warning: no member has a kube-apiserver: which apiservers use this etcd?"
+ASKED = Expected("apiservers-not-declared", hint="--etcd-servers", severity="warning")
 
 
 @pytest.mark.parametrize("method", ["bridge", "restore"])
 def test_other_methods_ask_too_and_none_at_all_is_an_answer(method: str, tmp_path: Path) -> None:
-    text = faults(tmp_path / "a", method=method, apiservers=None)
-    assert text.count(ASKED) == 1 and "point --etcd-servers of those hosts to the new addresses" in text
-    text = faults(tmp_path / "b", method=method, apiservers=[])
-    assert "apiserver" not in text and "error: " not in text
+    assert faults(tmp_path / "a", method=method, apiservers=None).count(ASKED) == 1
+    found = faults(tmp_path / "b", method=method, apiservers=[])
+    assert [p for p in found if "apiserver" in str(p) or p.severity == "error"] == []
 
 
 def test_a_manifest_that_kubeadm_did_not_write_is_asked_about(tmp_path: Path) -> None:
@@ -199,46 +200,48 @@ def test_a_manifest_that_kubeadm_did_not_write_is_asked_about(tmp_path: Path) ->
 
 
 TEXTS = {
-    "another etcd": (f"{OLDS[0]},", "https://192.168.100.99:2379,", "error: kube-apiserver of master1 calls https://192.168.100.99"),
-    "no flag": ("--etcd-servers=", "--etcd-server=", "error: kube-apiserver of master1 has no --etcd-servers"),
+    "another etcd": (f"{OLDS[0]},", "https://192.168.100.99:2379,", Expected("etcd-server-not-member", "https://192.168.100.99")),
+    "no flag": ("--etcd-servers=", "--etcd-server=", Expected("etcd-servers-missing", "master1")),
     "a value of the downward API": (
         "    image:",
         "    - --x=$(IP)\n    env: [{name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]\n    image:",
-        "error: kube-apiserver of master1 takes an argument from $( )",
+        Expected("value-set-by-kubelet", "master1", "$( )"),
     ),
-    "a name": (OLDS[0], "https://etcd1.example:2379", "warning: kube-apiserver of master1 calls etcd by a name"),
-    "no TLS": (OLDS[0], "http://192.168.100.10:2379", "error: kube-apiserver of master1 calls http://"),
+    "a name": (OLDS[0], "https://etcd1.example:2379", Expected("etcd-server-host-name", "etcd1.example", severity="warning")),
+    "no TLS": (OLDS[0], "http://192.168.100.10:2379", Expected("etcd-server-not-https", "http://192.168.100.10")),
     "overrides": (
         "    - --etcd-servers=",
         "    - --etcd-servers-overrides=/events#https://192.168.100.10:2379\n    - --etcd-servers=",
-        "error: --etcd-servers-overrides of master1 names an old address",
+        Expected("etcd-servers-overrides", "master1"),
     ),
-    "in another place": ("    - --etcd-servers=", "    # 192.168.100.11\n    - --etcd-servers=", "note: kube-apiserver.yaml of"),
-    "another process": ("    - kube-apiserver\n", "    - sh\n", "error: kube-apiserver.yaml of master1 does not start"),
+    "in another place": ("    - --etcd-servers=", "    # 192.168.100.11\n    - --etcd-servers=",
+     Expected("old-address-outside-etcd-servers", "192.168.100.11", severity="note")),
+    "another process": ("    - kube-apiserver\n", "    - sh\n", Expected("apiserver-not-started-directly", "master1")),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", TEXTS)
 def test_a_manifest_that_calls_somebody_else_is_refused(case: str, tmp_path: Path) -> None:
-    before, after, words = TEXTS[case]
+    before, after, expected = TEXTS[case]
     external(tmp_path)
     path = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     assert before in path.read_text()
     path.write_text(path.read_text().replace(before, after))
-    found = [f"{p.severity}: {p}" for p in check(load(tmp_path / "mapping.yaml"))]
-    assert any(line.startswith(words) for line in found), found
+    assert expected in check(load(tmp_path / "mapping.yaml"))
 
 
 def test_facts_that_lack_a_manifest_say_where_it_belongs(tmp_path: Path) -> None:
     external(tmp_path)
     (tmp_path / "facts/master2/manifests/kube-apiserver.yaml").unlink()
-    with pytest.raises(Refused, match="there is no kube-apiserver"):
+    with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
+    assert refused.value.problems == (
+        Expected("apiserver-manifest-missing", place="master2/manifests/kube-apiserver.yaml"),
+    )
 
 
 def test_a_member_with_an_apiserver_of_its_own_and_others_beside_it_are_not_supported(tmp_path: Path) -> None:
     external(tmp_path)
     text = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     (tmp_path / "facts/etcd2/manifests/kube-apiserver.yaml").write_text(text)
-    facts = [p.fact for p in check(load(tmp_path / "mapping.yaml"))]
-    assert "apiservers are in the mapping, and etcd2 has a kube-apiserver of its own" in facts
+    assert Expected("apiservers-with-stacked-etcd", "etcd2") in check(load(tmp_path / "mapping.yaml"))

@@ -16,6 +16,7 @@ from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Problem
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 OLDS = "192.168.100.10,192.168.100.11,192.168.100.12"
@@ -42,17 +43,19 @@ def with_pod(tmp: Path, file: str, text: str) -> Path:
     return tmp / "e/mapping.yaml"
 
 
-@pytest.mark.parametrize(("name", "severity"), [("keepalived", "error"), ("haproxy", "warning")])
-def test_a_list_of_old_addresses_alone(name: str, severity: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("name", "code", "severity"),
+    [("keepalived", "vrrp-lists-old-address", "error"), ("haproxy", "pod-lists-old-address", "warning")],
+)
+def test_a_list_of_old_addresses_alone(name: str, code: str, severity: str, tmp_path: Path) -> None:
     problem = check(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLDS))))[0]
-    assert problem.severity == severity and "names 192.168.100.11, the old address of another member" in problem.fact
-    assert "beside its old one, in the same list" in problem.hint
+    assert problem == Expected(code, "192.168.100.11", severity=severity, key=f"{name}.yaml") and problem.hint
 
 
 def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
     cluster = load(with_pod(tmp_path, "keepalived.yaml", POD.format(name="keepalived", peers=BOTH)))
     problem = check(cluster)[-1]
-    assert problem.severity == "note" and problem.fact == f"list {BOTH} stays as it is, in keepalived.yaml of master1"
+    assert problem == Expected("kept-address-list", BOTH, "keepalived.yaml of master1", severity="note")
     change = plan(cluster)
     new = next(m.new for m in change.manifests["master1"] if m.file == "keepalived.yaml")
     assert f'"{BOTH}"' in new and '{name: OWN, value: "192.168.110.10"}' in new
@@ -61,8 +64,8 @@ def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
 
 def test_a_new_address_alone_is_still_somebody_elses(tmp_path: Path) -> None:
     found = check(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
-    assert [p.fact for p in found if p.severity == "error"] == [
-        "192.168.110.12 is already in master1/vip.yaml: a virtual address, or one of another program"
+    assert [p for p in found if p.severity == "error"] == [
+        Expected("address-used-by-pod", "192.168.110.12", "master1/vip.yaml")
     ]
 
 
@@ -88,17 +91,14 @@ SERVERS = "--etcd-servers=https://127.0.0.1:2379"
 def test_an_api_with_all_members_is_told_what_it_has_meanwhile(tmp_path: Path) -> None:
     urls = ",".join(f"https://{a}:2379" for a in OLDS.split(","))
     (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
-    assert (
-        problem.severity == "note" and problem.fact == "kube-apiserver of master1 has several members in --etcd-servers"
-    )
+    assert problem == Expected("etcd-servers-several-members", "master1", severity="note")
 
 
 @pytest.mark.parametrize("others", ["192.168.100.11", "192.168.100.11,192.168.100.12"])
 def test_an_api_that_calls_other_hosts_only_is_a_warning(others: str, tmp_path: Path) -> None:
     urls = ",".join(f"https://{a}:2379" for a in others.split(","))
     (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
-    assert problem.severity == "warning" and problem.fact.endswith(f"calls etcd of other hosts only: {urls}")
-    assert "this API may have no etcd" in problem.hint and "https://192.168.100.10:2379" in problem.hint
+    assert problem == Expected("etcd-servers-only-remote", urls, hint="https://192.168.100.10:2379", severity="warning")
 
 
 def test_its_own_etcd_on_loopback_is_enough(tmp_path: Path) -> None:
@@ -107,14 +107,16 @@ def test_its_own_etcd_on_loopback_is_enough(tmp_path: Path) -> None:
 
 def test_an_api_that_calls_a_stranger_is_a_warning(tmp_path: Path) -> None:
     (problem,) = api(tmp_path, SERVERS, f"{SERVERS},https://etcd.example:2379")
-    assert problem.severity == "warning" and "calls https://etcd.example:2379, which is no member" in problem.fact
+    assert problem == Expected("etcd-server-not-member", "https://etcd.example:2379", severity="warning")
 
 
 def test_certificates_for_names_of_the_api_are_a_note(tmp_path: Path) -> None:
     sni = "\n    - --tls-sni-cert-key=/etc/kubernetes/pki/a.crt,/etc/kubernetes/pki/a.key:192.168.100.10"
     (problem,) = api(tmp_path, SERVERS, f"{SERVERS}{sni}")
-    assert problem.severity == "note" and problem.fact.startswith("kube-apiserver of master1 has --tls-sni-cert-key")
-    assert "with the old and the new address before the move of that host" in problem.hint
+    assert (
+        problem == Expected("sni-certificates-not-checked", "master1", key="tls-sni-cert-key", severity="note")
+        and problem.hint
+    )
 
 
 def test_a_range_that_holds_the_old_address_too_is_a_warning(tmp_path: Path) -> None:
@@ -123,7 +125,9 @@ def test_a_range_that_holds_the_old_address_too_is_a_warning(tmp_path: Path) -> 
         path.write_text(path.read_text().replace("10.244.0.0/16", "192.168.0.0/16"))
     found = check(load(tmp_path / "e/mapping.yaml"))
     assert [p.severity for p in found] == ["warning"] * 3
-    assert found[0].fact.endswith("as 192.168.100.10 is") and "no pod and no Service has the new one" in found[0].hint
+    assert found[0] == Expected(
+        "both-addresses-in-cluster-range", "192.168.100.10", hint="kubectl get pods,services", severity="warning"
+    )
 
 
 def test_the_key_of_a_ca_pem_is_looked_for_as_cfssl_names_it(tmp_path: Path) -> None:
@@ -145,7 +149,7 @@ def test_a_slow_election_is_said(tmp_path: Path) -> None:
     mapping.write_text("".join(line for line in lines if "name: master2" not in line and "name: master3" not in line))
     etcd = tmp_path / "e/facts/master1/manifests/etcd.yaml"
     etcd.write_text(etcd.read_text().replace("--snapshot-count=10000", "--election-timeout=10000"))
-    assert any("an election of 10 to 20 s" in p.fact for p in check(load(mapping)))
+    assert Expected("no-fault-tolerance", "10 to 20 s", severity="warning") in check(load(mapping))
     words = "some seconds and an election of 10 to 20 s (--election-timeout=10000)"
     page, said = render(plan(load(mapping)))["RUNBOOK.md"], CliRunner().invoke(app, ["plan", str(mapping)]).output
     assert (
@@ -155,4 +159,4 @@ def test_a_slow_election_is_said(tmp_path: Path) -> None:
     assert not re.search("[34] to 5 s", page + said)
     for value in ("9" * 5000, "\u00b2", "\u0664"):  # etcd refuses each of them
         etcd.write_text(re.sub("--election-timeout=.*", f"--election-timeout={value}", etcd.read_text()))
-        assert any("for 4 to 5 s in every move" in p.fact for p in check(load(mapping)))
+        assert Expected("no-fault-tolerance", "4 to 5 s", severity="warning") in check(load(mapping))

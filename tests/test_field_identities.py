@@ -17,6 +17,7 @@ from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Address
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import from_json, plan
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 OLD, NEW = "192.168.100.10", "192.168.110.10"
@@ -81,11 +82,15 @@ def with_names(tmp: Path) -> Path:
 
 def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
     cluster = load(with_names(tmp_path))
-    found = {p.key: p for p in check(cluster) if "stays as it is" in p.fact and "/etcd:" not in p.fact}
+    found = {p.key: p for p in check(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
     issuer, image = found["service-account-issuer"], found["image"]
-    assert (issuer.severity, image.severity) == ("note", "warning")
-    assert issuer.fact.endswith("stays as it is, in kube-apiserver.yaml of master1, master2, master3")
-    assert "keep the old one until" in issuer.hint and "give the registry a name first" in image.hint
+    assert issuer == Expected(
+        "kept-token-issuer",
+        "kube-apiserver.yaml of master1, master2, master3",
+        hint="--service-account-issuer",
+        severity="note",
+    )
+    assert image == Expected("kept-image-name", f"{OLD}:5000/", hint="old_stays: true", severity="warning")
     change = plan(cluster)
     page = render(change)["RUNBOOK.md"]
     assert (

@@ -16,6 +16,7 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber_rehearsal.control_plane.against import against
 from etcd_renumber_rehearsal.control_plane.wanted import images_of
 from etcd_renumber_rehearsal.rehearse import cannot_be_founded
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 pytestmark = pytest.mark.quick
@@ -31,27 +32,25 @@ def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> 
 
 def test_sed_over_all_manifests_needs_bridge(tmp_path: Path) -> None:
     (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*")
-    assert problem.severity == "error" and problem.fact.startswith("every member is on its new address already")
-    assert "old and new are exchanged in the mapping" in problem.hint and "set method: bridge" in problem.hint
+    assert problem == Expected("all-members-already-moved", hint="method: bridge")
 
 
 def test_bridge_takes_them(tmp_path: Path) -> None:
     (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
-    assert problem.severity == "note" and "this method records the new ones" in problem.hint
+    assert problem == Expected("all-manifests-already-edited", key="members", severity="note")
 
 
 def test_a_mapping_the_wrong_way_round_is_refused(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     mapping = tmp_path / "e/mapping.yaml"
     mapping.write_text(re.sub(r"old: (\S+), new: ([^,}\s]+)", r"old: \2, new: \1", mapping.read_text()))
-    errors = [p.fact for p in check(load(mapping)) if p.severity == "error"]
-    assert errors == ["every member is on its new address already: no etcd manifest names an old one"]
+    errors = [p for p in check(load(mapping)) if p.severity == "error"]
+    assert errors == [Expected("all-members-already-moved", hint="swapped")]
 
 
 def test_a_change_that_is_half_done_goes_on(tmp_path: Path) -> None:
     found = said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
-    assert [(p.severity, "master1 has moved already" in p.fact) for p in found] == [("note", True)]
-    assert "and etcd has no leader since, set method: bridge" in found[0].hint
+    assert found == [Expected("member-already-moved", key="master1", hint="method: bridge", severity="note")]
 
 
 def test_no_replica_is_founded_with_such_manifests(tmp_path: Path) -> None:
@@ -80,8 +79,14 @@ def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) ->
 def test_an_api_that_is_ahead_of_its_etcd_is_said_where_a_leader_is_needed(tmp_path: Path) -> None:
     """As after `kubeadm init phase control-plane` on a host whose address has changed."""
     (problem,) = said(tmp_path / "a", "192.168.100.10", "192.168.110.10", "facts/master1/manifests/kube-apiserver.yaml")
-    assert problem.severity == "warning" and "use method: bridge" in problem.hint
-    assert problem.fact == "kube-apiserver of master1 is on 192.168.110.10 already, and its etcd on 192.168.100.10"
+    assert problem == Expected(
+        "apiserver-moved-before-etcd",
+        "master1",
+        "192.168.110.10",
+        "192.168.100.10",
+        hint="method: bridge",
+        severity="warning",
+    )
     files = "facts/master1/manifests/kube-apiserver.yaml"
     assert said(tmp_path / "b", "192.168.100.10", "192.168.110.10", files, "bridge") == []
 

@@ -14,6 +14,7 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber_rehearsal.testbed.host_spec import Flags
 from etcd_renumber_rehearsal.testbed.node import address_of
 from tests.checked_example import ETCD, EXAMPLE, FLAG, MAPPING, found
+from tests.expected import Expected
 
 PKI = "/etc/kubernetes/pki/etcd"
 
@@ -21,8 +22,13 @@ PKI = "/etc/kubernetes/pki/etcd"
 @pytest.mark.parametrize(("name", "check"), [("etcd.example", "-checkhost"), ("192.168.100.10", "-checkip")])
 def test_clients_that_must_have_a_name_are_the_runbook_too(name: str, check: str, tmp_path: Path) -> None:
     problem = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --client-cert-allowed-hostname={name}\n"))[0]
-    assert problem.severity == "warning" and "etcd answers no other client" in problem.fact
-    assert f"openssl x509 -noout {check} {name} -in {PKI}/peer.crt; the same for {PKI}/server.crt" in problem.hint
+    assert problem == Expected(
+        "client-name-restricted",
+        name,
+        hint=f"openssl x509 -noout {check} {name} -in {PKI}/peer.crt",
+        severity="warning",
+    )
+    assert f"{PKI}/server.crt" in problem.hint
 
 
 @pytest.mark.parametrize("side", ["peer", "client"])
@@ -33,8 +39,8 @@ def test_an_allowed_address_stays_in_the_certificates_unless_they_are_narrowed(
     flag = f"--{side}-cert-allowed-hostname=etcd.example,192.168.100.10"
     changes = [(MAPPING, "method: rolling", "certificates: narrow")] if narrow else []
     problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), *changes)
-    errors = [p.fact for p in problems if p.severity == "error"]
-    assert [f"{flag}: certificates: narrow takes 192.168.100.10 out" in fact for fact in errors] == [True] * narrow
+    errors = [p for p in problems if p.severity == "error"]
+    assert errors == [Expected("narrow-removes-allowed-name", flag, " 192.168.100.10 ")] * narrow
 
 
 def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
@@ -43,9 +49,7 @@ def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
         url = "--initial-advertise-peer-urls=https://"
         path.write_text(re.sub(rf"{url}[\d.]+", f"{url}etcd{n}.example", path.read_text()))
     errors = [p for p in check(load(tmp_path / "e/mapping.yaml")) if p.severity == "error"]
-    assert len(errors) == 3 and all(
-        "DNS alone is not enough" in p.hint and "--listen-peer-urls" in p.hint for p in errors
-    )
+    assert errors == [Expected("peer-url-host-name", f"etcd{n}.example", hint="--listen-peer-urls") for n in (1, 2, 3)]
 
 
 def kubeasz(tmp: Path) -> Path:
@@ -60,8 +64,8 @@ def kubeasz(tmp: Path) -> Path:
 
 def test_a_member_under_another_name_is_said_once(tmp_path: Path) -> None:
     problems = check(load(kubeasz(tmp_path)))
-    assert [p.fact for p in problems] == [
-        f"--name=etcd-192.168.100.{n + 9} in the facts of master{n}" for n in (1, 2, 3)
+    assert problems == [
+        Expected("member-name-mismatch", f"--name=etcd-192.168.100.{n + 9}", f"master{n}") for n in (1, 2, 3)
     ]
 
 

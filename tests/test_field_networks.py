@@ -14,6 +14,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.ranges import ranges_left
 from tests.checked_example import EXAMPLE, pod
+from tests.expected import Expected
 from tests.external import external
 from tests.scenario import Host, hosts, rendered, scenario
 from tests.unit_shapes import SHAPES, facts
@@ -40,8 +41,9 @@ def named(name: str, value: str) -> str:
 def test_a_proxy_that_would_get_the_calls_between_hosts_is_refused(name: str, tmp_path: Path) -> None:
     (problem,) = with_env(tmp_path, PROXY, named(name, f"localhost,{OLD},10.96.0.0/12,.svc"))
     where = "kube-scheduler.yaml of master1, master2, master3"
-    assert problem.fact == f"{name} has {OLD}, which holds 192.168.100.10 and not 192.168.110.10, in {where}"
-    assert problem.severity == "error" and f"add {NEW} to it on every host" in problem.hint
+    assert problem == Expected(
+        "no-proxy-misses-new-address", OLD, "192.168.100.10", "192.168.110.10", where, key=name, hint=NEW
+    )
 
 
 @pytest.mark.parametrize(
@@ -55,7 +57,7 @@ def test_one_that_names_the_new_addresses_too_is_nothing(value: str, tmp_path: P
 @pytest.mark.parametrize("setting", [named("no_proxy", OLD), named("TRUSTED_PROXIES", f"127.0.0.1 {OLD}")])
 def test_without_a_proxy_and_in_other_variables_it_is_a_warning(setting: str, tmp_path: Path) -> None:
     (problem,) = with_env(tmp_path, setting)
-    assert problem.severity == "warning" and f"has {OLD}, which holds 192.168.100.10 and not" in problem.fact
+    assert problem == Expected("range-misses-new-address", OLD, "192.168.100.10", severity="warning")
 
 
 def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(tmp_path: Path) -> None:
@@ -64,7 +66,7 @@ def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(
     flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range={OLD},"
     api.write_text(api.read_text().replace("    - --service-cluster-ip-range=", flags))
     (problem,) = check(load(tmp_path / "e/mapping.yaml"))
-    assert problem.severity == "warning" and problem.fact.startswith(f"--proxy-cidr-whitelist has {OLD}, which holds")
+    assert problem == Expected("range-misses-new-address", OLD, key="proxy-cidr-whitelist", severity="warning")
 
 
 def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> None:
@@ -73,23 +75,23 @@ def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> No
     env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
     api.write_text(api.read_text().replace("    image:", env, 1))
     (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
-    assert problem.fact.endswith("in kube-apiserver.yaml of master1") and problem.place == str(api)
+    assert problem == Expected("no-proxy-misses-new-address", "kube-apiserver.yaml of master1", place=str(api))
 
 
-def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[str]:
+def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[Problem]:
     """What is said of kube-vip's address on every host of the example."""
     shutil.copytree(EXAMPLE, tmp / "e")
     (tmp / "e/mapping.yaml").write_text((tmp / "e/mapping.yaml").read_text().replace(*mapping))
     for host in (tmp / "e/facts").iterdir():
         text = pod("kube-vip", "/kube-vip, manager", f"env: [{named('vip_arp', 'true')}, {named('address', address)}]")
         (host / "manifests/kube-vip.yaml").write_text(text)
-    return [f"{p.severity}: {p.fact}" for p in check(load(tmp / "e/mapping.yaml"))]
+    return check(load(tmp / "e/mapping.yaml"))
 
 
 def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_path: Path) -> None:
     where = "kube-vip.yaml of master1, master2, master3"
     assert virtual(tmp_path, "192.168.100.100") == [
-        f"warning: 192.168.100.100, a virtual address in {where}, is near the old addresses: does it stay reachable?"
+        Expected("virtual-ip-in-old-network", "192.168.100.100", where, severity="warning")
     ]
 
 
@@ -106,7 +108,10 @@ def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_
 def test_where_a_host_stays_in_its_network_nothing_is_said(
     address: str, mapping: tuple[str, str], tmp_path: Path
 ) -> None:
-    assert not [line for line in virtual(tmp_path, address, mapping) if "virtual" in line]
+    assert not {p.code for p in virtual(tmp_path, address, mapping)} & {
+        "virtual-ip-in-old-network",
+        "address-used-by-pod",
+    }
 
 
 def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> None:
@@ -116,7 +121,7 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
     env = tmp_path / "facts/master2/etcd.env"
     env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
     (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
-    assert problem.fact.endswith("in etcd.env of master2") and problem.place == str(env)
+    assert problem == Expected("no-proxy-misses-new-address", "etcd.env of master2", place=str(env))
 
 
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])

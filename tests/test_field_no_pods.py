@@ -13,6 +13,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from tests.checked_example import EXAMPLE, pod
+from tests.expected import Expected
 from tests.external import external
 from tests.scenario import hosts, rendered
 from tests.unit_shapes import SHAPES, facts
@@ -36,22 +37,28 @@ def said(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
 
 
 NO_PODS = {
-    "nothing": ("", "the file is empty"),
-    "null": ("null\n", "the document is no mapping"),
-    "a page of an error": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", "the document is no mapping"),
-    "a message": ("scp: Permission denied\n", "the document has no apiVersion"),
-    "a name with a blank": (pod("kube vip", "/kube-vip"), "its name 'kube vip' has more than a-z, 0-9, - and ."),
-    "another object": ("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n", "kind is 'ConfigMap', not Pod"),
+    "nothing": ("", Expected("pod-file-empty")),
+    "null": ("null\n", Expected("pod-expected-mapping", key="")),
+    "a page of an error": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", Expected("pod-expected-mapping", key="")),
+    "a message": ("scp: Permission denied\n", Expected("pod-missing-key", key="apiVersion")),
+    "a name with a blank": (
+        pod("kube vip", "/kube-vip"),
+        Expected("pod-invalid-name", "'kube vip'", key="metadata.name"),
+    ),
+    "another object": (
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n",
+        Expected("pod-wrong-value", "'ConfigMap'", key="kind"),
+    ),
 }
 
 
 @pytest.mark.parametrize("case", NO_PODS)
 @pytest.mark.parametrize("file", [API, "etcd.yaml", "kube-vip.yaml"])
 def test_a_manifest_that_is_no_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
-    text, words = NO_PODS[case]
+    text, expected = NO_PODS[case]
     (problem,) = said(tmp_path, {f"master2/manifests/{file}": text})
-    assert problem.severity == "error" and problem.fact == f"kubelet cannot read this file as a pod: {words}"
-    assert f"master2/manifests/{file}" in problem.place and "fetch it again" in problem.hint
+    assert problem == expected
+    assert f"master2/manifests/{file}" in problem.place and problem.hint
 
 
 @pytest.mark.parametrize("file", ["etcd.yaml", API, "kube-controller-manager.yaml", "kube-scheduler.yaml"])
@@ -68,19 +75,22 @@ def test_the_manifest_of_a_host_without_a_member_is_a_pod_too(tmp_path: Path) ->
     (tmp_path / "facts/master1/manifests" / API).write_text("")
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
-    assert [p.fact for p in refused.value.problems] == ["kubelet cannot read this file as a pod: the file is empty"]
+    assert refused.value.problems == (Expected("pod-file-empty", place=API),)
 
 
 def test_a_host_that_lacks_a_manifest_is_named(tmp_path: Path) -> None:
     (problem,) = said(tmp_path, {f"master2/manifests/{API}": None})
-    assert problem.fact == "the facts of master2 have no kube-apiserver, those of master1, master3 do"
-    assert problem.severity == "warning" and "fetch its manifests again" in problem.hint
+    assert (
+        problem
+        == Expected("pod-missing-on-host", "kube-apiserver", "master1, master3", key="master2", severity="warning")
+        and problem.hint
+    )
 
 
 def test_a_pod_of_ones_own_may_be_on_one_host_alone(tmp_path: Path) -> None:
     found = said(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
-    assert [(p.severity, p.fact) for p in found] == [
-        ("note", f"the facts of master{n} have no cache.yaml, those of master1 do") for n in (2, 3)
+    assert found == [
+        Expected("pod-missing-on-host", "cache.yaml", "master1", key=f"master{n}", severity="note") for n in (2, 3)
     ]
 
 
@@ -106,17 +116,19 @@ def test_nor_do_they_beside_the_unit_of_etcd(shape: str, tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("name", "command", "words"),
+    ("name", "command", "program"),
     [
-        ("etcd", "/opt/run.sh", "etcd is started by /opt/run.sh"),
-        ("etcd3", "/bin/sh -c '/usr/bin/etcd $ARGS'", "etcd is started by /bin/sh"),
-        ("db", "/opt/start-etcd.sh", "etcd is started by /opt/start-etcd.sh"),
+        ("etcd", "/opt/run.sh", "/opt/run.sh"),
+        ("etcd3", "/bin/sh -c '/usr/bin/etcd $ARGS'", "/bin/sh"),
+        ("db", "/opt/start-etcd.sh", "/opt/start-etcd.sh"),
     ],
 )
-def test_another_program_that_starts_etcd_is_still_refused(name: str, command: str, words: str, tmp_path: Path) -> None:
+def test_another_program_that_starts_etcd_is_still_refused(
+    name: str, command: str, program: str, tmp_path: Path
+) -> None:
     unit = f"[Service]\nExecStart={command}\n"
     found = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
-    assert [p.fact for p in found] == [words]
+    assert found == [Expected("etcd-started-by-wrapper", program, key="ExecStart")]
 
 
 RKE2 = pod("etcd", "etcd, --config-file=/var/lib/rancher/rke2/server/db/etcd/config")
@@ -132,6 +144,5 @@ OWNED = {
 def test_a_kubernetes_that_writes_its_files_itself_is_named(owner: str, tmp_path: Path) -> None:
     file, text = OWNED[owner]
     (problem,) = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
-    assert problem.fact.startswith(f"not supported: master1 is a host of {owner}, which writes the files")
-    assert problem.hint.startswith("leave its files as they are")
+    assert problem == Expected("unsupported-distribution", owner, key="master1", hint=owner)
     assert ("`etcd-renumber reconnect MAPPING`" in problem.hint) == (owner != "MicroK8s")  # that has no etcd

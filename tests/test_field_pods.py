@@ -16,9 +16,11 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.container import process
 from etcd_renumber.manifests.pod import main_of
 from etcd_renumber.model.assets import folder
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 pytestmark = pytest.mark.quick
@@ -33,13 +35,13 @@ def changed(tmp: Path, file: str, edit: Edit) -> Path:
     return tmp / "e/mapping.yaml"
 
 
-def said(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[str]:
+def said(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
     """What keeps the changed example from being planned."""
     try:
         found = check(load(changed(tmp, file, edit)))
     except Refused as refused:
         found = list(refused.problems)
-    return [p.fact for p in found if p.severity == "error"]
+    return [p for p in found if p.severity == "error"]
 
 
 def in_a_shell(text: str) -> str:
@@ -112,61 +114,60 @@ def in_a_variable(text: str, flag: str, value: str) -> str:
     return text.replace("    image:", f"    env:\n    - {{name: {name}, {value}}}\n    image:", 1)
 
 
-ETCD: dict[str, tuple[Edit, str]] = {
+ETCD: dict[str, tuple[Edit, Expected]] = {
     "args alone": (
         lambda t: t.replace("  - command:\n    - etcd\n", "  - args:\n"),
-        "started by its image: the manifest has",
+        Expected("etcd-started-by-image"),
     ),
-    "a shell": (in_a_shell, "etcd is started by /bin/sh, not by its own command"),
+    "a shell": (in_a_shell, Expected("etcd-started-by-wrapper", "/bin/sh")),
     "one text": (
         lambda t: re.sub(r"  - command:\n(    - .*\n)+", "  - command: [etcd --name=master1 --data-dir=/x]\n", t),
-        "the command of etcd is one text of",
+        Expected("etcd-command-is-string"),
     ),
-    "a tab": (lambda t: t.replace("    image:", "\timage:"), "this is not YAML: found a tab character"),
+    "a tab": (lambda t: t.replace("    image:", "\timage:"), Expected("invalid-yaml", "tab character")),
     "another program": (
         lambda t: t.replace("    - etcd\n", "    - /etcd-manager\n"),
-        "etcd.yaml starts /etcd-manager, not etcd",
+        Expected("manifest-starts-other-program", "etcd.yaml", "/etcd-manager"),
     ),
     "a configuration file": (
         lambda t: re.sub(r"(    - etcd\n)(    - .*\n)+", r"\1    - --config-file=/x\n", t),
-        "--config-file=/x: with it etcd reads no other flag",
+        Expected("etcd-config-file", "--config-file=/x"),
     ),
     "a value of the downward API": (
         lambda t: t.replace("--listen-peer-urls=https://192.168.100.10", "--listen-peer-urls=https://$(HOST_IP)"),
-        "--listen-peer-urls takes its value from $( )",
+        Expected("value-set-by-kubelet", "--listen-peer-urls", "$( )"),
     ),
     "a value of the downward API in a variable": (
         lambda t: in_a_variable(t, "listen-peer-urls", "value: https://$(HOST_IP):2380"),
-        "ETCD_LISTEN_PEER_URLS takes its value from $( )",
+        Expected("value-set-by-kubelet", "ETCD_LISTEN_PEER_URLS", "$( )"),
     ),
     "a name in a variable that would only be a note": (
         lambda t: in_a_variable(t, "advertise-client-urls", "value: https://$(HOST_IP):2379"),
-        "ETCD_ADVERTISE_CLIENT_URLS takes its value from $( )",
+        Expected("value-set-by-kubelet", "ETCD_ADVERTISE_CLIENT_URLS", "$( )"),
     ),
     "a variable that kubelet fills": (
         lambda t: in_a_variable(t, "name", "valueFrom: {fieldRef: {fieldPath: spec.nodeName}}"),
-        "ETCD_NAME takes its value from valueFrom",
+        Expected("value-set-by-kubelet", "ETCD_NAME", "valueFrom"),
     ),
     "a key spelled otherwise": (
         lambda t: t.replace("- mountPath: /var/lib/etcd", "- mountpath: /var/lib/etcd"),
-        "spec.containers.0.volumeMounts.0 has no mountPath",
+        Expected("pod-missing-key", key="spec.containers.0.volumeMounts.0.mountPath"),
     ),
     "a list in a list": (
         lambda t: t.replace("  volumes:\n", "  volumes:\n  - [x]\n"),
-        "spec.volumes.0 is no mapping",
+        Expected("pod-expected-mapping", key="spec.volumes.0"),
     ),
     "a URL that is none": (
         lambda t: t.replace("--advertise-client-urls=https://192.168", "--advertise-client-urls=https://192]168"),
-        "--advertise-client-urls=https://192]168.100.10:2379",
+        Expected("invalid-url", "--advertise-client-urls=https://192]168.100.10:2379"),
     ),
 }
 
 
 @pytest.mark.parametrize("case", ETCD)
 def test_one_cause_is_said_once(case: str, tmp_path: Path) -> None:
-    edit, words = ETCD[case]
-    found = said(tmp_path, edit)
-    assert len(found) == 1 and words in found[0], found
+    edit, expected = ETCD[case]
+    assert said(tmp_path, edit) == [expected]
 
 
 def test_no_etcd_among_the_manifests_names_the_ways_out(tmp_path: Path) -> None:
@@ -175,11 +176,13 @@ def test_no_etcd_among_the_manifests_names_the_ways_out(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
         load(mapping)
     (problem,) = refused.value.problems
-    assert problem.fact == "no manifest of master1 runs etcd" and "where systemd runs etcd" in problem.hint
+    assert problem == Expected("etcd-manifest-missing", key="master1", hint="etcd.service")
 
 
-@pytest.mark.parametrize(("data", "words"), [("/var/lib/etcd", "A copy: move it out"), ("/var/lib/ev", "for events")])
-def test_two_files_that_run_etcd(data: str, words: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("data", "code"), [("/var/lib/etcd", "etcd-manifest-copy"), ("/var/lib/ev", "second-etcd-on-host")]
+)
+def test_two_files_that_run_etcd(data: str, code: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, "etcd.yaml", str)
     files = tmp_path / "e/facts/master1/manifests"
     text = (files / "etcd.yaml").read_text().replace("--data-dir=/var/lib/etcd", f"--data-dir={data}")
@@ -187,7 +190,7 @@ def test_two_files_that_run_etcd(data: str, words: str, tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
         load(mapping)
     (problem,) = refused.value.problems
-    assert "2 manifests of master1 run etcd: etcd.yaml, etcd.yaml.bak" in problem.fact and words in problem.hint
+    assert problem == Expected(code, "etcd.yaml, etcd.yaml.bak", key="master1")
 
 
 def test_a_certificate_of_the_api_that_is_not_found_is_said(tmp_path: Path) -> None:
@@ -195,9 +198,7 @@ def test_a_certificate_of_the_api_that_is_not_found_is_said(tmp_path: Path) -> N
         return re.sub("    - --tls-cert-file=.*\n", "", text)
 
     found = check(load(changed(tmp_path, "kube-apiserver.yaml", without)))
-    assert [(p.severity, p.fact) for p in found] == [
-        ("warning", "kube-apiserver of master1 has no --tls-cert-file: its serving certificate is not found")
-    ]
+    assert found == [Expected("apiserver-certificate-not-found", "master1", key="tls-cert-file", severity="warning")]
 
 
 def test_a_pod_that_names_kube_apiserver_and_does_not_start_it_is_said(tmp_path: Path) -> None:
@@ -205,7 +206,7 @@ def test_a_pod_that_names_kube_apiserver_and_does_not_start_it_is_said(tmp_path:
         return text.replace("    - kube-apiserver\n", "    - /entrypoint.bin\n").replace("image: k8s", "image: x")
 
     (problem,) = check(load(changed(tmp_path, "kube-apiserver.yaml", hidden)))
-    assert problem.severity == "warning" and "no container that starts it is found" in problem.fact
+    assert problem == Expected("apiserver-container-not-found", "kube-apiserver.yaml", severity="warning")
 
 
 def test_manifests_with_carriage_returns_keep_them(tmp_path: Path) -> None:

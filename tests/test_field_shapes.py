@@ -18,6 +18,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://192.168.100.10:2379"
@@ -91,10 +92,10 @@ def test_etcd_is_asked_on_loopback_where_it_listens_there(case: str, tmp_path: P
     assert found == ([f"https://{asked}:2379"] if asked else [])
 
 
-# --- refused, in these words ---
+# --- refused ---
 
 
-def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> str:
+def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]:
     """What is said after a member of the example was renamed, in the mapping and in its facts."""
     (old, new), edits = renamed, {"mapping.yaml": mapping}
     path = changed(tmp, edits)
@@ -102,12 +103,12 @@ def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> str:
         (tmp / f"e/facts/{old}").rename(tmp / f"e/facts/{new}")
         etcd = tmp / f"e/facts/{new}/manifests/etcd.yaml"
         etcd.write_text(etcd.read_text().replace(old, new))
-    return "\n".join(map(str, said(path)))
+    return said(path)
 
 
 def test_names_that_differ_in_capitals_only(tmp_path: Path) -> None:
     found = refused(tmp_path, ("master2", "MASTER1"), lambda t: t.replace("name: master2", "name: MASTER1"))
-    assert "the member MASTER1 is listed twice" in found
+    assert Expected("member-listed-twice", "MASTER1") in found
 
 
 def test_two_hosts_that_exchange_their_addresses(tmp_path: Path) -> None:
@@ -115,15 +116,14 @@ def test_two_hosts_that_exchange_their_addresses(tmp_path: Path) -> None:
         return text.replace("new: 192.168.110.10", "new: 192.168.100.11").replace("192.168.110.11", "192.168.100.10")
 
     found = refused(tmp_path, ("master1", "master1"), swap)
-    assert "master1's new address 192.168.100.11 is master2's old one: a swap (make two changes: first" in found
+    assert Expected("address-swap", "192.168.100.11", "master2", key="members.0.new") in found
 
 
 def test_a_member_whose_name_is_its_address(tmp_path: Path) -> None:
     found = refused(
         tmp_path, ("master1", "192.168.100.10"), lambda t: t.replace("name: master1", "name: 192.168.100.10")
     )
-    assert "the name of member 192.168.100.10 is an address that changes" in found
-    assert "this tool cannot make this change: the name of a member is permanent" in found
+    assert Expected("member-name-is-address", "192.168.100.10") in found
 
 
 def test_one_node_with_paths_and_a_port_of_its_own(tmp_path: Path) -> None:

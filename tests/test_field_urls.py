@@ -14,6 +14,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://192.168.100.1"
@@ -42,50 +43,65 @@ def said(mapping: Path) -> list[Problem]:
         return list(refused.problems)
 
 
-SAID: dict[str, tuple[str, str, str, str]] = {
+SAID: dict[str, tuple[str, str, Expected]] = {
     "a member that was removed": (
         INITIAL,
         INITIAL + ",gone=https://192.168.100.9:2380",
-        "warning",
-        "names gone on 192.168.100.9",
+        Expected("initial-cluster-unknown-member", "gone", "192.168.100.9", severity="warning"),
     ),
     "a member by name": (
         INITIAL,
         INITIAL + ",gone=https://gone.example:2380",
-        "note",
-        "names gone=https://gone.example:2380",
+        Expected("initial-cluster-host-name", "gone=https://gone.example:2380", severity="note"),
     ),
     "a record on loopback": (
         INITIAL,
         "--initial-cluster=master1=https://127.0.0.1:2380",
-        "warning",
-        "has master1 on 127.0.0.1",
+        Expected("initial-cluster-loopback", "master1", "127.0.0.1", severity="warning"),
     ),
     "a name for clients": (
         ADVERTISE,
         "--advertise-client-urls=https://m1.example:2379",
-        "note",
-        "contains a host name",
+        Expected("client-url-host-name", "m1.example", severity="note"),
     ),
-    "a name beside the address": (ADVERTISE, ADVERTISE + ",https://m1.example:2379", "note", "contains a host name"),
-    "a name in a listener": (LISTEN, LISTEN.replace("127.0.0.1", "m1.example"), "error", "'m1.example' is no address"),
-    "a name for metrics": (METRICS, "--listen-metrics-urls=http://m1.example:2381", "warning", "contains a host name"),
-    "two ports for others": (LISTEN, LISTEN.replace("127.0.0.1:2379", "192.0.2.1:2383"), "error", "more than one port"),
+    "a name beside the address": (
+        ADVERTISE,
+        ADVERTISE + ",https://m1.example:2379",
+        Expected("client-url-host-name", "m1.example", severity="note"),
+    ),
+    "a name in a listener": (
+        LISTEN,
+        LISTEN.replace("127.0.0.1", "m1.example"),
+        Expected("listener-not-ip", "'m1.example'"),
+    ),
+    "a name for metrics": (
+        METRICS,
+        "--listen-metrics-urls=http://m1.example:2381",
+        Expected("metrics-url-host-name", "m1.example", severity="warning"),
+    ),
+    "two ports for others": (
+        LISTEN,
+        LISTEN.replace("127.0.0.1:2379", "192.0.2.1:2383"),
+        Expected("listener-ports-differ", "2383"),
+    ),
     "a token on one host": (
         TOKEN,
         TOKEN + "    - --initial-cluster-token=x\n",
-        "note",
-        "master2 has no --initial-cluster-token",
+        Expected("cluster-token-differs", "master2", key="initial-cluster-token", severity="note"),
     ),
-    "plain http for others": (LISTEN, LISTEN.replace("https://192", "http://192"), "error", "is not https"),
+    "plain http for others": (
+        LISTEN,
+        LISTEN.replace("https://192", "http://192"),
+        Expected("url-not-https", "http://192.168.100.10"),
+    ),
 }
 
 
 @pytest.mark.parametrize("case", SAID)
-def test_it_says_of(case: str, tmp_path: Path) -> None:
-    old, new, severity, words = SAID[case]
+def test_unusual_url_is_reported(case: str, tmp_path: Path) -> None:
+    old, new, expected = SAID[case]
     found = said(changed(tmp_path, old, new, "master1"))
-    assert {p.severity for p in found} == {severity} and words in found[0].fact, found
+    assert {p.severity for p in found} == {expected.severity} and found[0] == expected, found
 
 
 @pytest.mark.parametrize(
@@ -123,6 +139,5 @@ def test_metrics_on_the_address_of_the_node_move_with_it(urls: str, new: str, tm
 def test_a_member_on_loopback_alone_is_one_error_with_the_way_out(tmp_path: Path) -> None:
     found = said(changed(tmp_path, "https://192.168.100.10:", "https://127.0.0.1:", "master1"))
     errors = [p for p in found if p.severity == "error"]
-    assert [p.fact for p in errors] == ["etcd of master1 is on loopback alone: it has no address that could change"]
-    assert "etcdctl member update" in errors[0].hint
-    assert not [p for p in found if "moved already" in p.fact]
+    assert errors == [Expected("etcd-loopback-only", "master1", hint="etcdctl member update")]
+    assert not [p for p in found if p.code == "member-already-moved"]

@@ -6,6 +6,7 @@ import yaml
 from etcd_renumber.inputs.mapping_text import mapping_text
 from etcd_renumber.inputs.tables.read import read_table
 from etcd_renumber.inputs.tables.reading import Row
+from tests.expected import Expected
 
 ARTICLE = """成员名称 旧IP 新IP
 master1 192.168.100.10 192.168.110.10
@@ -64,25 +65,29 @@ def test_a_table_is_understood(name: str, text: str, rows: list[tuple[str, str, 
 
 
 WRONG = [
-    ("nothing", "", "no line holds"),
-    ("only a header", "name old new\n", "no line holds"),
-    ("a number too large", "a 192.168.100.300 192.168.110.10", "192.168.100.300 is not an address"),
-    ("no name", "192.0.2.1 192.0.2.2", "this line has no name"),
+    ("nothing", "", Expected("table-empty")),
+    ("only a header", "name old new\n", Expected("table-empty")),
+    ("a number too large", "a 192.168.100.300 192.168.110.10", Expected("address-not-ip", "192.168.100.300")),
+    ("no name", "192.0.2.1 192.0.2.2", Expected("table-name-missing", "192.0.2.1")),
     (
         "a member that never started",
         "e2ef974167ea1d35, unstarted, , https://192.0.2.1:2380, ",
-        "has no name: it was added",
+        Expected("member-not-started", "e2ef974167ea1d35"),
     ),
-    ("three addresses", "a 192.0.2.1 192.0.2.2 192.0.2.3", "3 addresses"),
-    ("a name twice", "a 192.0.2.1 192.0.2.2\na 192.0.2.3 192.0.2.4", "a is there twice"),
-    ("an address twice", "a 192.0.2.1 192.0.2.2\nb 192.0.2.3 192.0.2.2", "b and a share an address"),
+    ("three addresses", "a 192.0.2.1 192.0.2.2 192.0.2.3", Expected("table-too-many-addresses", "192.0.2.3")),
+    ("a name twice", "a 192.0.2.1 192.0.2.2\na 192.0.2.3 192.0.2.4", Expected("member-listed-twice", "a ")),
+    (
+        "an address twice",
+        "a 192.0.2.1 192.0.2.2\nb 192.0.2.3 192.0.2.2",
+        Expected("duplicate-address", "b ", "a ", "192.0.2.2"),
+    ),
 ]
 
 
-@pytest.mark.parametrize(("name", "text", "fact"), WRONG, ids=[c[0] for c in WRONG])
-def test_a_table_is_refused_with_its_line(name: str, text: str, fact: str) -> None:
+@pytest.mark.parametrize(("name", "text", "expected"), WRONG, ids=[c[0] for c in WRONG])
+def test_a_table_is_refused_with_its_line(name: str, text: str, expected: Expected) -> None:
     problems = read_table(text, "t.csv").problems
-    assert [fact in p.fact for p in problems] == [True]
+    assert problems == (expected,)
     assert problems[0].place == (
         f"t.csv:{text.count(chr(10)) + 1}" if name not in ("nothing", "only a header") else "t.csv"
     )
@@ -107,6 +112,11 @@ def test_the_mapping_reads_back_and_open_addresses_are_marked() -> None:
         {"name": "b", "old": "2001:db8::1", "new": None},
     ]
     assert next(line for line in text.splitlines() if "TODO: new" in line).endswith("# TODO: new address")
+
+
+def test_the_contacts_example_is_a_block_that_can_be_uncommented() -> None:
+    text = mapping_text("c", ()).replace("# contacts:\n", "contacts:\n").replace("\n#   ", "\n  ")
+    assert list(yaml.safe_load(text)["contacts"]) == ["decides", "on_call"]
 
 
 def test_without_a_table_three_members_stand_open() -> None:

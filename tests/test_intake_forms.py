@@ -159,19 +159,19 @@ def test_the_user_says_which_column_is_which(
 
 
 NOTED = [
-    ("workers", NODES, ["left out: w1, which is a worker by ROLES", "EXTERNAL-IP is not read", "203.0.113.1 of cp1"]),
-    ("no roles", "NAME INTERNAL-IP\ncp1 10.2.0.1", ["the column ROLES is not there"]),
-    ("hosts outside of the group", INI, ["left out: w1, not in the group of the members", "--group"]),
-    ("/etc/hosts", HOSTS, ["every host of it", "not cp1.example.org", "etcd --name"]),
-    ("--initial-cluster", INITIAL, ["compare it with `etcdctl member list`"]),
+    ("workers", NODES, ["w1", "`members`", "EXTERNAL-IP", "203.0.113.1 of cp1"]),
+    ("no roles", "NAME INTERNAL-IP\ncp1 10.2.0.1", ["ROLES", "mapping.yaml"]),
+    ("hosts outside of the group", INI, ["w1", "--group"]),
+    ("/etc/hosts", HOSTS, ["/etc/hosts", "cp1.example.org", "etcd --name"]),
+    ("--initial-cluster", INITIAL, ["--initial-cluster", "`etcdctl member list`"]),
     (
         "titles",
         table("new,old,name", "won"),
         ["the name from name, the old address from old, the new address from new"],
     ),
-    ("a learner", SIMPLE.replace("false", "true"), ["cp1 is a learner"]),
-    ("a member that stays", "name,old,new\ncp1,10.2.0.1,10.2.0.1", ["write `stays: true`"]),
-    ("an arrow to itself", "cp1 10.2.0.1 -> 10.2.0.1", ["write `stays: true`"]),
+    ("a learner", SIMPLE.replace("false", "true"), ["cp1", "learner"]),
+    ("a member that stays", "name,old,new\ncp1,10.2.0.1,10.2.0.1", ["cp1", "10.2.0.1", "`stays: true`"]),
+    ("an arrow to itself", "cp1 10.2.0.1 -> 10.2.0.1", ["cp1", "10.2.0.1", "`stays: true`"]),
 ]
 
 

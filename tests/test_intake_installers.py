@@ -3,6 +3,7 @@
 import pytest
 
 from etcd_renumber.inputs.tables.read import read_table
+from tests.expected import Expected
 from tests.pasted import BOTH, OLD, members
 
 KUBEONE = """apiVersion: kubeone.k8c.io/v1beta2
@@ -52,16 +53,16 @@ RKE = "nodes:\n" + "".join(
 )
 PLAN = "host,role,old,new\ncp1,master,10.2.0.1,10.3.0.1\ncp2,master,10.2.0.2,10.3.0.2\nw1,worker,10.2.0.21,10.3.0.21\n"
 ETCD = [(f"etcd-{old}", old, None) for _, old, _ in OLD]
-LEFT = "left out: w1, which is a worker by ROLES"
+LEFT = "worker role: w1"
 
 READ = [
     ("KubeOne's file: the private address is etcd's", KUBEONE, OLD, ""),
-    ("k0sctl's file", K0SCTL, OLD, "only `etcd-renumber reconnect` is for it"),
+    ("k0sctl's file", K0SCTL, OLD, "`etcd-renumber reconnect`"),
     ("k0sctl's file, its worker", K0SCTL, OLD, LEFT),
-    ("kubeadm's ClusterStatus", STATUS, OLD, "which lists apiservers"),
+    ("kubeadm's ClusterStatus", STATUS, OLD, "ClusterStatus"),
     ("kubeadm-config with ClusterStatus",
      f"{CONFIGMAP}  ClusterStatus: |\n" + "".join(f"    {line}\n" for line in STATUS.splitlines()), OLD, ""),
-    ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename is the name of the Node"),
+    ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
     ("RKE's cluster.yml", RKE, OLD, LEFT),
     ("a column role", PLAN, BOTH, LEFT),
     ("a column role in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
@@ -70,7 +71,7 @@ READ = [
     ("a column role behind the addresses",
      "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", BOTH, LEFT),
     ("hosts that are called by their roles", "master 10.2.0.1\nworker 10.2.0.2",
-     [("master", "10.2.0.1", None), ("worker", "10.2.0.2", None)], "called workers: worker; remove from mapping.yaml"),
+     [("master", "10.2.0.1", None), ("worker", "10.2.0.2", None)], "workers: worker"),
 ]  # fmt: skip
 
 
@@ -85,21 +86,21 @@ def test_workers_are_left_out_where_the_user_names_the_columns() -> None:
 
 
 REFUSED = [
-    ("kubeadm-config of Kubernetes 1.22 and later", CONFIGMAP, "does not list the members of etcd"),
+    ("kubeadm-config of Kubernetes 1.22 and later", CONFIGMAP, Expected("kubeadm-config-without-members", "ConfigMap")),
     (
         "workers alone",
         "host,role,old\nw1,worker,10.2.0.21\nw2,worker,10.2.0.22",
-        "no node here has the role control-plane",
+        Expected("only-workers"),
     ),
     (
         "k0sctl's workers alone",
         K0SCTL.replace("controller+worker", "worker").replace("controller", "worker"),
-        "no node here",
+        Expected("only-workers"),
     ),
-    ("a host without its name", KUBEONE.replace(", hostname: cp2", ""), "this line has no name"),
+    ("a host without its name", KUBEONE.replace(", hostname: cp2", ""), Expected("table-name-missing", place=":7")),
 ]
 
 
-@pytest.mark.parametrize(("name", "text", "fact"), REFUSED, ids=[case[0] for case in REFUSED])
-def test_a_file_without_members_is_refused(name: str, text: str, fact: str) -> None:
-    assert fact in "\n".join(p.fact for p in read_table(text).problems)
+@pytest.mark.parametrize(("name", "text", "expected"), REFUSED, ids=[case[0] for case in REFUSED])
+def test_a_file_without_members_is_refused(name: str, text: str, expected: Expected) -> None:
+    assert read_table(text).problems == (expected,)

@@ -11,7 +11,9 @@ from hypothesis import strategies as st
 
 from etcd_renumber.inputs.mapping import load, load_mapping
 from etcd_renumber.model.assets import folder
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
+from tests.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 GOOD = """\
@@ -23,14 +25,14 @@ members:
 """
 
 
-def refused(tmp: Path, text: str) -> list[str]:
-    """Every problem of this mapping as `PLACE FACT`, the place without its folder."""
+def refused(tmp: Path, text: str) -> tuple[Problem, ...]:
+    """Return every problem of this mapping."""
     path = tmp / "mapping.yaml"
     path.write_text(text, encoding="utf-8")
     with pytest.raises(Refused) as caught:
         load_mapping(path)
-    assert all(p.fact and p.place for p in caught.value.problems)
-    return [f"{p.place.rpartition('/')[2]} {p.fact}" for p in caught.value.problems]
+    assert all(p.fact and p.place.startswith(str(path)) for p in caught.value.problems)
+    return caught.value.problems
 
 
 def test_the_example_is_read_with_everything_its_manifests_say() -> None:
@@ -52,51 +54,63 @@ def test_the_example_is_read_with_everything_its_manifests_say() -> None:
 
 
 CASES = {
-    "a key that nobody knows, with the one that was meant": ("colour: red\n", "mapping.yaml:6:1 unknown key colour"),
-    "a number where a name is wanted": (GOOD.replace("CHG-1", "1042"), "mapping.yaml:2:9 1042 is not of type 'string'"),
-    "no cluster": (GOOD.replace("cluster: prod\n", ""), "mapping.yaml:1:1 'cluster' is a required property"),
+    "a key that nobody knows, with the one that was meant": (
+        "colour: red\n",
+        Expected("unknown-key", key="colour", place=":6:1"),
+    ),
+    "a number where a name is wanted": (GOOD.replace("CHG-1", "1042"), Expected("wrong-type", "1042", place=":2:9")),
+    "no cluster": (GOOD.replace("cluster: prod\n", ""), Expected("missing-key", "'cluster'", place=":1:1")),
     "a name that breaks --initial-cluster": (
         GOOD.replace("name: a", "name: 'a,b=c'"),
-        "mapping.yaml:4:12 'a,b=c' cannot be used here",
+        Expected("invalid-name", "'a,b=c'", place=":4:12"),
     ),
     "a name that leaves its folder": (
         GOOD.replace("name: a", "name: ../a"),
-        "mapping.yaml:4:12 '../a' cannot be used here",
+        Expected("invalid-name", "'../a'", place=":4:12"),
     ),
     "what is no address": (
         GOOD.replace("192.0.2.11", "192.0.2.11/24"),
-        "'192.0.2.11/24' is not an address",
+        Expected("address-not-ip", "'192.0.2.11/24'"),
     ),
-    "no new address": (GOOD.replace(", new: 192.0.2.11", ""), "mapping.yaml:4:5 a has no new address"),
+    "no new address": (
+        GOOD.replace(", new: 192.0.2.11", ""),
+        Expected("member-address-missing", key="members.0.new", place=":4:5"),
+    ),
     "a member that stays and moves": (
         GOOD.replace("stays: true", "stays: true, new: 192.0.2.12"),
-        "b has `stays: true` and a new address",
+        Expected("stays-with-new-address", key="members.1.new"),
     ),
     "a member that stays and keeps its old address beside": (
         GOOD.replace("stays: true", "stays: true, old_stays: true"),
-        "b has `stays: true` and `old_stays: true`",
+        Expected("stays-with-old-stays", key="members.1.old_stays"),
     ),
     "an old address that stays where a host never has both": (
         GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "addresses: replace\n",
-        "a has `old_stays: true`, with addresses: replace",
+        Expected("old-stays-conflict", "addresses: replace", key="members.0.old_stays"),
     ),
     "an old address that stays in a restore": (
         GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "method: restore\n",
-        "a has `old_stays: true`, with method: restore",
+        Expected("old-stays-conflict", "method: restore", key="members.0.old_stays"),
     ),
     "an old address that stays, and certificates without it": (
         GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "certificates: narrow\n",
-        "a has `old_stays: true`, with certificates: narrow",
+        Expected("old-stays-conflict", "certificates: narrow", key="members.0.old_stays"),
     ),
-    "a revision bump where nothing is restored": ("bump_revision: 0\n", "bump_revision: 0 has no effect with method"),
+    "a revision bump where nothing is restored": (
+        "bump_revision: 0\n",
+        Expected("key-of-other-method", "bump_revision: 0"),
+    ),
     "a bridge with a key of rolling": (
         "method: bridge\naddresses: replace\n",
-        "mapping.yaml:7:12 addresses: replace has no effect with method: bridge",
+        Expected("key-of-other-method", "addresses: replace", "method: bridge", place=":7:12"),
     ),
-    "a restore with a snapshot": ("method: restore\nsnapshots: each\n", "snapshots: each has no effect"),
-    "a key twice": ("cluster: other\n", "mapping.yaml:6:1 the key cluster is there twice"),
-    "a tab": ("\tx: y\n", "mapping.yaml:6:1 this blank is TAB"),
-    "an alias": ("x: &a [1]\ny: *a\n", "anchors and aliases"),
+    "a restore with a snapshot": (
+        "method: restore\nsnapshots: each\n",
+        Expected("key-of-other-method", "snapshots: each"),
+    ),
+    "a key twice": ("cluster: other\n", Expected("duplicate-key", key="cluster", place=":6:1")),
+    "a tab": ("\tx: y\n", Expected("lookalike-character", "TAB", place=":6:1")),
+    "an alias": ("x: &a [1]\ny: *a\n", Expected("yaml-alias")),
 }
 
 
@@ -104,7 +118,7 @@ CASES = {
 def test_a_mapping_is_refused_for(case: str, tmp_path: Path) -> None:
     text, expected = CASES[case]
     found = refused(tmp_path, text if "members:" in text else GOOD + text)
-    assert any(expected in line for line in found), found
+    assert expected in found
 
 
 def test_all_problems_come_at_once(tmp_path: Path) -> None:
@@ -122,8 +136,9 @@ def test_what_is_no_mapping_is_one_clear_problem(content: bytes, tmp_path: Path)
 
 @pytest.mark.parametrize("path", ["missing.yaml", "."])
 def test_a_path_that_cannot_be_read_is_named(path: str, tmp_path: Path) -> None:
-    with pytest.raises(Refused, match="this cannot be read"):
+    with pytest.raises(Refused) as caught:
         load_mapping(tmp_path / path)
+    assert caught.value.problems == (Expected("file-unreadable"),)
 
 
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
@@ -141,24 +156,32 @@ def copy(tmp: Path) -> Path:
 
 
 FACTS = {
-    "a private key": ("facts/master1/pki/etcd/ca.key", "x", "this looks like a private key; nothing more was read"),
+    "a private key": ("facts/master1/pki/etcd/ca.key", "x", Expected("private-key-in-facts", place="ca.key")),
     "a key under another name": (
         "facts/master1/notes.txt",
         "-----BEGIN EC " + "PRIVATE KEY-----\n",
-        "this looks like a private key",
+        Expected("private-key-in-facts", place="notes.txt"),
     ),
-    "a kubeconfig with its key": ("facts/master2/admin.conf", "client-key-data: abc", "this looks like a private key"),
+    "a kubeconfig with its key": (
+        "facts/master2/admin.conf",
+        "client-key-data: abc",
+        Expected("private-key-in-facts", place="admin.conf"),
+    ),
     "a host that the mapping does not know": (
         "facts/master9/manifests/etcd.yaml",
         "x: y",
-        "the mapping has no member master9",
+        Expected("facts-of-unknown-host", "master9"),
     ),
     "two manifests that run etcd": (
         "facts/master1/manifests/etcd2.yaml",
         (EXAMPLE / "facts/master1/manifests/etcd.yaml").read_text(),
-        "2 manifests of master1 run etcd",
+        Expected("etcd-manifest-copy", "master1", "etcd2.yaml"),
     ),
-    "a folder among the manifests": ("facts/master1/manifests/old/etcd.yaml", "x", "a folder among the manifests"),
+    "a folder among the manifests": (
+        "facts/master1/manifests/old/etcd.yaml",
+        "x",
+        Expected("folder-in-manifests", place="manifests/old"),
+    ),
 }
 
 
@@ -171,29 +194,34 @@ def test_facts_are_refused_for(case: str, tmp_path: Path) -> None:
     path.write_text(text)
     with pytest.raises(Refused) as caught:
         load(example / "mapping.yaml")
-    assert any(expected in p.fact for p in caught.value.problems)
+    assert expected in caught.value.problems
     assert not any("abc" in p.fact + p.hint for p in caught.value.problems)
 
 
 def test_a_host_without_facts_is_named_with_what_to_copy(tmp_path: Path) -> None:
     example = copy(tmp_path)
     shutil.rmtree(example / "facts" / "master3")
-    with pytest.raises(Refused, match="there are no facts of master3"):
+    with pytest.raises(Refused) as caught:
         load(example / "mapping.yaml")
+    assert caught.value.problems == (Expected("facts-missing", key="master3", hint="etcd-renumber collect"),)
 
 
 MANIFESTS = {
     "a shell that starts etcd": (
         "    - etcd\n",
         "    - /bin/sh\n    - -c\n    - etcd --name=x\n",
-        "etcd is started by /bin/sh",
+        Expected("etcd-started-by-wrapper", "/bin/sh"),
     ),
-    "a value from the environment": ("--data-dir=/var/lib/etcd", "--data-dir=$(DIR)", "takes its value from $( )"),
-    "no data folder": ("    - --data-dir=/var/lib/etcd\n", "", "there is no --data-dir"),
+    "a value from the environment": (
+        "--data-dir=/var/lib/etcd",
+        "--data-dir=$(DIR)",
+        Expected("value-set-by-kubelet", "--data-dir"),
+    ),
+    "no data folder": ("    - --data-dir=/var/lib/etcd\n", "", Expected("etcd-flag-missing", key="data-dir")),
     "a name among the listeners": (
         "--listen-peer-urls=https://192.168.100.10:2380",
         "--listen-peer-urls=https://m1:2380",
-        "cannot be read",
+        Expected("listener-not-ip", "'m1'"),
     ),
 }
 
@@ -207,7 +235,7 @@ def test_an_etcd_manifest_is_refused_for(case: str, tmp_path: Path) -> None:
     path.write_text(path.read_text().replace(old, new))
     with pytest.raises(Refused) as caught:
         load(example / "mapping.yaml")
-    assert any(expected in p.fact for p in caught.value.problems), caught.value.problems
+    assert expected in caught.value.problems
 
 
 def test_paths_are_those_of_the_host_and_the_environment_counts(tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from etcd_renumber.manifests.renumber import (
 from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Address, Facts, Member
 from etcd_renumber.model.errors import Refused
+from tests.expected import Expected
 
 MOVES: dict[Address, Address] = {
     ip_address("192.168.100.1"): ip_address("192.168.110.1"),
@@ -202,12 +203,12 @@ def test_every_manifest_that_cannot_be_proved_is_named_at_once() -> None:
     member = Member("192.168.100.10", ip_address("192.168.100.10"), ip_address("192.168.110.10"))
     with pytest.raises(Refused) as refused:
         manifests_of(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
-    assert len(refused.value.problems) == 3
+    assert [p.code for p in refused.value.problems] == ["member-name-is-address", "invalid-yaml", "rewrite-mismatch"]
 
 
 def test_a_no_break_space_is_named_with_its_place() -> None:
     first = not_a_pod("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
-    assert "NO-BREAK SPACE" in first.fact and first.place == "etcd.yaml:1:12"
+    assert first == Expected("lookalike-character", "NO-BREAK SPACE", place="etcd.yaml:1:12")
 
 
 PIECES = (

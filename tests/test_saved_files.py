@@ -13,17 +13,13 @@ import pytest
 from etcd_renumber.inputs.located_yaml import read_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.tables.read import read_bytes
-from etcd_renumber.model.change import Problem
 from etcd_renumber.model.decoding import content_of
 from etcd_renumber.model.errors import Refused
+from tests.expected import Expected
 from tests.pasted import BOTH, table
 
 pytestmark = pytest.mark.quick
 MAPPING = "cluster: prod\nchange: CHG-1\nmembers:\n  - {name: a, old: 192.0.2.1, new: 192.0.2.2}\n"
-
-
-def said(problems: tuple[Problem, ...] | list[Problem]) -> str:
-    return "\n".join(f"{p.fact} at {p.place}: {p.hint}" for p in problems)
 
 
 # titles, the order of their columns, and the encoding in which Excel of that country saves
@@ -58,20 +54,25 @@ def test_an_encoding_that_makes_no_difference_is_not_asked_for() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "encoding", "words"),
+    ("text", "encoding", "expected"),
     [
         # 0xE9 and the sign behind it are one letter in China: then the columns are others
         (
             "clé|name|old|new\ncafé|cp1|10.2.0.1|10.3.0.1\n",
             "cp1252",
-            ["the byte 0xE9", "t:1:3", "iconv -f CP1252", "GB18030"],
+            Expected("encoding-not-utf8", "0xE9", place="t:1:3", hint="iconv -f CP1252"),
         ),
-        ("νέα,παλιά,x\n10.3.0.1,10.2.0.1,cp1\n", "cp1253", ["this is not UTF-8 text", "t:1:1", "CSV UTF-8"]),
+        (
+            "νέα,παλιά,x\n10.3.0.1,10.2.0.1,cp1\n",
+            "cp1253",
+            Expected("encoding-not-utf8", place="t:1:1", hint="CSV UTF-8"),
+        ),
     ],
 )
-def test_an_encoding_that_is_open_is_asked_for(text: str, encoding: str, words: list[str]) -> None:
+def test_an_encoding_that_is_open_is_asked_for(text: str, encoding: str, expected: Expected) -> None:
     read = read_bytes(text.encode(encoding), "t")
-    assert read.rows == () and [word for word in words if word not in said(read.problems)] == []
+    assert read.rows == () and read.problems == (expected,)
+    assert "GB18030" in read.problems[0].hint
 
 
 def workbook() -> bytes:
@@ -81,27 +82,28 @@ def workbook() -> bytes:
 
 
 @pytest.mark.parametrize(
-    ("content", "words"),
+    ("content", "expected"),
     [
-        (workbook(), ["a workbook of Excel", "save the sheet as CSV"]),
-        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", ["a workbook of Excel", "save the sheet as CSV"]),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", ["this is no text"]),
-        (b"\xff\xfen\0a\0m", ["begins as utf-16 text and is none"]),
+        (workbook(), Expected("file-is-workbook", hint="CSV")),
+        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", Expected("file-is-workbook", hint="CSV")),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", Expected("file-is-binary")),
+        (b"\xff\xfen\0a\0m", Expected("encoding-broken", "utf-16")),
     ],
 )
-def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, words: list[str]) -> None:
+def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, expected: Expected) -> None:
     (tmp_path / "mapping.yaml").write_bytes(content)
     for read in (lambda: read_bytes(content, "t"), lambda: load_mapping(tmp_path / "mapping.yaml")):
         with pytest.raises(Refused) as refused:
             read()
-        assert [word for word in words if word not in said(refused.value.problems)] == []
+        assert refused.value.problems == (expected,)
 
 
 def test_a_file_that_is_missing_is_said(tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_bytes(b"x")
     assert content_of(str(tmp_path / "t.csv")) == b"x"
-    with pytest.raises(Refused, match="No such file"):
+    with pytest.raises(Refused) as refused:
         content_of(str(tmp_path / "other.csv"))
+    assert refused.value.problems == (Expected("file-unreadable", "No such file", "other.csv"),)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
@@ -113,33 +115,33 @@ def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, en
     assert (str(mapping.members[0].new), mapping.window) == ("192.0.2.2", "“Samstag”, 22:00 to 23:00")
 
 
-# what stands in the mapping, what an editor made of it, and the words and the place of the message
+# what stands in the mapping, what an editor made of it, and the character and the place of the message
 LOOKS_THE_SAME = {
-    "a no-break space behind a colon": ("change: ", "change:\u00a0", "this blank is NO-BREAK SPACE (U+00A0)", "2:8"),
-    "a no-break space as indentation": ("  - {", "\u00a0 - {", "this blank is NO-BREAK SPACE", "4:1"),
-    "a no-break space in braces": ("name: a", "name:\u00a0a", "this blank is NO-BREAK SPACE", "4:6"),
-    "a no-break space behind an address": ("192.0.2.1,", "192.0.2.1\u00a0,", "this blank is NO-BREAK SPACE", "4:29"),
-    "a blank without width": ("192.0.2.1,", "192.0.2.1\u200b,", "this blank is ZERO WIDTH SPACE", "4:29"),
-    "a tab as indentation": ("  - {", "\t- {", "this blank is TAB (U+0009)", "4:1"),
+    "a no-break space behind a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
+    "a no-break space as indentation": ("  - {", "\u00a0 - {", "NO-BREAK SPACE", "4:1"),
+    "a no-break space in braces": ("name: a", "name:\u00a0a", "NO-BREAK SPACE", "4:6"),
+    "a no-break space behind an address": ("192.0.2.1,", "192.0.2.1\u00a0,", "NO-BREAK SPACE", "4:29"),
+    "a blank without width": ("192.0.2.1,", "192.0.2.1\u200b,", "ZERO WIDTH SPACE", "4:29"),
+    "a tab as indentation": ("  - {", "\t- {", "TAB (U+0009)", "4:1"),
     "quotes around an address": (
-        "192.0.2.1,", "\u201c192.0.2.1\u201d,", "this quote is LEFT DOUBLE QUOTATION MARK", "4:20",
+        "192.0.2.1,", "\u201c192.0.2.1\u201d,", "LEFT DOUBLE QUOTATION MARK", "4:20",
     ),
-    "a dash as hyphen": ("- {", "\u2013 {", "this hyphen is EN DASH", "4:3"),
-    "a full-width colon": ("cluster: ", "cluster\uff1a", "this sign is FULLWIDTH COLON", "1:8"),
-    "a full-width comma": ("a, old", "a\uff0cold", "this sign is FULLWIDTH COMMA", "4:13"),
+    "a dash as hyphen": ("- {", "\u2013 {", "EN DASH", "4:3"),
+    "a full-width colon": ("cluster: ", "cluster\uff1a", "FULLWIDTH COLON", "1:8"),
+    "a full-width comma": ("a, old", "a\uff0cold", "FULLWIDTH COMMA", "4:13"),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", LOOKS_THE_SAME)
 def test_a_sign_that_only_looks_right_is_named_with_its_place(tmp_path: Path, case: str) -> None:
-    typed, became, words, place = LOOKS_THE_SAME[case]
+    typed, became, character, place = LOOKS_THE_SAME[case]
     assert typed in MAPPING
     path = tmp_path / "mapping.yaml"
     path.write_text(MAPPING.replace(typed, became, 1), encoding="utf-8")
     with pytest.raises(Refused) as refused:
         load_mapping(path)
     first = refused.value.problems[0]
-    assert words in first.fact and first.place == f"{path}:{place}"
+    assert first == Expected("lookalike-character", character) and first.place == f"{path}:{place}"
 
 
 @pytest.mark.parametrize("text", ["周六：10.2.0.9（跳板机）", "“Samstag”, 22–23 Uhr", "10.2.0.9 — gateway"])  # noqa: RUF001
@@ -161,9 +163,7 @@ def test_a_mapping_in_another_encoding_says_where_and_what_to_do(tmp_path: Path)
     path.write_bytes((MAPPING + "contacts: {decides: Jörg}\n").encode("cp1252"))
     with pytest.raises(Refused) as refused:
         load_mapping(path)
-    assert "the byte 0xF6" in said(refused.value.problems) and f"{path}:5:22: save it as UTF-8" in said(
-        refused.value.problems
-    )
+    assert refused.value.problems == (Expected("encoding-not-utf8", "0xF6", place=f"{path}:5:22", hint="iconv"),)
 
 
 def test_a_file_of_a_host_is_taken_byte_for_byte_or_fetched_again(tmp_path: Path) -> None:
@@ -173,7 +173,7 @@ def test_a_file_of_a_host_is_taken_byte_for_byte_or_fetched_again(tmp_path: Path
     path.write_bytes("kind: Pod\r\n".encode("utf-16"))  # ssh HOST cat etcd.yaml > etcd.yaml, in PowerShell
     with pytest.raises(Refused) as refused:
         read_text(path)
-    assert "fetch it again with scp" in said(refused.value.problems)
+    assert refused.value.problems == (Expected("encoding-not-utf8", "0xFF", hint="scp"),)
 
 
 @pytest.mark.parametrize("encoding", ["gbk", "utf-16"])

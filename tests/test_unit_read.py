@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcd_renumber.manifests.unit import etcd_of_unit, process_of, unit_of
+from tests.expected import Expected
 from tests.unit_shapes import MASTERS, SHAPES, facts
 
 
@@ -54,61 +55,73 @@ CASES = {
         "etcd.service",
         "=/opt/kube/bin/etcd",
         "=/bin/sh -c /opt/kube/bin/etcd",
-        "etcd is started by /bin/sh",
+        Expected("etcd-started-by-wrapper", "/bin/sh"),
     ),
     "a value with a backslash": (
         "Kubespray",
         "etcd.env",
         "=k8s_etcd",
         "=k8s\\_etcd",
-        "value of ETCD_INITIAL_CLUSTER_TOKEN cannot",
+        Expected("env-value-unparsable", key="ETCD_INITIAL_CLUSTER_TOKEN"),
     ),
-    "a quote without the other": ("Debian", "etcd.env", '"etcd-cluster"', '"etcd-cluster', "cannot be read"),
+    "a quote without the other": (
+        "Debian",
+        "etcd.env",
+        '"etcd-cluster"',
+        '"etcd-cluster',
+        Expected("env-value-unparsable", '"etcd-cluster'),
+    ),
     "a name that only the host knows": (
         "Debian",
         "etcd.env",
         "ETCD_NAME=",
         "ETCD_NO=",
-        "ETCD_NAME=%H: only the host knows it",
+        Expected("unit-host-specifier", "ETCD_NAME=%H"),
     ),
     "a flag that is missing": (
         "Kubespray",
         "etcd.env",
         "ETCD_DATA_DIR",
         "DATA_DIR",
-        "there is no ETCD_DATA_DIR, and no --data-dir",
+        Expected("etcd-flag-missing", "ETCD_DATA_DIR", "--data-dir"),
     ),
-    "a relative path": ("Kubespray", "etcd.env", "DIR=/var/lib", "DIR=lib", "ETCD_DATA_DIR is lib/etcd"),
+    "a relative path": (
+        "Kubespray",
+        "etcd.env",
+        "DIR=/var/lib",
+        "DIR=lib",
+        Expected("unit-relative-path", "ETCD_DATA_DIR", "lib/etcd"),
+    ),
     "two environment files": (
         "Kubespray",
         "etcd.service",
         "EnvironmentFile=",
         "EnvironmentFile=/etc/default/etcd\nEnvironmentFile=",
-        "it reads 2 environment files",
+        Expected("unit-several-env-files", " 2 "),
     ),
     "no environment file in the unit": (
         "Kubespray",
         "etcd.service",
         "EnvironmentFile=/etc/etcd.env\n",
         "",
-        "the unit reads no environment file, and the facts have one",
+        Expected("unit-env-file-unused"),
     ),
     "two commands": (
         "kubeasz",
         "etcd.service",
         "Restart=",
         "ExecStart=/usr/bin/etcd\nRestart=",
-        "has 2 ExecStart lines",
+        Expected("unit-execstart-count", " 2 "),
     ),
 }
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_what_cannot_be_read_is_refused_with_its_place(name: str) -> None:
-    shape, file, old, new, fact = CASES[name]
+    shape, file, old, new, expected = CASES[name]
     text = files(shape)
     assert old in text[file]
     text[file] = text[file].replace(old, new, 1)
     etcd, problems = etcd_of_unit(text, "facts/master1")
     assert etcd is None
-    assert [p for p in problems if fact in p.fact and p.place.startswith("facts/master1") and p.hint], problems
+    assert [p for p in problems if p == expected and p.place.startswith("facts/master1") and p.hint], problems

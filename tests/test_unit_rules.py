@@ -12,6 +12,7 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber_rehearsal.control_plane.wanted import refuse_what_cannot_be
 from tests.checked_example import pod
+from tests.expected import Expected
 from tests.scenario import Host, hosts, rendered
 from tests.unit_shapes import MASTERS, SHAPES, facts
 
@@ -29,38 +30,33 @@ def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: ob
     return check(load(tmp / "mapping.yaml"))
 
 
-RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], str, str]] = {
-    "restore": ("Debian", ("etcd.env", "", ""), {"method": "restore"}, "error", "restore needs a static pod"),
-    "replace": ("Debian", ("etcd.env", "", ""), {"addresses": "replace"}, "error", "addresses: replace needs a static pod"),
-    "objects": ("kubeasz", ("etcd.service", "", ""), {"objects": "kubeadm"}, "error", "facts of master1 have no static pod"),
-    "no pods": ("kubeasz", ("etcd.service", "", ""), {}, "warning", "have no static pod: Kubernetes is neither"),
-    "http peers": ("Debian", ("etcd.env", "PEER_URLS=\"https", "PEER_URLS=\"http"), {}, "error", "is not https"),
+RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] = {
+    "restore": ("Debian", ("etcd.env", "", ""), {"method": "restore"}, Expected("restore-needs-static-pod", key="method")),
+    "replace": ("Debian", ("etcd.env", "", ""), {"addresses": "replace"}, Expected("replace-needs-static-pod", key="addresses")),
+    "objects": ("kubeasz", ("etcd.service", "", ""), {"objects": "kubeadm"}, Expected("objects-need-static-pods", "master1")),
+    "no pods": ("kubeasz", ("etcd.service", "", ""), {}, Expected("no-static-pods", "master1", severity="warning")),
+    "http peers": ("Debian", ("etcd.env", "PEER_URLS=\"https", "PEER_URLS=\"http"), {},
+     Expected("url-not-https", key="listen-peer-urls")),
     "http clients on the host's address": (
         "kubeasz",
         ("etcd.service", "http://127.0.0.1", "http://192.168.100.10"),
         {},
-        "error",
-        "is not https",
+        Expected("url-not-https", "http://192.168.100.10"),
     ),
     "a flag and its variable": (
         "Kubespray",
         ("etcd.service", "bin/etcd\n", "bin/etcd --metrics=basic\n"),
         {},
-        "warning",
-        "--metrics and ETCD_METRICS are both set",
+        Expected("etcd-flag-and-variable", "--metrics", "ETCD_METRICS", severity="warning"),
     ),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("name", RULES)
 def test_the_rules_hold_for_units_too(name: str, tmp_path: Path) -> None:
-    shape, change, mapping, severity, fact = RULES[name]
+    shape, change, mapping, expected = RULES[name]
     problems = checked(tmp_path, shape, change, **mapping)
-    assert [p for p in problems if p.severity == severity and fact in p.fact], problems
-
-
-NO_API = "no member has a kube-apiserver: which apiservers use this etcd?"
-COUNT = "--apiserver-count=5, and the facts have 3 kube-apiservers: others call old addresses, which go"
+    assert expected in problems
 
 
 def test_units_alone_are_asked_whose_etcd_they_are(tmp_path: Path) -> None:
@@ -68,13 +64,11 @@ def test_units_alone_are_asked_whose_etcd_they_are(tmp_path: Path) -> None:
         (({}, 1), ({"method": "bridge"}, 1), ({"apiservers": []}, 0), ({"method": "bridge", "apiservers": []}, 0))
     ):
         found = checked(tmp_path / str(number), "kubeasz", ("etcd.service", "", ""), **mapping)
-        assert [p.severity for p in found if NO_API in p.fact] == ["warning"] * times
+        assert [p.severity for p in found if p.code == "apiservers-not-declared"] == ["warning"] * times
         assert not [p for p in found if p.severity == "error"]
 
 
-@pytest.mark.parametrize(
-    ("method", "hint"), [("rolling", "before the first member moves"), ("bridge", "once etcd has")]
-)
+@pytest.mark.parametrize(("method", "hint"), [("rolling", "before the first member"), ("bridge", "once etcd")])
 def test_apiservers_beside_members_and_further_ones_are_a_warning(method: str, hint: str, tmp_path: Path) -> None:
     for count, times in ((5, 1), (3, 0)):
         flag = (
@@ -83,7 +77,8 @@ def test_apiservers_beside_members_and_further_ones_are_a_warning(method: str, h
             f"    - --apiserver-count={count}\n    - --etcd-servers=",
         )
         found = [p for p in checked(tmp_path / str(count), "Kubespray", flag, method=method) if p.severity != "note"]
-        assert [p.severity for p in found if p.fact == COUNT and hint in p.hint] == ["warning"] * times
+        expected = Expected("apiservers-outside-mapping", "--apiserver-count=5", " 3 ", hint=hint, severity="warning")
+        assert [p for p in found if p.code == expected.code] == [expected] * times
         assert times or not [p for p in found if "apiserver" in p.fact]
 
 
@@ -93,7 +88,7 @@ def test_a_host_with_a_unit_and_a_pod_of_etcd_is_refused(tmp_path: Path) -> None
     (tmp_path / "facts" / "master1" / "manifests" / "etcd.yaml").write_text(pod("etcd", "etcd, --name=master1"))
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
-    assert [p for p in refused.value.problems if "both etcd.yaml and etcd.env run etcd" in p.fact]
+    assert Expected("etcd-pod-and-service", "etcd.yaml", "etcd.env") in refused.value.problems
 
 
 def test_a_member_that_stays_and_names_others_is_told(tmp_path: Path) -> None:
@@ -102,7 +97,10 @@ def test_a_member_that_stays_and_names_others_is_told(tmp_path: Path) -> None:
     given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
     made = rendered(tmp_path, masters, given)
     problems = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
-    assert [p for p in problems if "master3 keeps its address, but its etcd.env names the old address 192" in p.fact]
+    assert (
+        Expected("staying-member-has-old-address", "master3", "192.168.100.10", key="etcd.env", severity="warning")
+        in problems
+    )
     assert not (made.host_folder("master3") / "manifests" / "etcd.env").exists()
 
 

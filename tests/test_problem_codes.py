@@ -1,0 +1,39 @@
+"""Every problem with the input has a stable code."""
+
+from __future__ import annotations
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+PACKAGE = Path(__file__).parent.parent / "generator" / "etcd_renumber"
+PATTERNS = (
+    "inputs/**/*.py",
+    "manifests/*.py",
+    "planning/**/*.py",
+    "model/decoding.py",
+    "model/errors.py",
+)
+KEBAB_CASE = re.compile(r"[a-z0-9]+(-[a-z0-9]+)+")
+pytestmark = pytest.mark.quick
+
+
+def has_valid_code(call: ast.Call) -> bool:
+    code = next((keyword.value for keyword in call.keywords if keyword.arg == "code"), None)
+    if isinstance(code, ast.Constant):
+        return bool(KEBAB_CASE.fullmatch(str(code.value)))
+    return code is not None
+
+
+def test_every_input_problem_has_a_code() -> None:
+    calls = [
+        (path, node)
+        for pattern in PATTERNS
+        for path in PACKAGE.glob(pattern)
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Problem", "reading.refuse")
+    ]
+    assert calls
+    assert [f"{path}:{call.lineno}" for path, call in calls if not has_valid_code(call)] == []
