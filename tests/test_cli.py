@@ -115,7 +115,7 @@ def test_init_from_the_articles_table(tmp_path: Path) -> None:
     text = (tmp_path / "my cluster/mapping.yaml").read_text()
     assert "cluster: my-cluster\n" in text and "new: 192.168.110.11}" in text
     code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
-    assert code == 2 and "this file exists already" in err
+    assert code == 2 and "already exists" in err
     assert (tmp_path / "my cluster/mapping.yaml").read_text() == text
 
 
@@ -150,7 +150,7 @@ def test_the_example_is_complete_and_overwrites_nothing(tmp_path: Path) -> None:
     assert cli("init", "e", "--example", cwd=tmp_path)[0] == 0
     assert cli("plan", "e/mapping.yaml", cwd=tmp_path)[0] == 0
     code, _, err = cli("init", "e", "--example", cwd=tmp_path)
-    assert code == 2 and err.count("exists already") == len([p for p in EXAMPLE.rglob("*") if p.is_file()])
+    assert code == 2 and err.count("already exists") == len([p for p in EXAMPLE.rglob("*") if p.is_file()])
     assert cli("init", "f", "--example", "--cluster", "x", cwd=tmp_path)[0] == 2
 
 

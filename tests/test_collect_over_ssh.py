@@ -94,7 +94,7 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
         said = at_desk(rig["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1)
         assert "facts/master1: 6 files" in said, "on its new address, by the host key of its old one"
         assert (
-            re.search("nothing came from master2: .*(sudo|reported)", said)
+            re.search("facts of master2: .*(sudo|reported)", said)
             and "x.yml holds a key, a token or a kubeconfig" in said
         )
 

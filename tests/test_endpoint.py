@@ -9,6 +9,7 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber_rehearsal.replica import commands
+from tests.expected import Expected
 from tests.rig import Rig, ca_pem
 from tests.scenario import Host, hosts, scenario
 
@@ -83,27 +84,28 @@ def test_without_the_key_preflight_says_which_one_it_is(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("members", "mapping", "fact"),
+    ("members", "mapping", "code"),
     [
-        (hosts(3), {"endpoint": "master2"}, "endpoint: master2 is not the first member"),
-        (hosts(3), {"endpoint": "master9"}, "endpoint: no member is called master9"),
-        (hosts(3), {"endpoint": "master1", "addresses": "replace"}, "not supported: endpoint with addresses: replace."),
+        (hosts(3), {"endpoint": "master2"}, "endpoint-not-first"),
+        (hosts(3), {"endpoint": "master9"}, "endpoint-unknown-member"),
+        (hosts(3), {"endpoint": "master1", "addresses": "replace"}, "endpoint-with-replace"),
         (
             [Host("master1", OLD, OLD), *hosts(3)[1:]],
             {"endpoint": "master1"},
-            "endpoint: master1 keeps its address",
+            "endpoint-stays",
         ),
         (
             [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")],
             {"endpoint": "master1"},
-            "Nothing exchanges the kubeconfigs of master3",
+            "endpoint-with-staying-member",
         ),
     ],
 )
 def test_what_cannot_be_is_an_error_of_plan(
-    members: list[Host], mapping: dict[str, object], fact: str, tmp_path: Path
+    members: list[Host], mapping: dict[str, object], code: str, tmp_path: Path
 ) -> None:
     with pytest.raises(AssertionError):
         scenario(tmp_path, members, **mapping)
     found = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error" and p.key == "endpoint"]
-    assert len(found) == 1 and fact in found[0].fact
+    host = "master3" if code == "endpoint-with-staying-member" else str(mapping["endpoint"])
+    assert found == [Expected(code, host)]

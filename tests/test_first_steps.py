@@ -47,8 +47,8 @@ def test_plan_asks_for_all_that_init_has_left_open_at_once(tmp_path: Path) -> No
         2,
         [
             *(f"master{n} has no old and no new address" for n in (1, 2, 3)),
-            "the change has no id",
-            "there is no facts folder",
+            "the change has no ID",
+            "the facts folder does not exist",
         ],
     )
 
@@ -60,7 +60,7 @@ def test_problems_of_keys_addresses_and_facts_come_at_once(tmp_path: Path) -> No
     mapping.write_text(mapping.read_text().replace("192.168.110.11", "192.168.110.10") + "colour: red\n")
     assert facts_of(cli("plan", "e", cwd=tmp_path)[2]) == [
         "unknown key colour",
-        "there are no facts of master3",
+        "there are no facts for master3",
         "master2 and master1 have the same new address 192.168.110.10",
     ]
 
@@ -87,7 +87,7 @@ def test_init_again_changes_nothing_and_says_what_comes_next(tmp_path: Path) -> 
 
 def test_titles_that_were_read_are_not_called_skipped(tmp_path: Path) -> None:
     out = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
-    assert "holds no member" not in out and "read by title" in out and "skipped" not in out
+    assert "holds no member" not in out and "selected by title" in out and "skipped" not in out
     assert cli("init", "again", "--from", "-", cwd=tmp_path, given=out)[0] == 0, "what init prints can be given to it"
 
 

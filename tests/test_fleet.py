@@ -73,7 +73,7 @@ def test_every_problem_is_in_one_table_and_nothing_is_written() -> None:
     shutil.copytree("c1", "twin")
     rows = tool("render", *NAMES, "twin", "none", expect=2).splitlines()
     assert [row.split()[:2] for row in rows[1:-1]] == [["c2", "error"], ["twin", "error"], ["none", "error"]]
-    assert "'11.0.2' is not an address; at c2/mapping.yaml:" in rows[1] and "is called c1, too" in rows[2]
+    assert "'11.0.2' is not an IP address; at c2/mapping.yaml:" in rows[1] and "is called c1, too" in rows[2]
     assert rows[-1] == "nothing was written: errors in 3 of 5 clusters" and not Path("out").exists()
     assert tool("plan", *NAMES, expect=2).count("rolling, 3 of 3 members move") == 2
     clusters = json.loads(tool("plan", *NAMES, "--json", expect=2))["clusters"]
@@ -142,7 +142,7 @@ def test_a_password_in_a_manifest_is_named_and_not_shown() -> None:
     env = "    env: [{name: AWS_SECRET_ACCESS_KEY, value: hunter2}, {name: P, value: 'http://a:hunter2@p'}]\n    image:"
     edit("c1/facts/master1/manifests/kube-scheduler.yaml", "    image:", env)
     said = tool("plan", "c1")
-    assert "seems to hold a password, in AWS_SECRET_ACCESS_KEY, a URL" in said and "hunter2" not in said
+    assert "password in AWS_SECRET_ACCESS_KEY, a URL" in said and "hunter2" not in said
 
 
 def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:

@@ -302,7 +302,7 @@ def test_it_is_written_from_names_and_addresses_alone_and_short_enough_to_be_rea
 @pytest.mark.quick
 def test_what_cannot_be_reconnected_is_said_at_once(tmp_path: Path) -> None:
     rows = [{"name": "a", "old": "10.0.0.1", "new": "10.0.0.2"}, {"name": "b", "old": "10.0.0.2", "new": "10.0.0.3"}]
-    with pytest.raises(Exception, match=r"its new address 10\.0\.0\.2 is the old one of b"):
+    with pytest.raises(Exception, match=r"10\.0\.0\.2 of a is the old address of b"):
         reconnect_script(load_mapping(mapping(tmp_path, *rows)))
-    with pytest.raises(Exception, match="no member has another address"):
+    with pytest.raises(Exception, match="no member has a new address"):
         reconnect_script(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "stays": True})))

@@ -138,8 +138,8 @@ def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_w
     with pytest.raises(Refused) as refused:
         rehearse_of(folder, Options(etcd=str(etcd35)), lambda progress: None)
     assert [p.fact.partition(",")[0] for p in refused.value.problems] == [
-        "--feature-gates of master1: etcd has it from 3.6 on",
-        "--watch-progress-notify-interval of master1: etcd has it from 3.6 on",
+        "--feature-gates of master1: the flag was added in etcd 3.6",
+        "--watch-progress-notify-interval of master1: the flag was added in etcd 3.6",
     ]
 
 

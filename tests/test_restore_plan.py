@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.planning.checks.restore import restore_rules
+from tests.expected import Expected
 from tests.scenario import hosts, manifests, rendered, scenario
 
 
@@ -31,5 +32,8 @@ def test_a_write_ahead_log_elsewhere_and_pods_of_other_names_are_refused(tmp_pat
     facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
     facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")
     cluster = rendered(tmp_path, members, facts).change.cluster  # rolling takes all of them
-    found = [problem.fact for problem in restore_rules(cluster)]
-    assert len(found) == 2 and "--wal-dir is /wal" in found[0] and "api.yaml runs kube-apiserver" in found[1]
+    found = list(restore_rules(cluster))
+    assert found == [
+        Expected("restore-with-wal-dir", "/wal"),
+        Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver"),
+    ]

@@ -108,7 +108,7 @@ HIDDEN: list[tuple[str, Callable[[Path], None], str]] = [
     (
         "another flag in a manifest",
         lambda out: edit(out / "hosts/master2/manifests/etcd.yaml", "snapshot-count=10000", "snapshot-count=1"),
-        "this line changed by more or less than its addresses | hosts/master2/manifests/etcd.yaml:",
+        "other than an address | hosts/master2/manifests/etcd.yaml:",
     ),
     (
         "an old address in a manifest",
@@ -123,7 +123,7 @@ HIDDEN: list[tuple[str, Callable[[Path], None], str]] = [
     (
         "a manifest that is no YAML",
         lambda out: edit(out / "hosts/master1/manifests/etcd.yaml", "status: {}", "status: {"),
-        "this is not YAML",
+        "invalid YAML",
     ),
     (
         "a manifest taken out",
@@ -168,7 +168,7 @@ def test_a_manifest_and_change_json_edited_together_are_caught_by_the_proof(out:
     edit(path, "snapshot-count=10000", "snapshot-count=1")
     edit(out / "change.json", before, hashlib.sha256(path.read_bytes()).hexdigest())
     sign_all(out)
-    assert any("by more or less than its addresses" in f for f in errors(out))
+    assert any("other than an address" in f for f in errors(out))
 
 
 def test_a_host_that_no_member_has_is_named(out: Path) -> None:

@@ -16,6 +16,7 @@ from etcd_renumber.model.assets import folder
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import from_json
+from tests.expected import Expected
 from tests.scenario import Scenario, hosts, scenario
 
 TWO = [{"name": "worker1"}, {"name": "worker2", "calls": "master2", "ssh": ["admin@worker2.mgmt", "10.0.0.7"]}]
@@ -81,24 +82,24 @@ def test_review_names_a_workers_folder_that_lacks_or_is_too_much(tmp_path: Path)
     assert "the mapping has no workers" in [p.fact for p in review(plain.folder)]
 
 
-CASES: dict[str, tuple[str, str]] = {
-    "{name: master2}": ("the worker master2 is a member, too", "workers.0.name"),
-    "{name: w}, {name: w}": ("the worker w is listed twice", "workers.1.name"),
-    "{name: Worker1}": ("Worker1 is not the name of a Node: they have no capitals", "workers.0.name"),
-    "{name: w, calls: master9}": ("w calls master9, and no member has that name", "workers.0.calls"),
-    "{name: w, calls: master3}": ("w calls master3, which keeps its address", "workers.0.calls"),
+CASES: dict[str, tuple[Expected, str]] = {
+    "{name: master2}": (Expected("worker-is-member", "master2"), "workers.0.name"),
+    "{name: w}, {name: w}": (Expected("worker-listed-twice", " w "), "workers.1.name"),
+    "{name: Worker1}": (Expected("node-name-uppercase", "Worker1"), "workers.0.name"),
+    "{name: w, calls: master9}": (Expected("worker-unknown-member", "master9"), "workers.0.calls"),
+    "{name: w, calls: master3}": (Expected("worker-unaffected", "master3"), "workers.0.calls"),
 }
 
 
 @pytest.mark.parametrize("text", CASES)
 def test_what_does_not_fit_is_refused_with_its_place(text: str, tmp_path: Path) -> None:
-    fact, key = CASES[text]
+    expected, key = CASES[text]
     shutil.copytree(folder("examples") / "three-masters", tmp_path / "e")
     mapping = tmp_path / "e" / "mapping.yaml"
     stays = mapping.read_text().replace("new: 192.168.110.12", "stays: true")
     mapping.write_text(f"{stays}\nworkers: [{text}]\n")
     found = [p for p in check(load(mapping)) if p.severity == "error"]
-    assert [(p.fact, p.key) for p in found] == [(fact, key)]
+    assert [(p, p.key) for p in found] == [(expected, key)]
     assert found[0].place.startswith(str(mapping)) and found[0].hint
 
 
@@ -109,9 +110,6 @@ def test_a_key_that_nobody_knows_and_a_wrong_name_are_said_at_once(tmp_path: Pat
     )
     with pytest.raises(Refused) as refused:
         load(mapping)
-    facts = " / ".join(p.fact for p in refused.value.problems)
-    assert (
-        "'a b' cannot be used here" in facts
-        and "unknown key call" in facts
-        and "'name' is a required property" in facts
-    )
+    assert Expected("invalid-name", "'a b'") in refused.value.problems
+    assert Expected("unknown-key", key="workers.1.call") in refused.value.problems
+    assert Expected("missing-key", "'name'") in refused.value.problems
