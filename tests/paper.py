@@ -59,7 +59,7 @@ class Paper:
         run.with_suffix(".run").write_text(
             f"at={stamp(at)}\nby=ann@jump\nwords={verb} {phase}\nend={stamp(end + timedelta(seconds=1))}\n"
         )
-        said = f"    apply {phase} on {host}: done, 7 commands carried out\n" if exit_ == 0 else ""
+        said = f"    apply {phase} on {host}: done, 7 commands run\n" if exit_ == 0 else ""
         run.with_suffix(".out").write_text(self.ticket(host) + said if phase == "finish" else said)
         run.with_suffix(".err").write_text("" if exit_ == 0 else "\nrunbook.sh: no disk\nrunbook.sh: hint: buy one\n")
         run.with_suffix(".exit").write_text(f"{exit_}\n")

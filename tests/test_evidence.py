@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber.change_folder.bundle import bundle
 from etcd_renumber.change_folder.write import sha256
 from etcd_renumber.model.errors import Refused
-from etcd_renumber.reports.change_report import change_report
+from etcd_renumber.reports.change_report import change_report, verdict
 from etcd_renumber.reports.evidence.collected import read_evidence
 from tests.paper import NAMES, START, Paper, add, made_paper, report, serious  # noqa: F401 -- the fixture
 from tests.scenario import hosts, scenario
@@ -22,16 +22,17 @@ def test_whole_evidence_says_who_ran_what_when_for_how_long_and_what_changed(pap
     files, problems = change_report(paper.made.folder)
     text = files["REPORT.md"]
     assert problems == []
-    assert "**Carried out: every line has evidence, without contradictions.**" in text
-    assert "| 10 | master1 | move | ann@jump | 2030-01-02 03:10:00 | 29.8 | 0 | 7 | 1 |" in text
-    assert (
-        "| 12 | master1 | *when bash runbook.sh verify move ends with exit 0: remove 192.168.100.10* | ann@jump |"
-        in text
-    )
-    assert "| ann@jump | 17 | 2030-01-02 03:01:00 | 2030-01-02 03:23:30 |" in text
+    assert f"**{verdict([])}.**" in text
+    order = paper.made.change.order
+    move = next(n.line for n in order if (n.host, n.phase) == ("master1", "move"))
+    assert f"| {move} | master1 | move | ann@jump | 2030-01-02 03:{move:02}:00 | 29.8 | 0 | 7 | 1 |" in text
+    removal = next(n for n in order if (n.host, n.action) == ("master1", "remove"))
+    assert f"| {removal.line} | master1 | *{removal.text.replace('`', '')}* | ann@jump |" in text
+    runs = sum(n.kind == "phase" for n in order)
+    assert f"| ann@jump | {runs} | 2030-01-02 03:01:00 | 2030-01-02 03:{order[-1].line}:30 |" in text
     row = "| master2 | 192.168.100.11 | 192.168.110.11 | https://192.168.100.11:2380 | https://192.168.110.11:2380 |"
     assert row in text
-    assert "Cluster id 6bd655b0e74c0eaf before, 6bd655b0e74c0eaf after." in text
+    assert text.count("6bd655b0e74c0eaf") == 2
     assert "| master1 | 3.5.16 | 300 | 300 | 2 | 2 | [] |" in text
     assert change_report(paper.made.folder)[0] == files, "the same evidence, the same bytes"
 
@@ -46,7 +47,7 @@ def tried_twice(p: Paper) -> None:
 
 QUIET: dict[str, tuple[Callable[[Paper], None], str]] = {
     "a line that was run by hand once more": (by_hand, "| by hand | 1 |"),
-    "a run that was refused": (tried_twice, "master3: apply finish, 2030-01-02 04:00:00, exit 3, by ann@jump:"),
+    "a run that was refused": (tried_twice, "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):"),
 }
 
 
@@ -56,6 +57,31 @@ def test_no_fault_is(paper: Paper, case: str) -> None:
     change(paper)
     assert serious(paper) == []
     assert said in report(paper)
+
+
+def test_consecutive_identical_failures_are_one_entry_with_a_count(paper: Paper) -> None:
+    attempts = [("master3", 3)] * 3 + [("master3", 0), ("master3", 3), ("master3", 4), ("master2", 4), ("master2", 4)]
+    for minute, (host, status) in enumerate(attempts):
+        paper.run(host, "finish", START + timedelta(hours=1, minutes=minute), status)
+    paper.edit(f"master2/output/{paper.numbers['master2']:03}-apply-finish.err", "no disk", "no route")
+    text = report(paper)
+    assert re.findall(r"(?m)^(master\d): apply finish, exit status (\d), (?:(\d+) attempts)?", text) == [
+        ("master3", "3", "3"),
+        ("master3", "3", ""),
+        ("master3", "4", ""),
+        ("master2", "4", ""),
+        ("master2", "4", ""),
+    ]
+    assert "from 2030-01-02 04:00:00 to 2030-01-02 04:02:00" in text
+    assert (text.count("no disk"), text.count("no route")) == (4, 1)
+
+
+@pytest.mark.parametrize("summary", ["commands run", "commands carried out"])
+def test_a_phase_with_a_hyphen_is_read_with_either_summary_line(paper: Paper, summary: str) -> None:
+    paper.run("master1", "check-network", START + timedelta(hours=1))
+    paper.edit(f"master1/output/{paper.numbers['master1']:03}-apply-check-network.out", "commands run", summary)
+    last = read_evidence(paper.made.folder, paper.made.change.digest, list(NAMES)).attempts[-1]
+    assert (last.phase, last.commands, last.by) == ("check-network", 7, "ann@jump")
 
 
 def test_the_last_ticket_is_that_of_the_greatest_number(paper: Paper) -> None:
@@ -99,76 +125,80 @@ def other_plan(p: Paper) -> None:
     (p.top.parent / "0123456789ab").mkdir()
 
 
-FAULTS: dict[str, tuple[Callable[[Paper], None], str]] = {
-    "a host without any": (lambda p: remove(p, "master2"), "there is no evidence of master2"),
-    "a phase that was taken back": (undone, "line 17, master3: move: no run that exited 0 and was not undone"),
-    "a run without an end": (killed, "master2: apply finish, started 2030-01-02T04:00:00.000Z, has no end"),
-    "half a line of a journal": (lambda p: add(p.top / "master1" / "journal.jsonl", '{"at":"20'), "not a line of a journal"),
-    "an impossible time": (lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "not a line of a journal"),
+# Each case has the code of the problem, and a value that the problem must contain.
+FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
+    "a host without any": (lambda p: remove(p, "master2"), "host-without-evidence", "master2"),
+    "a phase that was taken back": (undone, "step-not-completed", "master3: move"),
+    "a run without an end": (killed, "run-without-end", "2030-01-02T04:00:00.000Z"),
+    "half a line of a journal": (
+        lambda p: add(p.top / "master1" / "journal.jsonl", '{"at":"20'), "invalid-journal-entry", "journal.jsonl",
+    ),
+    "an impossible time": (
+        lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "invalid-journal-entry", "run.jsonl",
+    ),
     "an exit that the journal does not know": (
         lambda p: (p.top / "master1" / "output" / "003-apply-move.exit").write_text("5\n") and None,
-        "master1: 003-apply-move ended with 5, but the journal says 0",
+        "exit-status-mismatch", "master1: 003-apply-move",
     ),
     "an output that the journal does not know": (
         lambda p: p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"'),
-        "master1: 005-apply-release is not in the journal; it ended with 0",
+        "run-not-in-journal", "master1: 005-apply-release",
     ),
     "a line that only run.sh saw": (
         only_run_sh,
-        "run.sh saw line 13, master1: release exit 0, but the host has no such run",
+        "run-missing-on-host", "master1",
     ),
-    "hosts out of order": (other_order, "line 14 (move on master2) started at 2030-01-02T03:09:00.200Z, before line 13 ended"),
+    "hosts out of order": (other_order, "steps-out-of-order", "2030-01-02T03:09:00.200Z"),
     "two hosts that disagree about the members": (
         lambda p: p.edit("master3/output/005-apply-finish.out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"),
-        "master3 and master1 have different member lists after the change",
+        "member-lists-differ", "master3",
     ),
     "ids that are others than before": (
         lambda p: [p.edit(f"{n}/before.txt", "cluster 6bd655b0e74c0eaf", "cluster 1") for n in NAMES] and None,
-        "cluster or member ids differ from those before",
+        "ids-changed", "",
     ),
     "another folder on the host": (
         lambda p: (p.made.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n") and None,
-        "master1: the folder on the host differs from hosts/master1",
+        "host-folder-differs", "hosts/master1",
     ),
-    "a host that is no member": (stranger, "no member has the name master9"),
-    "another plan's evidence": (other_plan, "this is evidence of another plan: 0123456789ab"),
+    "a host that is no member": (stranger, "evidence-of-unknown-host", "master9"),
+    "another plan's evidence": (other_plan, "evidence-of-other-plan", "0123456789ab"),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", FAULTS)
 def test_named_in_the_report_is(paper: Paper, case: str) -> None:
-    change, fact = FAULTS[case]
+    change, code, value = FAULTS[case]
     change(paper)
     files, problems = change_report(paper.made.folder)
-    text = files["REPORT.md"]
-    assert any(fact in p.fact for p in problems if p.severity != "note"), [p.fact for p in problems]
-    assert "## Missing or contradictory" in text and "missing or contradictory.**" in text
+    found = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
+    assert found, problems
+    assert found[0].fact in files["REPORT.md"] and verdict([]) not in files["REPORT.md"]
+
+
+def codes(paper: Paper) -> list[str]:
+    return [p.code for p in change_report(paper.made.folder)[1]]
 
 
 def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> None:
     for name in NAMES:
         paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
-    differ = "cluster or member ids differ from those before"
-    assert differ in [p.fact for p in change_report(paper.made.folder)[1]]
+    assert "ids-changed" in codes(paper)
     paper.run("master2", "rejoin", START + timedelta(hours=1), 3, by_hand=True)
-    assert differ in [p.fact for p in change_report(paper.made.folder)[1]], "a refusal adds no member"
+    assert "ids-changed" in codes(paper), "a refusal adds no member"
     paper.run("master2", "rejoin", START + timedelta(hours=2), by_hand=True)
     problems = change_report(paper.made.folder)[1]
-    assert differ not in [p.fact for p in problems]
-    assert ("note", "master2 has another member id than before: rejoin has added it as a new member") in [
-        (p.severity, p.fact) for p in problems
-    ]
+    assert [(p.code, p.severity, p.fact.split()[0]) for p in problems] == [("member-rejoined", "note", "master2")]
 
 
 def test_a_majority_never_has_other_ids_nor_is_a_member_gone(paper: Paper) -> None:
-    differ = "cluster or member ids differ from those before"
     for name in ("master2", "master3"):
         paper.run(name, "rejoin", START + timedelta(hours=1), by_hand=True)
-    assert differ not in [p.fact for p in change_report(paper.made.folder)[1]]
+    assert "ids-changed" not in codes(paper)
     for name in NAMES:
         paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
         paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b2 master3", "member eeee master3")
-    assert differ in [p.fact for p in change_report(paper.made.folder)[1]]
+    assert "ids-changed" in codes(paper)
 
 
 def test_what_a_host_says_stays_words(paper: Paper) -> None:
@@ -181,8 +211,9 @@ def test_what_a_host_says_stays_words(paper: Paper) -> None:
 
 def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1))
-    with pytest.raises(Refused, match="there is no evidence of plan"):
+    with pytest.raises(Refused) as refused:
         change_report(made.folder)
+    assert [p.code for p in refused.value.problems] == ["no-evidence"]
 
 
 def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, tmp_path: Path) -> None:
@@ -203,11 +234,14 @@ def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, t
 
 
 def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper, tmp_path: Path) -> None:
-    with pytest.raises(Refused, match="would contain itself"):
+    with pytest.raises(Refused) as refused:
         bundle(paper.made.folder, paper.made.folder / "x.tar.gz")
-    (paper.made.folder / "evidence" / "link").symlink_to("/etc/passwd")
-    with pytest.raises(Refused, match="this is a link"):
+    assert [p.code for p in refused.value.problems] == ["bundle-inside-folder"]
+    (tmp_path / "outside").write_text("x")
+    (paper.made.folder / "evidence" / "link").symlink_to(tmp_path / "outside")
+    with pytest.raises(Refused) as refused:
         bundle(paper.made.folder, tmp_path / "x.tar.gz")
+    assert [p.code for p in refused.value.problems] == ["symbolic-link"]
     assert not re.search("x.tar.gz", " ".join(p.name for p in tmp_path.iterdir()))
 
 
@@ -221,4 +255,5 @@ def test_a_phase_that_stands_twice_needs_a_run_for_each_of_its_lines(paper: Pape
         path.write_text("\n".join(kept) + "\n")
     for path in (paper.top / "master1" / "output").glob("006-*"):
         path.unlink()
-    assert "line 20, master1: cluster: no run that exited 0 and was not undone" in serious(paper)
+    incomplete = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
+    assert len(incomplete) == 1 and "20, master1: cluster" in incomplete[0]

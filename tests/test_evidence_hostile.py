@@ -12,7 +12,7 @@ from tests.paper import Paper, add, made_paper, report  # noqa: F401 -- the fixt
 def many_digits(p: Paper) -> None:
     paths = [p.top / "master1" / "output" / f"003-apply-move.{kind}" for kind in ("exit", "out")]
     paths[0].write_text("9" * 5000 + "\n")
-    paths[1].write_text(f"done, {'9' * 5000} commands carried out\n")
+    paths[1].write_text(f"done, {'9' * 5000} commands run\n")
 
 
 def other_digits(p: Paper) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -90,11 +91,11 @@ def pages(folder: Path, audit: Audit) -> dict[str, str]:
 
 
 def verdict(problems: list[Problem]) -> str:
-    """One line: is there evidence of every line, and does it agree?"""
+    """Return one sentence on whether every step has evidence, and whether the evidence is consistent."""
     serious = [p for p in problems if p.severity != "note"]
     if not serious:
-        return "Carried out: every line has evidence, without contradictions"
-    return f"{len(serious)} thing{'s are' if len(serious) > 1 else ' is'} missing or contradictory"
+        return "Completed: every step has evidence, and the evidence is consistent"
+    return f"{len(serious)} problem{'s' if len(serious) > 1 else ''} found: evidence is missing or contradictory"
 
 
 def _people(evidence: Evidence) -> Iterator[list[object]]:
@@ -125,7 +126,7 @@ def _members(run: Run) -> Iterator[list[object]]:
     nobody = Seat("", "?", "?", "?")
     for m in run.members:
         was, now = before.get(m.name, nobody), after.get(m.name, nobody)
-        yield [m.name, m.old, "stays" if m.stays else m.new, was.peer, now.peer, was.id, now.id]
+        yield [m.name, m.old, "unchanged" if m.stays else m.new, was.peer, now.peer, was.id, now.id]
 
 
 def _status(evidence: Evidence) -> Iterator[list[object]]:
@@ -141,10 +142,21 @@ def _status(evidence: Evidence) -> Iterator[list[object]]:
 
 
 def _stops(evidence: Evidence) -> Iterator[tuple[str, tuple[str, ...]]]:
-    for a in evidence.attempts:
-        if a.exit != 0:
-            end = "no end recorded" if a.exit is None else f"exit {a.exit}"
-            yield f"{a.host}: {a.verb} {a.phase}, {short(a.began)}, {end}, by {a.by}:", a.said
+    """Yield a title and the error output of each failed attempt.
+
+    run.sh polls a manual step until it is done, so consecutive identical failures become one entry with a count.
+    """
+    for _, group in groupby(evidence.attempts, key=lambda a: (a.host, a.verb, a.phase, a.exit, a.said)):
+        attempts = list(group)
+        first, last = attempts[0], attempts[-1]
+        if first.exit == 0:
+            continue
+        result = "no end recorded" if first.exit is None else f"exit status {first.exit}"
+        when = f"at {short(first.began)}"
+        if len(attempts) > 1:
+            when = f"{len(attempts)} attempts from {short(first.began)} to {short(last.began)}"
+        operators = ", ".join(dict.fromkeys(a.by for a in attempts))
+        yield f"{first.host}: {first.verb} {first.phase}, {result}, {when} ({operators}):", first.said
 
 
 def _cells(rows: Iterator[list[object]]) -> list[list[str]]:

@@ -135,8 +135,8 @@ def _outage(lane: str, outage: Outage, x: float, y: float, width: float) -> Bloc
 
 
 def _title(d: Done) -> str:
-    line = f"line {d.line}: " if d.line else ""
-    exit_ = f", exit {d.exit}" if d.kind == "phase" else ""
+    line = f"step {d.line}: " if d.line else ""
+    exit_ = f", exit status {d.exit}" if d.kind == "phase" else ""
     return f"{line}{d.host} {d.what}, {d.seconds:.1f} s{exit_}" + (f" ({d.note})" if d.note else "")
 
 

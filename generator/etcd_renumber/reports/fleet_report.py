@@ -17,7 +17,14 @@ from etcd_renumber.reports.change_report import audited, pages
 from etcd_renumber.reports.evidence.collected import folder_sha256
 from etcd_renumber.reports.evidence.journal import plain_text
 
-STATES = ("unreadable", "stopped", "done, with findings", "begun", "not begun", "done")  # what needs a person first
+STATES = (
+    "unreadable",
+    "stopped",
+    "done, with findings",
+    "in progress",
+    "not started",
+    "done",
+)  # what needs a person first
 
 
 @dataclass(frozen=True)
@@ -66,7 +73,7 @@ def _row(fleet: Path, name: str) -> Row:
         put(folder / path, content)
     stops = tuple(re.findall(r"(?m)^(?:run\.sh: |(?=flock: failed))(.*)", plain_text(fetched / "run.log")))
     mapping, phases = change["mapping"], sum(line["kind"] == "phase" for line in change["order"])
-    state = "stopped" if stops else "not begun"
+    state = "stopped" if stops else "not started"
     row = Row(name, state, mapping["change"], mapping["method"], phases=phases, gap=_gap(folder), findings=stops)
     return _begun(row, folder) if evidence else row
 
@@ -92,7 +99,7 @@ def _begun(row: Row, folder: Path) -> Row:
     if done == row.phases:
         state = "done, with findings" if findings else "done"
     else:
-        state = "stopped" if row.findings or done < len(tried) else "begun"
+        state = "stopped" if row.findings or done < len(tried) else "in progress"
     longest = max((line.seconds for line in tried), default=None)
     return replace(
         row, state=state, done=done, began=run.began, seconds=run.seconds, longest=longest, findings=findings

@@ -5,20 +5,30 @@ from __future__ import annotations
 from etcd_renumber.model.run import Done, Run
 
 ACTIONS = {"add": "new address added", "remove": "old address removed", "replace": "address changed"}
-REHEARSED = ("#", "host", "what", "seconds", "exit", "largest gap, s", "acknowledged", "term", "")
-ON_CONTROL_PLANE = (*REHEARSED[:5], "gap of etcd's writes, s", "of the API's, s", "its API down, s", "term", "")
-CARRIED_OUT = (
-    "#",
+REHEARSED = (
+    "step",
     "host",
-    "what",
-    "by",
-    "began, UTC",
+    "action",
     "seconds",
-    "exit",
-    "tries",
-    "rehearsed: s",
-    "exit",
-    "gap, s",
+    "exit status",
+    "longest write gap, s",
+    "acknowledged writes",
+    "raft term",
+    "",
+)
+ON_CONTROL_PLANE = (*REHEARSED[:5], "etcd write gap, s", "API write gap, s", "host's API down, s", "raft term", "")
+CARRIED_OUT = (
+    "step",
+    "host",
+    "action",
+    "operator",
+    "started, UTC",
+    "seconds",
+    "exit status",
+    "attempts",
+    "rehearsal: seconds",
+    "exit status",
+    "write gap, s",
     "",
 )
 
@@ -69,7 +79,7 @@ def exit_of(d: Done) -> str:
     if d.exit == -1:
         return "?"
     if d.exit != d.expected:
-        return f"{d.exit}, not {d.expected}"
+        return f"{d.exit}, expected {d.expected}"
     return f"{d.exit}" if d.kind == "phase" else ""
 
 

@@ -70,19 +70,19 @@ def verdict(run: Run) -> str:
     if not run.passed:
         return f"FAILED: {run.faults[0]}"
     assert run.load
-    text = f"passed: {run.load.acked:,} writes acknowledged, none lost, largest gap {run.load.gap:.2f} s"
+    text = f"passed: {run.load.acked:,} writes acknowledged, none lost, longest write gap {run.load.gap:.2f} s"
     if plane := run.control_plane:
-        text += f"; on Kubernetes {plane.kubernetes} {plane.acked:,} through the API, none lost, largest gap {plane.gap:.2f} s"
+        text += f"; Kubernetes {plane.kubernetes}: {plane.acked:,} API writes, none lost, longest write gap {plane.gap:.2f} s"
         if plane.traffic:
             text += f"; {plane.traffic.failed:,} of {plane.traffic.attempts:,} probe connections failed"
-        text += "" if plane.own_bytes else "; rendered again, not the folder's own bytes"
+        text += "" if plane.own_bytes else "; it ran newly rendered files, not the files of the change folder"
     return text
 
 
 def _badge(run: Run) -> str:
     if run.kind == "rehearsal":
         return f"{'passed' if run.passed else 'failed'}: {what_was_real(run)}"
-    return "carried out" if run.passed else "evidence is missing or contradictory"
+    return "completed" if run.passed else "evidence is missing or contradictory"
 
 
 def what_was_real(run: Run) -> str:
@@ -98,22 +98,22 @@ def figures(run: Run) -> list[tuple[str, str]]:
     if load is None:
         people = list(dict.fromkeys(d.by for d in run.lines if d.by))
         return [
-            ("from the first line to the last", _span(run.seconds)),
-            ("thereof in phases", _span(sum(d.seconds for d in run.lines if d.kind == "phase"))),
-            ("lines of the order", f"{sum(d.tries > 0 and d.exit == 0 for d in run.lines)} of {len(run.lines)}"),
-            ("lines run more than once", f"{sum(d.tries > 1 for d in run.lines)}"),
-            ("by", ", ".join(people) or "?"),
+            ("duration, first to last step", _span(run.seconds)),
+            ("time spent in phases", _span(sum(d.seconds for d in run.lines if d.kind == "phase"))),
+            ("steps completed", f"{sum(d.tries > 0 and d.exit == 0 for d in run.lines)} of {len(run.lines)}"),
+            ("steps run more than once", f"{sum(d.tries > 1 for d in run.lines)}"),
+            ("operators", ", ".join(people) or "?"),
         ]
     probed = traffic.traffic_of(run)
     return [
         *(traffic.figures(probed) if probed else ()),
         *(through_the_api(run.control_plane) if run.control_plane else ()),
         ("acknowledged writes", f"{load.acked:,}"),
-        ("lost", f"{load.lost_count:,}"),
-        ("largest gap without a write", f"{load.gap:.2f} s"),
-        (f"stale reads, of {load.read:,}", f"{len(load.back)}"),
-        ("elections of a leader", f"{run.terms[1] - run.terms[0]}"),
-        ("from the first line to the last", _span(max((d.at + d.seconds for d in run.lines), default=0.0))),
+        ("lost writes", f"{load.lost_count:,}"),
+        ("longest time without a write", f"{load.gap:.2f} s"),
+        (f"stale reads, out of {load.read:,}", f"{len(load.back)}"),
+        ("leader elections", f"{run.terms[1] - run.terms[0]}"),
+        ("duration, first to last step", _span(max((d.at + d.seconds for d in run.lines), default=0.0))),
     ]
 
 
@@ -121,12 +121,12 @@ def through_the_api(plane: ControlPlane) -> list[tuple[str, str]]:
     """Figures of the writes through the API, the longest time that one host's API and etcd were away."""
     api, etcd = (max((s for h in plane.hosts for s in getattr(h, kind)), default=0.0) for kind in ("api", "etcd"))
     return [
-        ("writes through the API", f"{plane.acked:,}"),
-        ("of them lost", f"{plane.lost_count:,}"),
-        ("largest gap through the API", f"{plane.gap:.2f} s"),
-        ("requests that timed out", f"{plane.timeouts:,}"),
-        ("one host's API down, at most", f"{api:.1f} s"),
-        ("one host's etcd down, at most", f"{etcd:.1f} s"),
+        ("acknowledged API writes", f"{plane.acked:,}"),
+        ("lost API writes", f"{plane.lost_count:,}"),
+        ("longest time without an API write", f"{plane.gap:.2f} s"),
+        ("API requests that timed out", f"{plane.timeouts:,}"),
+        ("longest API downtime of a host", f"{api:.1f} s"),
+        ("longest etcd downtime of a host", f"{etcd:.1f} s"),
     ]
 
 
@@ -144,7 +144,7 @@ def seats(run: Run) -> list[dict[str, str]]:
         found.append(
             {
                 "name": m.name,
-                "address": f"{m.old} stays" if m.stays else f"{m.old} → {m.new}",
+                "address": f"{m.old} (unchanged)" if m.stays else f"{m.old} → {m.new}",
                 "was": was.peer if was else "?",
                 "is": is_.peer if is_ else "?",
                 "id": " → ".join(dict.fromkeys(ids)) or "?",

@@ -16,7 +16,7 @@ def traffic_of(run: Run) -> Traffic | None:
 def figures(traffic: Traffic) -> list[tuple[str, str]]:
     """Return the headline figures, each with its caption."""
     return [
-        (f"failed probe connections, of {traffic.attempts:,}", f"{traffic.failed:,}"),
+        (f"failed probe connections, out of {traffic.attempts:,}", f"{traffic.failed:,}"),
         ("longest outage of one path", f"{traffic.longest_outage:.1f} s"),
         ("restarted workload pods", "not checked" if traffic.restarted is None else str(len(traffic.restarted))),
     ]

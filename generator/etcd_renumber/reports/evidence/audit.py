@@ -73,26 +73,31 @@ def _no_host(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     mapping = change["mapping"]
     for host in [*change["members"], *mapping.get("workers", []), *mapping.get("apiservers", [])]:
         if host["name"] not in there:
-            yield Problem(f"there is no evidence of {host['name']}", hint="bash run.sh collect")
+            fact = f"there is no evidence from {host['name']}"
+            yield Problem(fact, hint="run `bash run.sh collect`", code="host-without-evidence")
 
 
 def _lines(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     """A line of the order without a run that ended well; what people do leaves a trace only where run.sh saw it."""
     seen = {(e.line, e.host) for e in evidence.entries if e.event == "end" and e.exit == 0}
     for line in change["order"]:
-        where = f"line {line['line']}, {line['host']}: {line['phase'] or line['action']}"
+        where = f"step {line['line']}, {line['host']}: {line['phase'] or line['action']}"
         if line["kind"] == "phase" and last_good(attempts_of(change, line, evidence)) is None:
-            yield Problem(f"{where}: no run that exited 0 and was not undone")
+            yield Problem(f"{where}: no successful run is recorded, or it was rolled back", code="step-not-completed")
         elif line["kind"] == "address" and (line["line"], line["host"]) not in seen:
-            yield Problem(f"{where}: no record that it was done", severity="note")
+            yield Problem(
+                f"{where}: there is no record that it was done", severity="note", code="address-step-not-recorded"
+            )
 
 
 def _ends(evidence: Evidence) -> Iterator[Problem]:
     for a in evidence.attempts:
         if a.exit is None:
-            yield Problem(f"{a.host}: {a.verb} {a.phase}, started {a.began}, has no end: it was killed, or still runs")
+            fact = f"{a.host}: {a.verb} {a.phase} started at {a.began} and has no recorded end"
+            yield Problem(fact, hint="it was killed or is still running", code="run-without-end")
         elif a.ended and a.seconds < 0:
-            yield Problem(f"{a.host}: {a.verb} {a.phase} ended before it started: {a.began}, {a.ended}")
+            fact = f"{a.host}: {a.verb} {a.phase} ended at {a.ended}, before it started at {a.began}"
+            yield Problem(fact, code="run-ends-before-start")
 
 
 def _entries(evidence: Evidence) -> Iterator[Problem]:
@@ -101,9 +106,10 @@ def _entries(evidence: Evidence) -> Iterator[Problem]:
         is_phase = e.what not in ("add", "remove", "replace")
         good = (a for a in evidence.attempts if a.verb == "apply" and a.phase == e.what and a.exit == 0)
         if e.event == "end" and e.exit == 0 and is_phase and not any(e.host in (a.host, "-") for a in good):
-            yield Problem(f"run.sh saw line {e.line}, {e.host}: {e.what} exit 0, but the host has no such run")
+            fact = f"step {e.line}, {e.host}: run.sh recorded {e.what} as successful, but the host has no such run"
+            yield Problem(fact, code="run-missing-on-host")
         if e.event == "passed":
-            yield Problem(f"{e.by} skipped line {e.line}, {e.host}: {e.what}", severity="note")
+            yield Problem(f"{e.by} skipped step {e.line}, {e.host}: {e.what}", severity="note", code="step-skipped")
 
 
 def _order(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
@@ -117,18 +123,25 @@ def _order(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     for (line, a), (after, b) in pairwise(first):
         if b.began < a.ended and not (line["phase"] == after["phase"] and a.phase in ("preflight", "quiesce", "stop")):
             fact = (
-                f"line {after['line']} ({b.phase} on {b.host}) started at {b.began}, before line {line['line']} ended"
+                f"step {after['line']} ({b.phase} on {b.host}) started at {b.began}, before step {line['line']} ended"
             )
-            yield Problem(fact, hint="the clocks of the two hosts differ, or the order was not kept")
+            yield Problem(
+                fact,
+                hint="the clocks of the two hosts differ, or the steps were run out of order",
+                code="steps-out-of-order",
+            )
 
 
 def _tickets(evidence: Evidence, sums: dict[str, str]) -> Iterator[Problem]:
     for host in evidence.hosts:
         for digest, sha in re.findall(r"^digest (\S+), this folder sha256 (\S+)$", host.ticket, re.M):
             if digest != evidence.digest:
-                yield Problem(f"{host.host}: its finish belongs to plan {digest}")
+                yield Problem(f"{host.host}: finish was run for another plan, {digest}", code="finish-of-other-plan")
             if sha != sums.get(host.host):
-                yield Problem(f"{host.host}: the folder on the host differs from hosts/{host.host}: sha256 {sha}")
+                fact = (
+                    f"{host.host}: the folder on the host has the checksum {sha}, which differs from hosts/{host.host}"
+                )
+                yield Problem(fact, code="host-folder-differs")
 
 
 def _ids(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
@@ -138,7 +151,8 @@ def _ids(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     afters = {h.host: lists(part(h, "after")) for h in evidence.hosts if part(h, "after")}
     for name, text in afters.items():
         if text != next(iter(afters.values())):
-            yield Problem(f"{name} and {next(iter(afters))} have different member lists after the change")
+            fact = f"{name} and {next(iter(afters))} have different member lists after the change"
+            yield Problem(fact, code="member-lists-differ")
     if not befores or not afters or not METHODS[change["mapping"]["method"]].same_cluster:
         return
     (cluster, was), (cluster_now, now) = next(iter(befores.values())), next(iter(afters.values()))
@@ -151,10 +165,11 @@ def _ids(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
         or 2 * len(others) >= len(was)
         or not set(others) <= _rejoined(evidence)
     ):
-        yield Problem("cluster or member ids differ from those before")
+        yield Problem("the cluster ID or the member IDs have changed", code="ids-changed")
         return
     for name in others:
-        yield Problem(f"{name} has another member id than before: rejoin has added it as a new member", severity="note")
+        fact = f"{name} has a new member ID, because rejoin added it as a new member"
+        yield Problem(fact, severity="note", code="member-rejoined")
 
 
 def _rejoined(evidence: Evidence) -> set[str]:

@@ -68,7 +68,7 @@ def _by_a_runbook(line: dict[str, Any], attempts: list[Attempt]) -> Done:
     return Done(
         line["line"], one.host, "phase", phase, at=0.0, seconds=one.seconds, exit=-1 if one.exit is None else one.exit,
         by=one.by, began=one.began, commands=one.commands, tries=len(tries),
-        note="" if good or one.exit != 0 else "undone",
+        note="" if good or one.exit != 0 else "rolled back",
     )  # fmt: skip
 
 

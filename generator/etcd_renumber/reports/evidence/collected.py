@@ -18,7 +18,10 @@ from etcd_renumber.model.hashes import sha256
 from etcd_renumber.reports.evidence.journal import between, entry, plain_text, when
 
 FOLDER = "evidence"
-RUN = re.compile(r"([0-9]{3,})-(apply|undo|verify)-([a-z]+)\.run")
+# For example 003-apply-move.run or 002-apply-check-network.run.
+RUN = re.compile(r"([0-9]{3,})-(apply|undo|verify)-([a-z]+(?:-[a-z]+)*)\.run")
+# The summary line of a phase: "done, 7 commands run". Older folders print "carried out".
+SUMMARY = re.compile(r"done, ([0-9]{1,9}) commands (?:run|carried out)")
 BY_HAND = "by hand"
 
 
@@ -90,17 +93,18 @@ def read_evidence(folder: Path, digest: str, members: list[str]) -> Evidence:
     """The evidence of this plan in a change folder. Raises Refused when there is none at all."""
     top = folder / FOLDER / digest
     if not top.is_dir() or not any(top.iterdir()):
-        hint = "bash run.sh collect copies it here; without run.sh: each host's STATE/journal.jsonl"
-        raise Refused(Problem(f"there is no evidence of plan {digest}", str(folder / FOLDER), hint=hint))
+        fact = f"there is no evidence for plan {digest}"
+        hint = f"run `bash run.sh collect`, or copy each host's STATE/journal.jsonl to {FOLDER}/{digest}/HOST/"
+        raise Refused(Problem(fact, str(folder / FOLDER), hint=hint, code="no-evidence"))
     problems: list[Problem] = []
     for path in sorted((folder / FOLDER).iterdir()):
         if path.is_dir() and path.name != digest:
-            problems.append(
-                Problem(f"this is evidence of another plan: {path.name}", str(path), hint="move it elsewhere")
-            )
+            fact = f"the evidence in {path.name} belongs to another plan"
+            problems.append(Problem(fact, str(path), hint="move it out of the folder", code="evidence-of-other-plan"))
     for path in sorted(top.iterdir()):
         if path.is_dir() and path.name not in members and not path.name.startswith("."):
-            problems.append(Problem(f"no member has the name {path.name}", str(path)))
+            fact = f"there is evidence from {path.name}, which is not a host in the plan"
+            problems.append(Problem(fact, str(path), code="evidence-of-unknown-host"))
     hosts = [_host(top / name, name, problems) for name in members if (top / name).is_dir()]
     return Evidence(digest, tuple(hosts), _entries(top / "run.jsonl", problems), tuple(problems))
 
@@ -117,15 +121,18 @@ def _host(folder: Path, name: str, problems: list[Problem]) -> HostEvidence:
         if mine is not None:
             used.add(mine.run)
             if None not in (attempt.exit, mine.exit) and attempt.exit != mine.exit:
-                fact = f"{name}: {mine.run} ended with {mine.exit}, but the journal says {attempt.exit}"
-                problems.append(Problem(fact, str(folder)))
+                fact = f"{name}: {mine.run} exited with status {mine.exit}, but the journal records {attempt.exit}"
+                problems.append(Problem(fact, str(folder), code="exit-status-mismatch"))
             attempts[n] = replace(
                 mine, began=attempt.began, ended=attempt.ended, exit=mine.exit if attempt.exit is None else attempt.exit
             )
     # A second run that was told of the lock has only its output; one that ended well, or half-way, must be in the journal.
     others = [k for k in kept if k.run not in used and k.verb != "verify"]
     lacking = (k for k in others if k.exit in (0, 5))
-    problems += [Problem(f"{name}: {k.run} is not in the journal; it ended with {k.exit}") for k in lacking]
+    problems += [
+        Problem(f"{name}: {k.run} exited with status {k.exit} but is not in the journal", code="run-not-in-journal")
+        for k in lacking
+    ]
     attempts += others
     out = [folder / "output" / f"{k.run}.out" for k in kept if k.phase == "finish" and k.exit == 0]
     return HostEvidence(name, tuple(attempts), plain_text(folder / "before.txt"), _ticket(out[-1]) if out else "")
@@ -158,7 +165,7 @@ def _kept(path: Path, host: str) -> Attempt:
     words = dict(line.split("=", 1) for line in plain_text(path).splitlines() if "=" in line)
     exit_ = plain_text(path.with_suffix(".exit")).strip()
     out, err = plain_text(path.with_suffix(".out")), plain_text(path.with_suffix(".err"))
-    commands = re.findall(r"done, ([0-9]{1,9}) commands carried out", out)
+    commands = SUMMARY.findall(out)
     why = re.findall(r"^runbook\.sh: (?!hint: )(.*)$", err, re.M)
     return Attempt(
         host,
@@ -187,9 +194,8 @@ def _journal(path: Path, host: str, problems: list[Problem]) -> list[Attempt]:
         elif attempts and (attempts[-1].verb, attempts[-1].phase) == (data["verb"], data["phase"]):
             attempts[-1] = replace(attempts[-1], ended=data["at"], exit=int(data["exit"]))
         else:
-            problems.append(
-                Problem(f"{host}: {data['verb']} {data['phase']} has an end but no start", f"{path}:{number}")
-            )
+            fact = f"{host}: the journal records the end of {data['verb']} {data['phase']} but not its start"
+            problems.append(Problem(fact, f"{path}:{number}", code="run-without-start"))
     return attempts
 
 

@@ -44,8 +44,8 @@ def entry(line: str, path: Path, number: int, problems: list[Problem], keys: tup
             return {k: data[k] for k in keys}
     except (ValueError, KeyError, TypeError, RecursionError):
         pass
-    hint = "a host that lost power may leave half a line"
-    problems.append(Problem("this is not a line of a journal", f"{path}:{number}", hint=hint))
+    fact, hint = "the line is not a valid journal entry", "a power failure on the host can leave an incomplete line"
+    problems.append(Problem(fact, f"{path}:{number}", hint=hint, code="invalid-journal-entry"))
     return None
 
 
