@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from etcd_renumber_rehearsal.control_plane.rehearse import rehearse
 from etcd_renumber_rehearsal.control_plane.wanted import (
     choose,
     endpoint,
+    is_same_minor,
     refuse_what_cannot_be,
     versions,
     workers,
@@ -25,35 +27,32 @@ from tests.scenario import Host, Scenario, hosts, manifests, rendered, scenario
 EVERY = ("1.37.2", "1.34.3", "1.24.3", "1.20.3")
 
 
-def facts(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
-    return [p.fact for p in refused.value.problems]
+def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
+    return [p.code for p in refused.value.problems]
 
 
 # --- the version ---
 
 
 @pytest.mark.parametrize(
-    ("tags", "version", "why"),
+    ("tags", "version", "same_minor", "named"),
     [
-        (["v1.37.0"], "1.37.2", "your minor version, 1.37"),
-        (["v1.24.1", "v1.24.3"], "1.24.3", "your minor version, 1.24"),
-        (["v1.20.2"], "1.20.3", "your minor version, 1.20"),
-        (["v1.23.2"], "1.24.3", "yours is 1.23; the nearest version there is here"),
-        (["v1.32.4"], "1.34.3", "yours is 1.32; the nearest version there is here"),
-        (
-            ["v1.30.0", "v1.29.9"],
-            "1.34.3",
-            "yours is 1.29 (hosts differ: 1.29, 1.30); the nearest version there is here",
-        ),
-        (
-            ["latest"],
-            "1.37.2",
-            "no image tag of kube-apiserver names a version: the newest version there is here",
-        ),
+        (["v1.37.0"], "1.37.2", True, {"1.37"}),
+        (["v1.24.1", "v1.24.3"], "1.24.3", True, {"1.24"}),
+        (["v1.20.2"], "1.20.3", True, {"1.20"}),
+        (["v1.23.2"], "1.24.3", False, {"1.23"}),
+        (["v1.32.4"], "1.34.3", False, {"1.32"}),
+        (["v1.30.0", "v1.29.9"], "1.34.3", False, {"1.29", "1.30"}),
+        (["latest"], "1.37.2", False, set()),
     ],
 )
-def test_the_version_is_the_users_minor_or_the_nearest(tags: list[str], version: str, why: str) -> None:
-    assert choose([f"registry.k8s.io/kube-apiserver:{tag}" for tag in tags], EVERY) == (version, why)
+def test_the_version_is_the_users_minor_or_the_nearest(
+    tags: list[str], version: str, same_minor: bool, named: set[str]
+) -> None:
+    images = [f"registry.k8s.io/kube-apiserver:{tag}" for tag in tags]
+    chosen, why = choose(images, EVERY)
+    assert (chosen, is_same_minor(images, chosen)) == (version, same_minor)
+    assert set(re.findall(r"1\.\d+", why)) == named
 
 
 def test_the_versions_that_this_machine_can_have() -> None:
@@ -64,13 +63,13 @@ def test_the_versions_that_this_machine_can_have() -> None:
 
 
 ENDPOINTS = {
-    "api": "--endpoint api is not NAME:PORT",
-    "api:x": "--endpoint api:x is not NAME:PORT",
-    "Api.example:6443": "--endpoint Api.example:6443 is not NAME:PORT",
-    "api.example:0": "--endpoint api.example:0 is not NAME:PORT",
-    "master1:6443": "--endpoint master1:6443: a balancer of the replica gets this name: no host and no address can have it",
-    "192.0.2.1:6443": "--endpoint 192.0.2.1:6443: a balancer of the replica gets this name: no host and no address can have it",
-    "none": "--endpoint none: without an endpoint kubeadm cannot join a second host, and there are 3",
+    "api": "invalid-endpoint-option",
+    "api:x": "invalid-endpoint-option",
+    "Api.example:6443": "invalid-endpoint-option",
+    "api.example:0": "invalid-endpoint-option",
+    "master1:6443": "endpoint-name-unusable",
+    "192.0.2.1:6443": "endpoint-name-unusable",
+    "none": "endpoint-required",
 }
 
 
@@ -78,7 +77,7 @@ ENDPOINTS = {
 def test_an_endpoint_that_cannot_be_is_refused(text: str, planned: Scenario) -> None:
     with pytest.raises(Refused) as refused:
         endpoint(text, planned.change)
-    assert facts(refused) == [ENDPOINTS[text]]
+    assert codes(refused) == [ENDPOINTS[text]] and f"--endpoint {text}" in str(refused.value)
 
 
 def test_an_endpoint_is_a_name_of_ours_or_none_of_one_host(planned: Scenario, tmp_path: Path) -> None:
@@ -101,9 +100,9 @@ def test_two_workers_of_the_mapping_are_there_on_addresses_that_nobody_has(tmp_p
     on = {line.host for line in change.order_with(*(node.name for node in found))}
     assert on & set(names) == {"worker1", "worker2"}
     assert without_workers(change, ["worker1", "worker2"]) == (
-        "workers: worker1, worker2; the lines of worker3 were not rehearsed",
+        "workers: worker1, worker2; the steps of worker3 were not rehearsed",
     )
-    assert without_workers(change) == ("workers: none; the lines of worker1, worker2, worker3 were not rehearsed",)
+    assert without_workers(change) == ("workers: none; the steps of worker1, worker2, worker3 were not rehearsed",)
 
 
 def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path: Path) -> None:
@@ -111,11 +110,8 @@ def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path:
     of = {"Master_1": {f: t for f, t in manifests(members[0], members).items() if f == "etcd.yaml"}}
     with pytest.raises(Refused) as refused:
         refuse_what_cannot_be(rendered(tmp_path, members, of, method="bridge").change)
-    assert facts(refused) == [
-        "'Master_1' cannot be the name of a Node: use lower case letters, digits, dot and hyphen only",
-        "not supported yet: --control-plane with IPv6 addresses (Master_1)",
-        "no manifest of Master_1 runs kube-apiserver",
-    ]
+    assert codes(refused) == ["invalid-node-name", "control-plane-ipv6-unsupported", "control-plane-needs-apiserver"]
+    assert all("Master_1" in p.fact for p in refused.value.problems)
 
 
 def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
@@ -125,18 +121,15 @@ def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
             Options(etcd="3.5", snapshot=Path("x"), crash=True, control_plane=True),
             lambda p: None,
         )
-    assert facts(refused) == [
-        "not supported yet: --control-plane with --etcd",
-        "not supported yet: --control-plane with --snapshot",
-        "--crash is for bridge and restore: rolling needs the quorum that it removes",
-    ]
+    assert codes(refused) == [*["control-plane-option-unsupported"] * 2, "crash-removes-quorum"]
+    assert [re.findall(r"--[a-z-]+", p.fact)[-1] for p in refused.value.problems] == ["--etcd", "--snapshot", "--crash"]
 
 
 def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    with pytest.raises(Refused, match="needs root, this is user 1000") as refused:
+    with pytest.raises(Refused, match="1000") as refused:
         rehearse(planned.folder, Options(control_plane=True), lambda p: None)
-    assert "mount file systems and create cgroups" in refused.value.problems[0].hint
+    assert codes(refused) == ["root-required"] and refused.value.problems[0].hint
     assert not (planned.folder / "rehearsal").exists()
 
 

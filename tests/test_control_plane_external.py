@@ -19,7 +19,6 @@ from etcd_renumber_rehearsal.control_plane.wanted import (
 )
 from tests.external import external
 
-SEVERAL = "--endpoint none: without an endpoint kubeadm cannot join a second host, and there are 2"
 MEMBERS = ["etcd1", "etcd2", "etcd3"]
 
 
@@ -37,10 +36,12 @@ def test_apiservers_are_the_nodes_and_keep_their_addresses(tmp_path: Path) -> No
 def test_no_balancer_can_have_the_name_of_either_kind(tmp_path: Path) -> None:
     change = external(tmp_path).change
     for name in ("etcd2", "master2"):
-        with pytest.raises(Refused, match=f"--endpoint {name}:6443: a balancer"):
+        with pytest.raises(Refused) as refused:
             endpoint(f"{name}:6443", change)
-    with pytest.raises(Refused, match=SEVERAL):
+        assert [p.code for p in refused.value.problems] == ["endpoint-name-unusable"]
+    with pytest.raises(Refused, match=r"\b2\b") as refused:
         endpoint("none", change)
+    assert [p.code for p in refused.value.problems] == ["endpoint-required"]
     assert endpoint("none", external(tmp_path / "one", masters=1).change) == {"endpoint": "none"}
 
 
@@ -54,15 +55,12 @@ def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) ->
 
 def test_the_folders_own_bytes_cannot_run_and_what_is_missing_is_said(tmp_path: Path) -> None:
     change = external(tmp_path).change
-    assert against(change, "1.20.9", images_of(change), {}, "3.4") == [
-        "etcd has hosts of its own: of those that call it, the facts have the manifest of kube-apiserver alone",
-        "etcd 3.4 is not the minor version of k8s.gcr.io/etcd:mirrored",
-    ]
+    topology, version = against(change, "1.20.9", images_of(change), {}, "3.4")
+    assert "external" in topology and "3.4" in version and "k8s.gcr.io/etcd:mirrored" in version
 
 
 def test_without_any_apiserver_there_is_no_control_plane_to_rehearse(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
         refuse_what_cannot_be(external(tmp_path, masters=0).change)
-    assert [p.fact for p in refused.value.problems] == [
-        f"no manifest of {name} runs kube-apiserver" for name in MEMBERS
-    ]
+    found = [(p.code, p.fact.split()[0]) for p in refused.value.problems]
+    assert found == [("control-plane-needs-apiserver", name) for name in MEMBERS]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
@@ -14,7 +15,7 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.model.run import Done, from_json, to_json
-from etcd_renumber.reports.run_report import reports
+from etcd_renumber.reports.run_report import reports, through_the_api, verdict
 from etcd_renumber_rehearsal.control_plane import seen
 from etcd_renumber_rehearsal.control_plane.clock import bar
 from etcd_renumber_rehearsal.control_plane.leftovers import connections
@@ -47,9 +48,10 @@ def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
     assert "| 10 | master1 | move | 9.0 | 0 | 0.40 | 0.21 | 8.5 | 3 |  |" in pages["REPORT.md"]
     assert "| master1 | 8.5 | 2.1 | 192.168.110.10 |" in pages["REPORT.md"]
     assert "| master1 | 9 | 10.1 | NO |" in pages["REPORT.md"]
-    assert "on Kubernetes 1.24.3 9,000 through the API, none lost, largest gap 0.21 s." in pages["REPORT.md"]
-    for said in ("What was not like your cluster", "kube-system/kubeadm-config", "one host&#39;s API down, at most"):
-        assert said in pages["REPORT.html"] and said.replace("&#39;", "'") in pages["REPORT.md"]
+    assert re.findall(r"\d[\d,.]+", verdict(run))[-3:] == ["1.24.3", "9,000", "0.21"]
+    assert verdict(run) in pages["REPORT.md"]
+    for value in (*PLANE.left, *PLANE.unlike, *dict(through_the_api(PLANE))):
+        assert value in pages["REPORT.md"] and value in pages["REPORT.html"]
     assert "not its files" not in pages["REPORT.md"]
 
 
@@ -57,22 +59,18 @@ def test_a_report_of_a_second_rendering_never_says_that_these_bytes_were_run(tmp
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
     run = made_up(control_plane=replace(PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
     text, html = reports(run)["REPORT.md"], reports(run)["REPORT.html"]
-    assert "The files that were run" not in text and "**not its files**" in text and "not its files" in html
-    fact = rehearsed(run, tmp_path).fact
-    assert "these very bytes" not in fact and fact.startswith("rehearsed with this mapping, rendered again for a real")
-    assert fact.endswith("rendered again, not the folder's own bytes")
+    assert "files that were run" not in text and "**not its files**" in text and "not its files" in html
+    assert rehearsed(run, tmp_path).code == "rehearsal-passed-with-other-files"
+    assert verdict(run) != verdict(replace(run, control_plane=PLANE))
 
 
 def test_what_was_not_like_the_users_cluster_is_listed_most_important_first(planned: Scenario) -> None:
-    want = Wanted(Spec("1.24.3"), "yours is 1.20; the nearest version there is here", ("a reason",), ("a flag",))
-    said = unlike(want, False, ["a reason"], planned.change, planned.change)
-    assert said[0] == "Kubernetes 1.24.3: yours is 1.20; the nearest version there is here"
-    assert said[1].startswith("NOT the folder's own bytes") and said[2:4] == [
-        "why not the folder's own: a reason",
-        "a flag",
-    ]
-    own = unlike(Wanted(Spec("1.24.3"), "your minor, 1.24", (), ()), True, [], planned.change, planned.change)
-    assert own[0].startswith("the runbooks and manifests are the folder's own, byte for byte")
+    want = Wanted(Spec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
+    version, files, reason, flag, *_ = unlike(want, False, ["a reason"], planned.change, planned.change)
+    assert version == "Kubernetes 1.24.3: the nearest one"
+    assert "NOT" in files and reason.endswith("a reason") and flag == "a flag"
+    own = unlike(Wanted(Spec("1.24.3"), "yours", (), (), same_minor=True), True, [], planned.change, planned.change)
+    assert "unmodified" in own[0] and not any("1.24.3" in text or "NOT" in text for text in own)
 
 
 def test_the_rehearsal_with_stand_ins_says_what_it_has_not_shown(planned: Scenario) -> None:
@@ -104,12 +102,13 @@ def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_writ
     made = load()
     leases = [Lease("kube-scheduler", 4, 2.0, True), Lease("m2", 1, 9.0, False)]
     there = [HostSeen("m1", (), (), "198.51.100.1"), HostSeen("m2", (), (), "192.0.2.2"), HostSeen("m3", (), (), "")]
-    assert seen.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"]) == [
-        "1 acknowledged writes through the API are lost, the first is b",
-        "the Lease m2 was not renewed within 60 s after the last line",
-        "the Node m2 has the InternalIP 192.0.2.2, not 198.51.100.2",
-        "the Node m3 has the InternalIP none, not 198.51.100.3",
-        "no write through the API was acknowledged for 18.0 s, with 3 hosts",
+    faults = seen.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"])
+    assert [re.findall(r"Lease|Node|\bm\d|\bb$|\d[\d.]*", fault) for fault in faults] == [
+        ["1", "b"],
+        ["Lease", "m2", "60"],
+        ["Node", "m2", "192.0.2.2", "198.51.100.2"],
+        ["Node", "m3", "198.51.100.3"],
+        ["18.0", "3"],
     ]
 
 
@@ -168,20 +167,20 @@ class Asked:
 def test_on_a_real_control_plane_the_order_waits_for_every_status(at_once: bool) -> None:
     replica = Asked()
     statuses = Statuses(replica, at_once)  # type: ignore[arg-type]
-    statuses.ask("after line 1")
+    statuses.ask("after step 1")
     asked = ["ask master1", "ask master2", "heard master1", "heard master2"]
     assert replica.log == (asked if at_once else ["ask master1 behind", "ask master2 behind"])
-    assert statuses.hear() == ["after line 1: status on master2: exit 1"] and statuses.hear() == []
+    assert statuses.hear() == ["after step 1: status on master2: exit status 1"] and statuses.hear() == []
 
 
 def test_a_host_that_has_not_answered_is_not_asked_again() -> None:
     replica = Asked()
     statuses = Statuses(replica)  # type: ignore[arg-type]
-    statuses.ask("after line 1")
-    statuses.ask("after line 2")
+    statuses.ask("after step 1")
+    statuses.ask("after step 2")
     assert replica.log == ["ask master1 behind", "ask master2 behind"]
     statuses.hear()
-    statuses.ask("after line 3")
+    statuses.ask("after step 3")
     assert replica.log[-2:] == ["ask master1 behind", "ask master2 behind"]
 
 
@@ -189,7 +188,7 @@ def test_status_is_not_run_on_a_host_that_a_drill_has_powered_off() -> None:
     replica = Asked()
     replica.powered_off = {"master2"}
     statuses = Statuses(replica, at_once=True)  # type: ignore[arg-type]
-    statuses.ask("after line 1")
+    statuses.ask("after step 1")
     assert (replica.log, statuses.hear()) == (["ask master1", "heard master1"], [])
 
 
@@ -205,5 +204,5 @@ def test_a_status_that_got_no_processor_time_is_asked_again(hangs: bool, monkeyp
     for way in ("start_behind", "start") if hangs else ("start_behind",):
         monkeypatch.setattr(replica, way, lambda host, verb: NoAnswer([], host))
     statuses = Statuses(replica)  # type: ignore[arg-type]
-    statuses.ask("after line 1")
-    assert statuses.hear() == ["after line 1: status on master1: no answer in 120 s"] * hangs
+    statuses.ask("after step 1")
+    assert statuses.hear() == ["after step 1: status on master1: timed out after 120 s"] * hangs

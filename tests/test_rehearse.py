@@ -13,6 +13,7 @@ import pytest
 
 from etcd_renumber.cli.messages import rehearsed
 from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.reports.run_report import verdict, what_was_real
 from etcd_renumber_rehearsal.output_folder import SCRATCH
 from etcd_renumber_rehearsal.testbed.namespaces import gone
 from etcd_renumber_rehearsal.testbed.process import children
@@ -28,12 +29,12 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
     folder = tmp_path / "three-masters"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
     run, said = rehearse(folder)
-    assert said.splitlines()[0].startswith(f"passed: {run.load.acked:,} writes acknowledged, none lost"), said  # type: ignore[union-attr]
+    assert said.splitlines()[0] == verdict(run)
     assert len(said.splitlines()) == 2, "no progress where nobody watches"
     assert len(lines_of(run)) == 23 and all(d.exit == 0 for d in run.lines)
     moves = [d.note for d in run.lines if (d.host, d.what) == ("master1", "move")]
-    assert moves == ["", "drill: taken back", "and carried out again"]
-    assert "passed: real etcd, simulated kubelet, API and network" in (folder / "rehearsal" / "REPORT.html").read_text()
+    assert len(moves) == len(set(moves)) == 3 and moves[0] == "", "run, rolled back and run again"
+    assert f"passed: {what_was_real(run)}" in (folder / "rehearsal" / "REPORT.html").read_text()
     assert run.load and run.load.lost_count == 0 and run.load.back == () and run.load.gap < 5
     assert [s.id for s in run.after] == [s.id for s in run.before]
     assert [s.peer for s in run.after] == [f"https://192.168.110.{10 + n}:2380" for n in range(3)]
@@ -44,11 +45,11 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
         )
         assert console == []
         assert (brightness(seen.page) < 60 and brightness(seen.text) > 180) is dark
-    assert "rehearsed with exactly these files" in rehearsed(last_rehearsal(folder), folder).fact
+    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-passed"
     with (folder / "RUNBOOK.md").open("a") as runbook:
         runbook.write("One more word.\n")
     hash_again(folder)
-    assert "the files have changed since" in rehearsed(last_rehearsal(folder), folder).fact
+    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-outdated"
 
 
 @pytest.mark.chaos
@@ -64,7 +65,7 @@ def test_a_master_of_kubeadm_of_today_passes_with_its_own_etcd(image: str, versi
     }
     run, _ = rehearse(rendered(tmp_path, members, facts).folder)
     assert run.versions["etcd"].startswith(f"{version}")
-    assert f"the minor version of the cluster's image, k8s.gcr.io/etcd:{image}" in run.versions["etcd"]
+    assert f"k8s.gcr.io/etcd:{image}" in run.versions["etcd"]
 
 
 def brightness(colour: str) -> float:
@@ -77,7 +78,7 @@ def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_
     folder = scenario(tmp_path, hosts(3), version="3.5", method="bridge").folder
     run, _ = rehearse(folder, "--crash", "--fail", "master2:move:3", ordinary=True)
     assert run.load and run.load.lost_count == 0 and run.cluster_ids[0] == run.cluster_ids[1]
-    assert run.lines[0].what == "all members are killed, then every address changes"
+    assert run.lines[0].kind == "event" and "killed" in run.lines[0].what
     drill = [(d.exit, d.expected) for d in run.lines if (d.host, d.what) == ("master2", "move")]
     assert drill == [(137, 137), (0, 0)]
     assert run.options == ("--fail master2:move:3", "--crash")
@@ -90,19 +91,20 @@ def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     edited(folder, 'for file in "${CERTIFICATES[@]}"; do reissue "$file"; done', ":")
     run, said = rehearse(folder, expect=1)
-    assert run.faults[0].startswith("line 2, prepare on master1: exit 5, not 0")
+    last = run.lines[-1]
+    assert (last.line, last.host, last.exit, last.expected) == (2, "master1", 5, 0)
+    assert "2, prepare on master1" in run.faults[0]
     assert run.faults[0] in said and run.faults[0] in (folder / "rehearsal" / "REPORT.md").read_text()
     assert run.lines[-1].what == "prepare", "nothing is carried out after it"
-    assert rehearsed(run, folder).severity == "warning"
+    assert rehearsed(run, folder).code == "rehearsal-failed"
 
 
 def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(2), version="3.5").folder
     edited(folder, "need_ready() {\n", "need_ready() {\n  refuse 3 'not today' 'tomorrow'\n")
     run, _ = rehearse(folder, expect=1)
-    assert [f.partition(", in the step")[0] for f in run.faults] == [
-        f"line {n}, preflight on master{n}: exit 3, not 0" for n in (1, 2)
-    ]
+    assert [(d.line, d.host, d.what, d.exit) for d in run.lines] == [(n, f"master{n}", "preflight", 3) for n in (1, 2)]
+    assert [re.findall(r"master\d", fault)[0] for fault in run.faults] == ["master1", "master2"]
 
 
 # --- nothing is left ---

@@ -30,8 +30,8 @@ def made(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
     return {m: scenario(tmp_path_factory.mktemp(m), hosts(3), version="3.4", method=m) for m in METHODS}
 
 
-def facts(refused: pytest.ExceptionInfo[Refused]) -> str:
-    return "\n".join(p.fact for p in refused.value.problems)
+def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
+    return [p.code for p in refused.value.problems]
 
 
 # --- drills ---
@@ -51,18 +51,19 @@ def test_a_drill_on_the_source_needs_no_name_of_the_source(made: dict[str, Scena
 
 
 WRONG = {
-    "master9:move:1": "no member 'master9'; the members are master1, master2, master3",
-    "master1": "master1 has no phase ''; it has preflight, prepare, move, release, finish",
-    "master1:settle:1": "master1 has no phase 'settle'; it has preflight, prepare, move, release, finish",
-    "master1:move": "'' is not a number of commands",
-    "master1:move:-1": "'-1' is not a number of commands",
+    "master9:move:1": ("drill-unknown-member", "master1, master2, master3"),
+    "master1": ("drill-unknown-phase", "''"),
+    "master1:settle:1": ("drill-unknown-phase", "release, finish"),
+    "master1:move": ("drill-invalid-count", "''"),
+    "master1:move:-1": ("drill-invalid-count", "'-1'"),
 }
 
 
 def test_every_drill_that_cannot_be_is_named_at_once(made: dict[str, Scenario]) -> None:
     with pytest.raises(Refused) as refused:
         drills(list(WRONG), made["rolling"].change)
-    assert [p.fact for p in refused.value.problems] == [f"--fail {text}: {why}" for text, why in WRONG.items()]
+    for problem, (text, (code, value)) in zip(refused.value.problems, WRONG.items(), strict=True):
+        assert problem.code == code and f"--fail {text}:" in problem.fact and value in problem.fact
 
 
 # --- the folder ---
@@ -73,28 +74,28 @@ def test_only_a_folder_whose_bytes_are_in_its_lists_is_rehearsed(tmp_path: Path)
     assert [n.phase for n in opened(folder).order if n.kind == "phase"][:2] == ["preflight", "prepare"]
     with (folder / "hosts" / "master1" / "runbook.sh").open("a") as runbook:
         runbook.write("# one more line\n")
-    with pytest.raises(Refused, match="its sha256 differs from the one"):
-        opened(folder)
-    with pytest.raises(Refused, match="not a change folder"):
-        opened(tmp_path)
+    for path, place in ((folder, folder / "hosts" / "master1" / "runbook.sh"), (tmp_path, tmp_path)):
+        with pytest.raises(Refused) as refused:
+            opened(path)
+        assert {p.place for p in refused.value.problems} == {str(place)}
 
 
 IMPOSSIBLE: dict[str, tuple[str, Options, str]] = {
-    "rolling with a crash": ("rolling", Options(crash=True), "--crash is for bridge and restore"),
-    "restore with a crash and nobody who accepts a loss": ("restore", Options(crash=True), "stops at its preflight"),
-    "a snapshot that is not there": ("rolling", Options(snapshot=Path("none.db")), "this snapshot file does not exist"),
-    "a version that nobody has": ("rolling", Options(etcd="3.8.1"), "not an available version"),
-    "a folder without etcd": ("rolling", Options(etcd=str(Path(__file__).parent)), "this folder has no etcd that runs"),
-    "a drill for nobody": ("rolling", Options(fail=("x:down",)), "no member 'x'"),
+    "rolling with a crash": ("rolling", Options(crash=True), "crash-removes-quorum"),
+    "restore with a crash and nobody who accepts a loss": ("restore", Options(crash=True), "crash-needs-accept-loss"),
+    "a snapshot that is not there": ("rolling", Options(snapshot=Path("none.db")), "snapshot-not-found"),
+    "a version that nobody has": ("rolling", Options(etcd="3.8.1"), "etcd-version-unknown"),
+    "a folder without etcd": ("rolling", Options(etcd=str(Path(__file__).parent)), "etcd-program-missing"),
+    "a drill for nobody": ("rolling", Options(fail=("x:down",)), "drill-unknown-member"),
 }
 
 
 @pytest.mark.parametrize("case", IMPOSSIBLE)
 def test_refused_before_anything_is_built_is(made: dict[str, Scenario], case: str) -> None:
-    method, options, fact = IMPOSSIBLE[case]
+    method, options, code = IMPOSSIBLE[case]
     with pytest.raises(Refused) as refused:
         rehearse_of(made[method].folder, options, lambda progress: None)
-    assert fact in facts(refused)
+    assert code in codes(refused)
     assert not (made[method].folder / "rehearsal").exists()
 
 
@@ -119,13 +120,11 @@ def test_an_image_says_its_minor(images: list[str], minor: str) -> None:
 
 def test_the_etcd_is_the_one_that_was_asked_for_else_the_clusters_own(etcd35: Path) -> None:
     given = choose(str(etcd35), ["registry/etcd:3.4.13-0"])
-    assert (given.minor, given.why) == ("3.5", "the folder that was given")
-    assert choose("3.5.7", []).why == "asked for: 3.5.7", "the minor is what can be had; the report has both"
+    assert (given.minor, given.folder) == ("3.5", etcd35.resolve())
+    assert "3.5.7" in choose("3.5.7", []).why, "the minor is what can be had; the report has both"
     for minor in ("3.6", "3.7"):
         assert choose(None, [f"registry.k8s.io/etcd:{minor}.1-0@sha256:{'3a' * 32}"]).minor == minor
-    assert (
-        choose(None, ["registry/etcd:3.5.9-0"]).why == "the minor version of the cluster's image, registry/etcd:3.5.9-0"
-    )
+    assert "registry/etcd:3.5.9-0" in choose(None, ["registry/etcd:3.5.9-0"]).why
 
 
 def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_with_them(
@@ -137,10 +136,9 @@ def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_w
     folder = rendered(tmp_path, members, facts_of).folder
     with pytest.raises(Refused) as refused:
         rehearse_of(folder, Options(etcd=str(etcd35)), lambda progress: None)
-    assert [p.fact.partition(",")[0] for p in refused.value.problems] == [
-        "--feature-gates of master1: the flag was added in etcd 3.6",
-        "--watch-progress-notify-interval of master1: the flag was added in etcd 3.6",
-    ]
+    assert codes(refused) == ["flag-unsupported-in-rehearsal"] * 2
+    assert [p.fact.split()[0] for p in refused.value.problems] == [flag.partition("=")[0] for flag in today]
+    assert all("master1" in p.fact and "3.6" in p.fact for p in refused.value.problems)
 
 
 @pytest.mark.parametrize("said", ["flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n", "a\nb\n\nc\nd"])
@@ -177,15 +175,16 @@ def test_each_subnet_is_named_once_old_ones_first(made: dict[str, Scenario]) -> 
     ("said", "nat", "named"),
     [
         ("", False, "namespaces"),
-        ("proc\n", False, "mount of /proc"),
-        ("proc\ntmpfs\n", False, "mount of a tmpfs"),
-        ("proc\ntmpfs\nveth\n", False, "veth pair and bridge"),
-        ("proc\ntmpfs\nveth\nnat\n", True, "nat rule"),
+        ("proc\n", False, "/proc"),
+        ("proc\ntmpfs\n", False, "tmpfs"),
+        ("proc\ntmpfs\nveth\n", False, "veth"),
+        ("proc\ntmpfs\nveth\nnat\n", True, "NAT"),
     ],
 )
 def test_the_first_thing_that_the_machine_refuses_is_named_with_its_switch(said: str, nat: bool, named: str) -> None:
     problem = verdict(said, "unshare: unshare failed: Operation not permitted", nat)
-    assert problem is not None and named in problem.fact and "Operation not permitted" in problem.fact and problem.hint
+    assert problem is not None and problem.code == "machine-restricted"
+    assert named in problem.fact and "Operation not permitted" in problem.fact and problem.hint
 
 
 def test_without_nat_a_rolling_change_is_rehearsed_all_the_same() -> None:
@@ -209,11 +208,13 @@ def test_what_a_killed_rehearsal_left_goes_with_the_next_one(tmp_path: Path) -> 
 
 
 def test_one_rehearsal_of_a_folder_at_a_time_and_nothing_stays_of_one_without_a_result(tmp_path: Path) -> None:
-    with results(tmp_path), pytest.raises(Refused, match="another rehearsal of this folder runs"), results(tmp_path):
+    with results(tmp_path), pytest.raises(Refused) as refused, results(tmp_path):
         pass
+    assert codes(refused) == ["rehearsal-running"]
     assert list(tmp_path.iterdir()) == []
-    with pytest.raises(Refused), results(tmp_path / "none"):
+    with pytest.raises(Refused) as refused, results(tmp_path / "none"):
         pass
+    assert codes(refused) == ["report-folder-unwritable"]
 
 
 def test_the_lists_do_not_cover_the_rehearsal(tmp_path: Path) -> None:

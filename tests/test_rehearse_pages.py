@@ -15,7 +15,7 @@ from etcd_renumber.model.hashes import sha256
 from etcd_renumber.model.run import Done, Load, Moved, Run, Seat, from_json, to_json
 from etcd_renumber.reports.change_report import change_report
 from etcd_renumber.reports.chart import picture, spark
-from etcd_renumber.reports.run_report import page, reports
+from etcd_renumber.reports.run_report import figures, page, reports, verdict
 from tests.scenario import Scenario, hosts, scenario
 from tests.test_evidence import Paper
 
@@ -47,6 +47,7 @@ def made_up(**changes: object) -> Run:
     return replace(run, **changes)  # type: ignore[arg-type]
 
 
+# The fault has the wording of release 0.3.0, whose records must still be readable.
 FAILED = made_up(
     faults=("line 8, move on master2: exit 5, not 0, in the step: the gate",),
     lines=(Done(8, "master2", "phase", "move", 10.0, 9.0, exit=5, said=("    <script>alert(1)</script> | x",)),),
@@ -69,8 +70,8 @@ def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
         Done(9, "master2", "phase", "release", 30.0, 2.0),
     )
     text = reports(made_up(lines=moves))["COMMANDS.md"]
-    first, second = text.partition("## Line 8: master2, move (drill: killed)\n\n")[2].split(
-        "## Line 8: master2, move\n\n"
+    first, second = text.partition("## Step 8: master2, move (drill: killed)\n\n")[2].split(
+        "## Step 8: master2, move\n\n"
     )
     assert first == f"    {stop}\n\n" and second == f"    {stop}\n    {kill}\n"
     assert "release" not in text and from_json(to_json(made_up(lines=moves))).lines == moves
@@ -79,9 +80,10 @@ def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
 def test_the_pages_say_what_a_ticket_asks_for() -> None:
     pages = reports(made_up())
     text, html = pages["REPORT.md"], pages["REPORT.html"]
-    for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", "elections of a leader"):
+    for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", *dict(figures(made_up()))):
         assert said in text and said in html
-    assert "passed: 2,400 writes acknowledged, none lost, largest gap 0.42 s." in text
+    assert re.findall(r"^\w+|\d[\d,.]+", verdict(made_up())) == ["passed", "2,400", "0.42"]
+    assert verdict(made_up()) in text
     assert "| 7 | master1 | move | 9.0 | 0 | 0.42 | 90 | 3 |  |" in text
     assert "| master1 | 192.168.100.10 → 192.168.110.10 | https://192.168.100.10:2380 |" in text
 
@@ -94,7 +96,7 @@ def test_a_page_needs_nothing_but_itself() -> None:
 def test_what_a_runbook_said_stays_words() -> None:
     pages = reports(FAILED)
     assert "<script>" not in pages["REPORT.html"] and "&lt;script&gt;alert(1)" in pages["REPORT.html"]
-    assert "FAILED: line 8, move on master2: exit 5, not 0, in the step: the gate." in pages["REPORT.md"]
+    assert f"FAILED: {FAILED.faults[0]}" in pages["REPORT.md"]
     assert "    <script>alert(1)</script> | x" in pages["REPORT.md"], "indented: code, and no markup"
 
 
@@ -134,20 +136,14 @@ def about(run: Run | None, tmp_path: Path) -> Problem:
 
 def test_review_says_whether_these_bytes_were_rehearsed_and_how_that_ended(tmp_path: Path) -> None:
     these = sha256("x  y\n")
-    assert about(None, tmp_path).fact == "not rehearsed"
+    assert about(None, tmp_path).code == "not-rehearsed"
     stale = about(made_up(), tmp_path)
-    assert (
-        "the files have changed since" in stale.fact
-        and stale.severity == "note"
-        and "etcd-renumber rehearse" in stale.hint
-    )
+    assert stale.code == "rehearsal-outdated" and stale.severity == "note" and "etcd-renumber rehearse" in stale.hint
     passed = about(made_up(folder_sha256=these, options=("--crash",)), tmp_path)
-    assert passed.severity == "note"
-    assert passed.fact.startswith(
-        "rehearsed with exactly these files at 2030-01-02T03:04:05Z (--crash): passed: 2,400 writes"
-    )
+    assert (passed.code, passed.severity) == ("rehearsal-passed", "note")
+    assert all(value in passed.fact for value in ("2030-01-02T03:04:05Z", "--crash", "2,400"))
     failed = about(replace(FAILED, folder_sha256=these), tmp_path)
-    assert failed.severity == "warning" and "FAILED: line 8, move on master2" in failed.fact
+    assert (failed.code, failed.severity) == ("rehearsal-failed", "warning") and FAILED.faults[0] in failed.fact
 
 
 # --- the change beside its rehearsal ---
@@ -181,21 +177,21 @@ def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
     assert move == [
         "10", "master1", "move", "ann@jump", "2030-01-02 03:10:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
     ]  # fmt: skip
-    assert "As it was carried out" in files["REPORT.html"] and "As it was rehearsed" in files["REPORT.html"]
-    assert "Exactly these files were rehearsed at 2030-01-02T03:04:05Z: passed: 2,400 writes" in files["REPORT.md"]
+    assert files["REPORT.html"].count("<figure>") == 2
+    assert f"2030-01-02T03:04:05Z: {verdict(made_up())}" in files["REPORT.md"]
 
 
 def test_a_rehearsal_of_other_bytes_is_none(made: Scenario) -> None:
     record(made, made_up())
     files, _ = change_report(made.folder)
-    assert "As it was rehearsed" not in files["REPORT.html"]
+    assert files["REPORT.html"].count("<figure>") == 1 and verdict(made_up()) not in files["REPORT.md"]
     assert "These files were not rehearsed." in files["REPORT.html"] and "were not rehearsed." in files["REPORT.md"]
 
 
 def test_a_change_without_a_load_has_a_picture_of_its_phases(made: Scenario) -> None:
     html = change_report(made.folder)[0]["REPORT.html"]
     assert html.count("<svg") == 2 and html.count('class="block') == 2 * 15 and 'class="area"' not in html
-    assert page(made_up(kind="change", load=None, faults=("x",))).count("Missing or contradictory") == 1
+    assert page(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
 
 
 def test_a_narrow_block_has_the_number_of_its_line_and_the_legend_its_phase() -> None:

@@ -65,7 +65,7 @@ def test_after_a_crash_a_restore_goes_as_it_should_and_the_report_says_what_it_l
     subprocess.run(command(folder, "--crash"), capture_output=True, env=WHOEVER_TESTS.environment, check=False)
     run = last_rehearsal(folder)
     assert run is not None and run.load is not None
-    assert [f for f in run.faults if "acknowledged writes are lost" not in f] == []
+    assert [f for f in run.faults if not f.startswith(f"{run.load.lost_count} acknowledged ")] == []
     assert bool(run.faults) is (run.load.lost_count > 0)
     assert lines_of(run)[-1][2] == "reopen"
 
@@ -87,7 +87,7 @@ def test_it_begins_with_the_data_of_a_snapshot(tmp_path: Path, etcd35: Path) -> 
     folder = scenario(tmp_path, hosts(3), version="3.5").folder
     run, _ = rehearse(folder, "--snapshot", str(saved(etcd35, tmp_path)))
     assert run.options == ("--snapshot mine.db",)
-    assert any("the data of mine.db" in text for text in run.assumed)
+    assert any("mine.db" in text for text in run.assumed)
 
 
 def saved(etcd: Path, tmp: Path) -> Path:

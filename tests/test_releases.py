@@ -69,7 +69,7 @@ def test_a_package_that_is_not_the_known_one_is_refused(channel: Path, wrong: st
     with pytest.raises(Refused) as refused:
         releases.kubernetes("9.9.9")
     (problem,) = refused.value.problems
-    assert problem.fact.startswith("no Kubernetes 9.9.9: ") and "micromamba must be here" in problem.hint
+    assert problem.code == "download-failed" and "9.9.9" in problem.fact and "micromamba" in problem.hint
     assert not releases.is_here("9.9.9")
 
 

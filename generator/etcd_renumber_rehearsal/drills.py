@@ -37,15 +37,23 @@ class Drills:
         return next((k for k in self.kills if (k.host, k.phase) == (line.host, line.phase)), None)
 
 
+class InvalidDrill(ValueError):
+    """A value of `--fail` that does not fit the plan. `code` is the code of the problem."""
+
+    def __init__(self, reason: str, code: str) -> None:
+        super().__init__(reason)
+        self.code = code
+
+
 def drills(asked: list[str], change: Change) -> Drills:
     """`asked` are HOST:PHASE:N and HOST:down. Raises Refused with everything that the plan does not have."""
     kills, downs, problems = [], [], []
     for text in asked:
         try:
             drill = _drill(text, change)
-        except ValueError as error:
-            hint = "HOST:PHASE:N kills the runbook there after its Nth command in that phase, HOST:down keeps a member down"
-            problems.append(Problem(f"--fail {text}: {error}", hint=hint))
+        except InvalidDrill as error:
+            hint = "use HOST:PHASE:N to kill the runbook after N commands of that phase, or HOST:down to stop a member"
+            problems.append(Problem(f"--fail {text}: {error}", hint=hint, code=error.code))
             continue
         if isinstance(drill, Kill):
             kills.append(drill)
@@ -61,17 +69,19 @@ def _drill(text: str, change: Change) -> Kill | Down:
     phase, _, number = rest.partition(":")
     names = [m.name for m in change.cluster.mapping.members]
     if host not in names:
-        raise ValueError(f"no member {host!r}; the members are {', '.join(names)}")
+        raise InvalidDrill(f"there is no member {host!r}; the members are {', '.join(names)}", "drill-unknown-member")
     if rest == "down":
         line = next(
             (n.line for n in change.order_with() if n.phase in change.method.gated and n.host not in (host, "-")), 0
         )
         if not line:
-            raise ValueError("there is no other member that could be stopped by its gate")
+            raise InvalidDrill(
+                "no other member runs a health check that could detect this failure", "drill-not-detectable"
+            )
         return Down(host, line)
     phases = list(dict.fromkeys(n.phase for n in change.order if n.kind == "phase" and n.host in (host, "-")))
     if phase not in phases:
-        raise ValueError(f"{host} has no phase {phase!r}; it has {', '.join(phases)}")
+        raise InvalidDrill(f"{host} has no phase {phase!r}; its phases are {', '.join(phases)}", "drill-unknown-phase")
     if not number.isdecimal():
-        raise ValueError(f"{number!r} is not a number of commands")
+        raise InvalidDrill(f"{number!r} is not a number of commands", "drill-invalid-count")
     return Kill(host, phase, int(number))

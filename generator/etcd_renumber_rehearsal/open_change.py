@@ -33,5 +33,5 @@ def opened(folder: Path) -> Change:
         order = tuple(Line(**line) for line in json.loads(text)["order"])
     except (KeyError, TypeError, ValueError) as error:
         hint = "render the folder again"
-        raise Refused(Problem(f"the plan in it cannot be read: {error!r}", place, hint=hint)) from None
+        raise Refused(Problem(f"cannot read the plan: {error!r}", place, hint=hint, code="plan-unreadable")) from None
     return replace(change, order=order, json=text, digest=sha256(text)[:12])

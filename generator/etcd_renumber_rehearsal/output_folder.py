@@ -28,7 +28,8 @@ def results(folder: Path) -> Iterator[Path]:
         top.mkdir(exist_ok=True)
         lock = os.open(top, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as error:
-        raise Refused(Problem(f"{error.strerror}: {top}", hint="a rehearsal writes its report there")) from None
+        hint = "make this folder writable; the rehearsal writes its report there"
+        raise Refused(Problem(f"{error.strerror}: {top}", hint=hint, code="report-folder-unwritable")) from None
     _lock(lock, top)
     before, scratch = tempfile.tempdir, top / SCRATCH
     try:
@@ -50,7 +51,8 @@ def _lock(lock: int, top: Path) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         os.close(lock)
-        raise Refused(Problem("another rehearsal of this folder runs", str(top), hint="wait until it ends")) from None
+        fact = "another rehearsal of this folder is running"
+        raise Refused(Problem(fact, str(top), hint="wait until it has finished", code="rehearsal-running")) from None
 
 
 def put(scratch: Path, files: dict[str, str]) -> None:

@@ -50,9 +50,10 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
             bed = up.enter_context(Bed(hosts(change), chosen.folder, snapshot=options.snapshot))
             replica = _furnished(change, folder, bed)
         except (RuntimeError, TimeoutError, subprocess.SubprocessError) as error:
-            hint = "nothing was rehearsed; the replica is removed"
+            hint = "nothing was rehearsed; the test cluster was removed"
             said = " / ".join(line.strip() for line in str(error).splitlines() if line.strip())
-            raise Refused(Problem(f"the replica does not start: {said}", str(folder), hint=hint)) from None
+            fact = f"the test cluster did not start: {said}"
+            raise Refused(Problem(fact, str(folder), hint=hint, code="test-cluster-start-failed")) from None
         began = datetime.now(timezone.utc)
         with bed.writer(options.writers, RATE * options.writers) as writer:
             stage, seen, faults = carried_out(replica, writer, options, asked, tell)
@@ -118,7 +119,7 @@ def _fits(change: Change, options: Options, chosen: Chosen) -> None:
     problems += _strange(change, chosen)
     problems += crashes_in_vain(change, options) + cannot_be_founded(change)
     if options.snapshot and not options.snapshot.is_file():
-        problems.append(Problem("this snapshot file does not exist", str(options.snapshot)))
+        problems.append(Problem("the snapshot file does not exist", str(options.snapshot), code="snapshot-not-found"))
     if problems:
         raise Refused(*problems)
 
@@ -129,30 +130,30 @@ def cannot_be_founded(change: Change) -> list[Problem]:
     if not there:
         return []
     names = ", ".join(there)
-    fact = f"the manifests of {names} are on the new addresses already: no replica can be founded on the old ones with them"
+    fact = f"the manifests of {names} already use the new addresses, so a test cluster cannot start on the old ones"
     hint = (
-        "rehearse a copy of mapping and facts, with the old addresses written back into the manifests there (etcd.yaml of each "
-        "of these members first): it shows the method at work from its first line, under another digest"
+        "copy the mapping and the facts, put the old addresses back into the copied manifests (start with etcd.yaml of "
+        "these members), and rehearse the copy; this runs the method from its first step, with a different digest"
     )
-    return [Problem(fact, hint=hint)]
+    return [Problem(fact, hint=hint, code="rehearsal-of-moved-members")]
 
 
 def crashes_in_vain(change: Change, options: Options) -> list[Problem]:
     """Why --crash does not fit the method."""
     mapping, problems = change.cluster.mapping, []
     if options.crash and change.method.needs_quorum:
-        problems.append(
-            Problem(f"--crash is for bridge and restore: {mapping.method} needs the quorum that it removes")
-        )
+        fact = f"--crash works only with bridge and restore: it removes the quorum that {mapping.method} needs"
+        problems.append(Problem(fact, code="crash-removes-quorum"))
     if options.crash and not change.method.same_cluster and not mapping.accept_loss:
-        hint = "set accept_loss: true in the mapping, or rehearse without --crash; `bridge` loses nothing"
-        problems.append(Problem("without quorum `restore` stops at its preflight", hint=hint))
+        hint = "set accept_loss: true in the mapping, or rehearse without --crash; the method `bridge` loses no data"
+        fact = "--crash removes the quorum, so the preflight of `restore` would fail"
+        problems.append(Problem(fact, hint=hint, code="crash-needs-accept-loss"))
     return problems
 
 
 def _strange(change: Change, chosen: Chosen) -> list[Problem]:
     """Flags of the manifests that the chosen etcd does not start with, each once."""
-    hint = f"rehearse with an etcd that has this flag; {choose.ASK}"
+    hint = f"rehearse with an etcd version that supports this flag; {choose.ASK}"
     found: dict[str, Problem] = {}
     for name, facts in change.cluster.facts.items():
         texts = [text for text in facts.manifests.values() if is_etcd(text)]
@@ -160,6 +161,6 @@ def _strange(change: Change, chosen: Chosen) -> list[Problem]:
         in_words |= names_in(facts.etcd.unit.arguments) if facts.etcd and facts.etcd.unit else set()
         for flag in sorted(in_words):
             if why := out_of_place(flag, chosen.minor):
-                fact = f"--{flag} of {name}: {why}, and the rehearsal has {chosen.version}: {chosen.why}"
-                found.setdefault(flag, Problem(fact, hint=hint))
+                fact = f"--{flag} on {name}: {why}, but the rehearsal uses etcd {chosen.version} ({chosen.why})"
+                found.setdefault(flag, Problem(fact, hint=hint, code="flag-unsupported-in-rehearsal"))
     return list(found.values())

@@ -67,31 +67,31 @@ def _colons(hexes: str) -> str:
 
 
 NOT_SHOWN = (
-    "not shown here, since they are stand-ins: the API's writes, the Leases of controller-manager and scheduler, kubelet's "
-    "restart, the Node's address; `rehearse --control-plane` shows them on a real control plane"
+    "not tested, because these components are fakes: API writes, the Leases of controller-manager and scheduler, the "
+    "kubelet restart and the Node's address; `rehearse --control-plane` tests them on a real control plane"
 )
 
 
 def without_workers(change: Change, there: Sequence[str] = ()) -> tuple[str, ...]:
     """What a reader must know where the mapping has more workers than these."""
     names = ", ".join(w.name for w in change.cluster.mapping.workers if w.name not in there)
-    return (f"workers: {', '.join(there) or 'none'}; the lines of {names} were not rehearsed",) if names else ()
+    return (f"workers: {', '.join(there) or 'none'}; the steps of {names} were not rehearsed",) if names else ()
 
 
 def in_words(change: Change, snapshot: Path | None) -> tuple[str, ...]:
     """What a reader of the report must know about the replica."""
-    data = f"the data of {snapshot.name}" if snapshot else "an empty store"
+    data = f"the data of {snapshot.name}" if snapshot else "an empty database"
     return (
         f"network: {subnets.in_words(change)}",
-        "certificates: a throwaway CA, leaves with kubeadm's names and the old address; no key of yours was used",
-        "openssl: answers for itself, except that it shows the throwaway CA's fingerprint as the reviewed one",
-        "systemctl, journalctl: stand-ins that know only kubelet.service"
-        + (" and the unit of etcd" if any(f.unit_files for f in change.cluster.facts.values()) else ""),
-        f"kubelet: a stand-in; its first pod {kubelet.FIRST_POD:g} s after its start where no API answers, "
-        f"{kubelet.FIRST_POD_API:g} s where one does, as measured on 1.37.2; every pod but etcd is a process that only waits",
-        "API, controller-manager, scheduler: a stand-in that answers what a runbook's gate asks while their processes run, "
-        f"for this host alone, {api.READY_AFTER:g} s after kube-apiserver's start (a real one: 5 to 6 s)",
-        f"data: {data}, and what the writers wrote",
+        "certificates: issued by a temporary CA, with kubeadm's names and the old address; none of your keys were used",
+        "openssl: the real program, except that it prints the reviewed fingerprint for the temporary CA",
+        "systemctl, journalctl: fakes that support only kubelet.service"
+        + (" and the etcd service" if any(f.unit_files for f in change.cluster.facts.values()) else ""),
+        f"kubelet: a fake that starts its first pod after {kubelet.FIRST_POD:g} s if no API responds and after "
+        f"{kubelet.FIRST_POD_API:g} s otherwise, as measured on 1.37.2; every pod except etcd is an idle process",
+        "API, controller-manager, scheduler: a fake that answers the runbook's health checks for its own host while these "
+        f"processes run; it is ready {api.READY_AFTER:g} s after kube-apiserver starts (a real one takes 5 to 6 s)",
+        f"data: {data}, plus the keys written during the rehearsal",
         *without_workers(change),
         NOT_SHOWN,
     )

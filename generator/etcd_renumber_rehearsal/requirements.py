@@ -13,21 +13,24 @@ from etcd_renumber_rehearsal.testbed.namespaces import PATH, needed
 # What failed: what it is, and its switch.
 SWITCHES = {
     "": (
-        "namespaces",
-        "as an ordinary user: sysctl kernel.unprivileged_userns_clone=1 (Debian), "
-        "kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu 23.10 and later), user.max_user_namespaces above 0; "
-        "in a container: --privileged, or run it outside",
+        "creating namespaces",
+        "as a non-root user, set the sysctls kernel.unprivileged_userns_clone=1 (Debian), "
+        "kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu 23.10 and later) and user.max_user_namespaces above 0; "
+        "in a container, use --privileged or run the rehearsal outside it",
     ),
     "proc": (
-        "mount of /proc in a namespace",
-        "the container around it masks /proc: docker run --security-opt systempaths=unconfined, Kubernetes "
-        "procMount: Unmasked",
+        "mounting /proc in a namespace",
+        "the container masks /proc; use docker run --security-opt systempaths=unconfined, or procMount: Unmasked "
+        "in Kubernetes",
     ),
-    "tmpfs": ("mount of a tmpfs in a namespace", "a security module forbids mounts: run it outside of the container"),
-    "veth": ("veth pair and bridge", "modprobe veth bridge, as root, once"),
+    "tmpfs": (
+        "mounting a tmpfs in a namespace",
+        "a security module blocks mounts; run the rehearsal outside the container",
+    ),
+    "veth": ("creating a veth pair and a bridge", "run once as root: modprobe --all veth bridge"),
     "nat": (
-        "nat rule",
-        "install nftables or iptables, and: modprobe nf_nat nf_tables, as root, once; only the method bridge needs it",
+        "adding a NAT rule",
+        "only the method bridge needs this; install nftables or iptables, and run once as root: modprobe --all nf_nat nf_tables",
     ),
 }
 
@@ -52,4 +55,4 @@ def verdict(said: str, complained: str, nat: bool) -> Problem | None:
         return None
     what, switch = SWITCHES[reached]
     why = " ".join(complained.split())[-300:] or "no reason was given"
-    return Problem(f"this machine does not allow: {what} ({why})", hint=switch)
+    return Problem(f"this machine does not allow {what} ({why})", hint=switch, code="machine-restricted")

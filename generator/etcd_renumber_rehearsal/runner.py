@@ -78,7 +78,7 @@ class Stage:
     def last(self) -> str:
         """What was done last, in words."""
         done = self.done[-1] if self.done else None
-        return f"line {done.line}, {done.what} on {done.host}" if done else "the start"
+        return f"step {done.line}, {done.what} on {done.host}" if done else "the start"
 
     # --- one line ---
 
@@ -90,7 +90,9 @@ class Stage:
             running = self.replica.start_killed(host, *self.replica.words_of(line.phase, host), after=kill.after)
             killed = self._ended(line, host, running, KILLED, f"drill: killed after {kill.after} commands")
             if killed.exit == 0:
-                self.faults.append(f"{self._where(line, host)}: it has at most {kill.after} commands: not killed")
+                self.faults.append(
+                    f"{self._where(line, host)}: not killed, because it runs at most {kill.after} commands"
+                )
                 return True
             if killed.exit != KILLED:
                 return False
@@ -104,9 +106,10 @@ class Stage:
 
     def _taken_back(self, line: Line) -> bool:
         """`undo` of a line that has ended, and the line once more: people need the way back when nothing else goes well."""
-        back = self._ended(line, line.host, self.replica.start(line.host, "undo", line.phase), 0, "drill: taken back")
+        back = self._ended(line, line.host, self.replica.start(line.host, "undo", line.phase), 0, "drill: rolled back")
         return (
-            back.exit == 0 and self._ended(line, line.host, self._started(line), 0, "and carried out again").exit == 0
+            back.exit == 0
+            and self._ended(line, line.host, self._started(line), 0, "rerun after the rollback").exit == 0
         )
 
     def _started(self, line: Line) -> Running:
@@ -126,8 +129,10 @@ class Stage:
             ran=tuple(commands(ran)),
         )  # fmt: skip
         if ran.exit != expected and not (expected == KILLED and ran.exit == 0):
-            step = next((s[4:] for s in reversed(ran.text.splitlines()) if s.startswith("==> ")), "its beginning")
-            self.faults.append(f"{self._where(line, host)}: exit {ran.exit}, not {expected}, in the step: {step}")
+            step = next((s[4:] for s in reversed(ran.text.splitlines()) if s.startswith("==> ")), "startup")
+            self.faults.append(
+                f"{self._where(line, host)}: exit status {ran.exit}, expected {expected}, during: {step}"
+            )
             row = replace(row, said=tuple(ran.text.splitlines()[-LAST_LINES:]))
         elif expected == 0:
             try:
@@ -157,7 +162,7 @@ class Stage:
         if line.action == "remove":
             ran = self._watched(line, line.host, self.replica.start(line.host, "verify", self.replica.proof))
         if ran and ran.exit:
-            self.faults.append(f"{self._where(line, line.host)}: verify {self.replica.proof}: exit {ran.exit}")
+            self.faults.append(f"{self._where(line, line.host)}: verify {self.replica.proof}: exit status {ran.exit}")
         else:
             self.replica.person(line.host, line.action)
         self._note(began, line.host, line.action, line, ran)
@@ -170,7 +175,9 @@ class Stage:
         began = time.monotonic()
         self.replica[down].down()
         self._note(began, down, "drill: this member is stopped")
-        row = self._ended(line, line.host, self._started(line), CLOSED, f"drill: {down} is down, the gate must refuse")
+        row = self._ended(
+            line, line.host, self._started(line), CLOSED, f"drill: {down} is down, so the health check must fail"
+        )
         began = time.monotonic()
         self.replica[down].up()
         self.replica.bed.wait_healthy(120)
@@ -199,7 +206,7 @@ class Stage:
         return Progress(line.line, self._of, host, what, seconds, len(self.writer.acked), exit_)
 
     def _where(self, line: Line, host: str) -> str:
-        return f"line {line.line}, {line.phase or line.action} on {host}"
+        return f"step {line.line}, {line.phase or line.action} on {host}"
 
     def _term(self, first: str) -> int:
         for name in (first, *(m.name for m in self.replica.roster if m.name != first)):

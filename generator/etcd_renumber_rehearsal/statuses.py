@@ -6,7 +6,6 @@ from etcd_renumber_rehearsal.replica import Replica
 from etcd_renumber_rehearsal.testbed.process import Running
 
 ASKING = 120.0  # seconds
-NO_ANSWER = f"no answer in {ASKING:g} s"
 
 
 class Statuses:
@@ -40,16 +39,19 @@ class Statuses:
 
     def _wait(self) -> None:
         for host, what, running in self.open:
-            said = _end_of(running)
-            if said == NO_ANSWER and not self.at_once:  # a busy machine leaves nothing over: no fault of the change
-                said = _end_of(self.replica.start(host, "status"))
-            if said != "exit 0":
-                self.faults.append(f"{what}: {said}")
+            status = _end_of(running)
+            if status is None and not self.at_once:  # a busy machine leaves nothing over: no fault of the change
+                status = _end_of(self.replica.start(host, "status"))
+            if status is None:
+                self.faults.append(f"{what}: timed out after {ASKING:g} s")
+            elif status:
+                self.faults.append(f"{what}: exit status {status}")
         self.open = []
 
 
-def _end_of(running: Running) -> str:
+def _end_of(running: Running) -> int | None:
+    """Return the exit status, or None after a timeout."""
     try:
-        return f"exit {running.wait(ASKING).exit}"
+        return running.wait(ASKING).exit
     except TimeoutError:
-        return NO_ANSWER
+        return None

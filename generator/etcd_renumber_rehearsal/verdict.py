@@ -37,13 +37,13 @@ def faults_at_the_end(
     change = replica.change
     faults = _members(change, after)
     if not change.method.same_cluster:
-        faults += ["the cluster id has not changed: members of the old cluster could join again"] * (ids[0] == ids[1])
+        faults += ["the cluster ID did not change, so members of the old cluster could rejoin"] * (ids[0] == ids[1])
     else:
-        faults += [f"the cluster id was {ids[0]} and is {ids[1]}"] * (ids[0] != ids[1])
-        faults += ["a member id differs from before"] * ({s.id for s in before} != {s.id for s in after})
+        faults += [f"the cluster ID changed from {ids[0]} to {ids[1]}"] * (ids[0] != ids[1])
+        faults += ["a member ID has changed"] * ({s.id for s in before} != {s.id for s in after})
     for member in replica.roster:
         faults += _host(replica, change, member)
-    return faults + [f"a connection of etcd has an old address: {row}" for row in replica.old_connections()]
+    return faults + [f"an etcd connection still uses an old address: {row}" for row in replica.old_connections()]
 
 
 def faults_of_the_load(writer: Writer) -> tuple[list[str], list[str]]:
@@ -51,9 +51,9 @@ def faults_of_the_load(writer: Writer) -> tuple[list[str], list[str]]:
     try:
         lost = writer.lost()
     except RuntimeError as error:
-        return [f"lost writes could not be counted: {error}"], []
-    faults = [f"{len(lost)} acknowledged writes are lost, the first is {lost[0]}"] if lost else []
-    faults += [f"a read went back in time: {what}" for _, what in writer.back[:3]]
+        return [f"could not check for lost writes: {error}"], []
+    faults = [f"{len(lost)} acknowledged writes were lost; the first is {lost[0]}"] if lost else []
+    faults += [f"a read returned stale data: {what}" for _, what in writer.back[:3]]
     return faults, lost
 
 
@@ -63,21 +63,21 @@ def _members(change: Change, after: tuple[Seat, ...]) -> list[str]:
     wanted = {m.name: m.new for m in change.cluster.mapping.members}
     there: Mapping[str, str] = {s.name: s.peer for s in after}
     return [
-        f"{name} is recorded on {there.get(name, 'nothing')}, not on {url(address, first.peer_port)}"
+        f"{name} is registered with {there.get(name, 'no peer URL')}, expected {url(address, first.peer_port)}"
         for name, address in wanted.items()
         if there.get(name) != url(address, first.peer_port)
-    ] + [f"{name} is a member but not in the plan" for name in sorted(there.keys() - wanted.keys())]
+    ] + [f"{name} is a member but is not in the plan" for name in sorted(there.keys() - wanted.keys())]
 
 
 def _host(replica: Replica, change: Change, member: Member) -> list[str]:
     """Addresses and manifests of one host."""
     faults = []
     if not replica.has(member.name, member.new):
-        faults.append(f"{member.name} does not have {member.new}")
+        faults.append(f"{member.name} does not have its new address {member.new}")
     if not member.stays and replica.has(member.name, member.old):
-        faults.append(f"{member.name} still has {member.old}")
+        faults.append(f"{member.name} still has its old address {member.old}")
     for manifest in change.manifests[member.name]:
         path = replica[member.name].path(manifest.path or f"{MANIFESTS}/{manifest.file}")
         if not path.is_file() or sha256(path.read_text(encoding="utf-8")) != sha256(manifest.new):
-            faults.append(f"{member.name}'s {manifest.file} is not the reviewed new one")
+            faults.append(f"{manifest.file} on {member.name} differs from the reviewed new version")
     return faults

@@ -41,7 +41,7 @@ def _versions_against(change: Change, version: str, images: list[str], etcd: str
     found = []
     if change.cluster.mapping.apiservers:
         found.append(
-            "etcd has hosts of its own: of those that call it, the facts have the manifest of kube-apiserver alone"
+            "etcd is external, so the facts contain only the kube-apiserver manifest of the control plane nodes"
         )
     if {minor_of_image(image) for image in images} != {"{}.{}".format(*minor(version))}:
         found.append(f"Kubernetes {version} is not the minor version of the cluster's images")
@@ -64,12 +64,12 @@ def _manifests_against(change: Change, known: Mapping[str, Known], etcd: str) ->
 
 def _reasons(change: Change, member: Member, known: Mapping[str, Known], etcd: str) -> Iterable[str]:
     if member.name in moved_before(change):
-        yield "etcd's manifest is on the new address already, and the replica begins on the old ones"
+        yield "the etcd manifest already uses the new address, but the lab starts on the old addresses"
     texts = {component: manifest_of(change, member, component) for component in COMPONENTS}
-    yield from (f"there is no manifest of {component}" for component, text in texts.items() if not text)
+    yield from (f"there is no manifest for {component}" for component, text in texts.items() if not text)
     for manifest in change.manifests[member.name]:
         if manifest.old not in texts.values():
-            yield f"{manifest.file}: its program is not available here"
+            yield f"{manifest.file}: its program is not available in the lab"
     for component, text in texts.items():
         if text:
             yield from _pod(component, text)
@@ -80,11 +80,11 @@ def _pod(component: str, text: str) -> Iterable[str]:
     spec = yaml.safe_load(text)["spec"]
     words = words_of(container_of(text))
     if len(spec["containers"]) > 1 or spec.get("initContainers"):
-        yield f"{component}: more than one container"
+        yield f"{component} has more than one container"
     if not words or PurePosixPath(words[0]).name != component:
         yield f"{component} is started by {words[0] if words else 'its image'}"
     if container_of(text).get("imagePullPolicy") == "Always":
-        yield f"{component}: imagePullPolicy is Always, but images cannot be pulled here"
+        yield f"{component}: imagePullPolicy is Always, but images cannot be pulled in the lab"
     for volume in spec.get("volumes") or []:
         host = volume.get("hostPath") or {}
         if host.get("type") in ("File", "Directory", "Socket") and not HAS.fullmatch(str(host.get("path"))):
@@ -98,13 +98,13 @@ def _flags_against(
     for name, value in given.items():
         port_of, usual = PORTS.get(name, ("", ""))
         if port_of == component and value != usual:
-            yield f"{component} --{name}={value}: here it is {usual}"
+            yield f"{component} --{name}={value}: the lab uses {usual}"
         if any(not HAS.fullmatch(path) for path in files_in(value)) and name != "data-dir":
-            yield f"{component} --{name}={value} names files that are not in the facts"
+            yield f"{component} --{name}={value} refers to files that are not in the facts"
         for plugin in blocking_plugins(name, value):
-            yield f"{component} --{name} has {plugin}: {BLOCKS_PODS}"
+            yield f"{component} --{name} includes {plugin}: {BLOCKS_PODS}"
         why = out_of_place(name, etcd) if component == "etcd" else ""
         if why or (known and component != "etcd" and name not in known.flags):
-            yield f"{component} --{name}: {why or 'this version does not know it'}"
+            yield f"{component} --{name}: {why or 'this version does not support it'}"
     if component == "etcd" and facts and (facts.peer_port, facts.client_port) != (2380, 2379):
-        yield f"etcd on the ports {facts.peer_port} and {facts.client_port}: kubeadm has 2380 and 2379"
+        yield f"etcd uses the ports {facts.peer_port} and {facts.client_port}, but kubeadm uses 2380 and 2379"

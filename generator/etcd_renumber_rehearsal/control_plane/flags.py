@@ -106,7 +106,7 @@ def kept(change: Change, known: Mapping[str, Known], etcd_minor: str) -> tuple[d
             words = f"{component} --{name}={value}"
             differ = [host for host, given in of_hosts.items() if given.get(name) != value]
             if differ:
-                left.append(f"{words} is on {first}, and has another value or none on {', '.join(differ)}")
+                left.append(f"{words} is set on {first}, but is different or missing on {', '.join(differ)}")
             if why := _why_not(change, component, name, value, known, etcd_minor):
                 left.append(f"{words} was left out: {why}")
                 continue
@@ -114,7 +114,7 @@ def kept(change: Change, known: Mapping[str, Known], etcd_minor: str) -> tuple[d
             left += [f"{component} --{name}: {plugin} was left out: {BLOCKS_PODS}" for plugin in blocking]
             usable = ",".join(item for item in value.split(",") if item not in blocking)
             taken, gone = _items(name, usable, known.get(component))
-            left += [f"{component} --{name}: {item} was left out: this version does not know it" for item in gone]
+            left += [f"{component} --{name}: {item} was left out: this version does not support it" for item in gone]
             if taken:
                 arguments.setdefault(component, {})[name] = taken
     return arguments, left
@@ -127,14 +127,14 @@ def blocking_plugins(flag: str, value: str) -> list[str]:
 
 def _why_not(change: Change, component: str, name: str, value: str, known: Mapping[str, Known], etcd_minor: str) -> str:
     if files_in(value):
-        return "it names files that are not in the facts"
+        return "it refers to files that are not in the facts"
     mapping = change.cluster.mapping
     addresses = [*(m.old for m in mapping.members), *(a.address for a in mapping.apiservers or ())]
     if any(re.search(rf"(?<![\w.]){re.escape(str(a))}(?![\w.])", value) for a in addresses):
-        return "it names the address of a host, but kubeadm has one value for all hosts"
+        return "it contains the address of a host, but kubeadm uses one value for all hosts"
     if component == "etcd":
         return out_of_place(name, etcd_minor)
-    return "" if name in known[component].flags else "this version does not know it"
+    return "" if name in known[component].flags else "this version does not support it"
 
 
 def _items(name: str, value: str, known: Known | None) -> tuple[str, list[str]]:

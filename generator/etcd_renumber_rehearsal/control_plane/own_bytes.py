@@ -33,10 +33,10 @@ def put_in_place(cluster: Cluster, change: Change) -> str:
         return ""
     except (RuntimeError, TimeoutError) as error:
         said = str(error).strip().splitlines()
-        cluster.tell("your manifests do not start here: kubeadm's own are used again")
+        cluster.tell("your manifests did not start in the lab; switching back to kubeadm's manifests")
         _exchange(cluster, kubeadms)
         wait_ready(cluster)
-        return f"with your manifests the replica did not become ready: {said[0] if said else 'no reason was given'}"
+        return f"the lab did not become ready with your manifests: {said[0] if said else 'no reason was given'}"
 
 
 def _manifests(machine: Machine) -> dict[str, str]:
@@ -90,7 +90,9 @@ def wait_ready(cluster: Cluster, seconds: float = LIMIT) -> None:
         server = f"--server=https://{url_host(str(node.old))}:6443"
         while (ran := cluster.kubectl(server, "get", "--raw", "/readyz", host=node.name)).exit:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"{node.name}: its API is not ready within {seconds:g} s: {ran.text[-300:]}")
+                raise TimeoutError(
+                    f"timed out after {seconds:g} s waiting for the API on {node.name}: {ran.text[-300:]}"
+                )
             time.sleep(0.5)
     cluster.wait_ready([node.name for node in cluster.spec.nodes], max(10.0, deadline - time.monotonic()))
     _restart_api_clients(cluster)

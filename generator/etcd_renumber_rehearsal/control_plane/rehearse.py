@@ -77,9 +77,11 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
 
 def _fits(change: Change, options: Options) -> None:
     given = {"--etcd": options.etcd, "--snapshot": options.snapshot}
-    hint = "remove the option: the replica is a new cluster of the version that the facts name"
+    hint = "remove the option; the lab is always a new cluster with the version in the facts"
     problems = [
-        Problem(f"not supported yet: --control-plane with {name}", hint=hint) for name, value in given.items() if value
+        Problem(f"not supported yet: --control-plane with {name}", hint=hint, code="control-plane-option-unsupported")
+        for name, value in given.items()
+        if value
     ]
     problems += crashes_in_vain(change, options)
     if problems:
@@ -88,15 +90,16 @@ def _fits(change: Change, options: Options) -> None:
 
 def _does_not_come_up(error: Exception, folder: Path) -> Refused:
     lines = [line.strip() for line in str(error).splitlines() if line.strip()]
-    hint = "nothing was rehearsed; the replica is removed"
-    return Refused(Problem(f"the control plane does not start: {' / '.join(lines[:12])}", str(folder), hint=hint))
+    hint = "nothing was rehearsed; the test cluster was removed"
+    fact = f"the control plane did not start: {' / '.join(lines[:12])}"
+    return Refused(Problem(fact, str(folder), hint=hint, code="test-cluster-start-failed"))
 
 
 def _furnished(cluster: Cluster, want: Wanted, change: Change, folder: Path, scratch: Path) -> Furnished:
     """The folder's own bytes on the hosts where they can run, else the same mapping from the replica's facts."""
     why_not = list(want.against)
     if not why_not:
-        cluster.tell("your manifests in place of kubeadm's")
+        cluster.tell("replacing kubeadm's manifests with yours")
         failed = put_in_place(cluster, change)
         why_not += [failed] if failed else []
         if failed:
@@ -128,8 +131,8 @@ def _refuse_other_bodies(change: Change, folder: Path, ours: Change, there: Path
     for host, where in runbooks.items():
         one, other = (top / where / "runbook.sh" for top in (folder, there))
         if not same_but_for_values(one, other, (change.digest, ours.digest)):
-            fact = f"the runbook of {host} differs from what this release renders: it cannot be rehearsed with other values"
-            raise Refused(Problem(fact, str(one), hint="render the folder again"))
+            fact = f"the runbook of {host} differs from what this release renders, so it cannot be rendered for the lab"
+            raise Refused(Problem(fact, str(one), hint="render the folder again", code="runbook-not-reproducible"))
 
 
 def _carried_out(
@@ -157,11 +160,11 @@ def _carried_out(
         faults += seen.faults(cluster, load, change.method, hosts, leases, lost)
     if broken:
         faults.append(
-            f"{len(broken)} paths are down {RECOVERY_SECONDS} s after the last line: {probes.describe(broken)}"
+            f"{len(broken)} paths are still down {RECOVERY_SECONDS} s after the last step: {probes.describe(broken)}"
         )
     unlike = said.unlike(want, made.own, made.why_not, change, made.replica.change)
     plane = seen.control_plane(cluster, load, made.own, (hosts, leases, lost), unlike, stage.zero)
-    why = "your minor" if made.own else f"the one of Kubernetes {want.spec.version}"
+    why = "your minor version" if made.own else f"the version for Kubernetes {want.spec.version}"
     chosen = Chosen(cluster.programs.etcd, cluster.programs.etcd_tag.rpartition("-")[0], why)
     run = record(stage, of_etcd, tuple(faults), options, chosen, began)
     return replace(

@@ -15,31 +15,31 @@ OWN = ("initial-cluster", "initial-cluster-state")
 def unlike(wanted: Wanted, own: bool, why_not: list[str], yours: Change, ours: Change) -> list[str]:
     """Everything, most important first."""
     spec, found = wanted.spec, []
-    if not wanted.why.startswith("your minor"):
+    if not wanted.same_minor:
         found.append(f"Kubernetes {spec.version}: {wanted.why}")
     if own:
         found.append(
-            "the runbooks and manifests are the folder's own, byte for byte; programs built here run under the names of your images"
+            "the change folder's runbooks and manifests ran unmodified; the lab's programs ran under your image names"
         )
     else:
         found.append(
-            "NOT the folder's own bytes: the same mapping was rendered from the replica's own facts by the same templates; "
-            "the runbooks are the folder's except for their values, the manifests are kubeadm's of this version"
+            "the change folder's files were NOT run: the same mapping was rendered with the same templates from the lab's "
+            "facts; the runbooks differ only in their values, and the manifests are those of this version of kubeadm"
         )
-        found += [f"why not the folder's own: {text}" for text in why_not]
+        found += [f"reason: {text}" for text in why_not]
         found += wanted.left_out
         found += _flags(yours, ours)
     found.append(_endpoint(spec))
-    found.append("certificates: made by kubeadm for the replica; no key of yours was used")
+    found.append("certificates: issued by kubeadm for the lab; none of your keys were used")
     if own:
-        found.append(
-            "openssl: shows the replica's etcd CA as the reviewed one, and answers for itself in everything else"
-        )
+        found.append("openssl: the real program, except that it prints the reviewed fingerprint for the lab's etcd CA")
     found.append(
-        "kubelet has --node-ip, which the facts do not show; the Nodes have no taints; at most two workers of the mapping are there"
+        "kubelet runs with --node-ip, which the facts do not show; the Nodes have no taints; the lab has at most two workers"
     )
     found += without_workers(yours, [w.name for w in spec.workers])
-    found.append("the pod network is flannel with VXLAN and kube-proxy uses iptables, whatever your cluster has")
+    found.append(
+        "the pod network is flannel with VXLAN and kube-proxy uses iptables, regardless of what your cluster uses"
+    )
     found.append(
         "the lab performed the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
         "flannel on each moved node, and replaced an old address in kube-proxy's ConfigMap"
@@ -53,18 +53,18 @@ def _flags(yours: Change, ours: Change) -> list[str]:
     for component in COMPONENTS:
         mine, here = (next(iter(manifests_of(change, component).values()), "") for change in (yours, ours))
         if names := differences(mine, here, OWN):
-            found.append(f"flags of {component} that differ here, or are only on one side: {', '.join(names)}")
+            found.append(f"{component} flags that are different, missing or added in the lab: {', '.join(names)}")
     return found
 
 
 def _endpoint(spec: Spec) -> str:
     if spec.endpoint == "none":
-        return "no control plane endpoint, as you said: every client calls its own host"
+        return "there is no control plane endpoint, as requested: every client connects to its own host"
     if spec.endpoint == "first":
-        return f"the control plane's endpoint is {spec.control_plane_endpoint}, the address of the first host, as the mapping says"
+        return f"the control plane endpoint is {spec.control_plane_endpoint}, the address of the first host, as in the mapping"
     return (
-        f"the control plane's endpoint is {spec.control_plane_endpoint}, a balancer of the replica (haproxy) with both addresses "
-        "of every host; yours must have the new ones too"
+        f"the control plane endpoint is {spec.control_plane_endpoint}, a load balancer in the lab (HAProxy) with the old and "
+        "new address of every host; your load balancer also needs the new addresses"
     )
 
 
@@ -75,5 +75,5 @@ def assumed(spec: Spec, has_dns: bool) -> tuple[str, ...]:
         f"network: one link with {', '.join(spec.subnets)} and a router between them; no firewall; promote_secondaries on",
         "nodes: Debian 12 with systemd, netplan and containerd, each in namespaces of this machine and on its kernel",
         f"Kubernetes: kubeadm, kubelet, the control plane, etcd, kube-proxy, flannel, {dns}",
-        "data: a new cluster with the probe pods and what the writers wrote; the nodes' disks are in memory",
+        "data: a new cluster with the probe pods and the data written during the rehearsal; the nodes' disks are in memory",
     )

@@ -67,21 +67,21 @@ def faults(
     cluster: Cluster, load: Load, method: Method, seen: list[HostSeen], leases: list[Lease], lost: list[str]
 ) -> list[str]:
     """What of the control plane does not hold, in words."""
-    found = [f"{len(lost)} acknowledged writes through the API are lost, the first is {lost[0]}"] if lost else []
+    found = [f"{len(lost)} acknowledged API writes were lost; the first is {lost[0]}"] if lost else []
     found += [
-        f"the Lease {x.name} was not renewed within {PATIENCE:g} s after the last line"
+        f"the Lease {x.name} was not renewed within {PATIENCE:g} s after the last step"
         for x in leases
         if not x.at_the_end
     ]
     wanted = {node.name: str(node.new) for node in cluster.spec.nodes}
     found += [
-        f"the Node {h.name} has the InternalIP {h.internal_ip or 'none'}, not {wanted[h.name]}"
+        f"the Node {h.name} has the InternalIP {h.internal_ip or 'none'}, expected {wanted[h.name]}"
         for h in seen
         if h.name in wanted and h.internal_ip != wanted[h.name]
     ]
     gap = load.largest_gap()
     if method.needs_quorum and len(cluster.spec.nodes) > 2 and cluster.spec.endpoint == "lb" and gap > GAP:
-        found.append(f"no write through the API was acknowledged for {gap:.1f} s, with {len(cluster.spec.nodes)} hosts")
+        found.append(f"no API write was acknowledged for {gap:.1f} s, despite {len(cluster.spec.nodes)} API servers")
     return found
 
 

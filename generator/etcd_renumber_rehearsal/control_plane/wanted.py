@@ -31,20 +31,31 @@ class Wanted:
     why: str
     against: tuple[str, ...]
     left_out: tuple[str, ...]
+    same_minor: bool = False  # the lab runs the cluster's own minor version of Kubernetes
 
 
 def choose(images: Iterable[str], every: Iterable[str]) -> tuple[str, str]:
     """(the version to run, why it is this one): the minor of the API servers' images, else the nearest one."""
     offered = sorted(every, key=minor, reverse=True)
-    found = sorted({minor_of_image(image) for image in images} - {""}, key=minor)
+    found = _minors(images)
     if not found:
-        return offered[0], "no image tag of kube-apiserver names a version: the newest version there is here"
+        return offered[0], "the newest available version, because no kube-apiserver image tag contains a version"
     mine = minor(found[0])
     chosen = min(offered, key=lambda v: abs(minor(v)[1] - mine[1]))
     mixed = f" (hosts differ: {', '.join(found)})" if len(found) > 1 else ""
     if minor(chosen) == mine:
         return chosen, f"your minor version, {found[0]}{mixed}"
-    return chosen, f"yours is {found[0]}{mixed}; the nearest version there is here"
+    return chosen, f"the nearest available version to your {found[0]}{mixed}"
+
+
+def is_same_minor(images: Iterable[str], version: str) -> bool:
+    """Return whether `version` has the minor version of the oldest of these images."""
+    found = _minors(images)
+    return bool(found) and minor(found[0]) == minor(version)
+
+
+def _minors(images: Iterable[str]) -> list[str]:
+    return sorted({minor_of_image(image) for image in images} - {""}, key=minor)
 
 
 def images_of(change: Change) -> list[str]:
@@ -70,20 +81,23 @@ def members(change: Change) -> tuple[Node, ...]:
 def endpoint(text: str | None, change: Change) -> dict[str, Any]:
     """What --endpoint says, for a Spec. Raises Refused for what cannot be had."""
     there = nodes(change)
-    hint = "give NAME:PORT as controlPlaneEndpoint has it, with a DNS name; or none"
+    hint = "use the DNS name and port of your controlPlaneEndpoint, or `none`"
     if text is None:
         return {"endpoint": "first" if change.cluster.mapping.endpoint else "lb"}
     if text == "none":
         if len(there) > 1:
-            fact = f"--endpoint none: without an endpoint kubeadm cannot join a second host, and there are {len(there)}"
-            raise Refused(Problem(fact, hint="leave it out to use a balancer of the replica, or give its NAME:PORT"))
+            fact = f"--endpoint none: kubeadm cannot join {len(there)} control plane nodes without an endpoint"
+            hint = "omit the option to use a load balancer in the lab, or give its NAME:PORT"
+            raise Refused(Problem(fact, hint=hint, code="endpoint-required"))
         return {"endpoint": "none"}
     name, _, port = text.rpartition(":")
     if not port.isdecimal() or not 0 < int(port) < 65536 or not NODE.fullmatch(name):
-        raise Refused(Problem(f"--endpoint {text} is not NAME:PORT", hint=hint))
+        raise Refused(
+            Problem(f"--endpoint {text} is not of the form NAME:PORT", hint=hint, code="invalid-endpoint-option")
+        )
     if name in {node.name for node in (*members(change), *there)} or name == "localhost" or _is_address(name):
-        fact = f"--endpoint {text}: a balancer of the replica gets this name: no host and no address can have it"
-        raise Refused(Problem(fact, hint=hint))
+        fact = f"--endpoint {text}: the lab's load balancer gets this name, so it must not be a host's name or an IP address"
+        raise Refused(Problem(fact, hint=hint, code="endpoint-name-unusable"))
     return {"endpoint": "lb", "name": name, "port": int(port)}
 
 
@@ -100,19 +114,22 @@ def refuse_what_cannot_be(change: Change) -> None:
     hosts = dict.fromkeys((*members(change), *nodes(change)))
     for name in (*(host.name for host in hosts), *(w.name for w in change.cluster.mapping.workers[:WORKERS])):
         if not NODE.fullmatch(name):
-            hint = "use lower case letters, digits, dot and hyphen only"
-            problems.append(Problem(f"{name!r} cannot be the name of a Node: {hint}"))
+            hint = "use only lower-case letters, digits, dots and hyphens"
+            problems.append(Problem(f"{name!r} is not a valid Node name", hint=hint, code="invalid-node-name"))
     for host in hosts:
         if host.old.version == 6 or host.new.version == 6:
-            problems.append(Problem(f"not supported yet: --control-plane with IPv6 addresses ({host.name})"))
+            fact = f"not supported yet: --control-plane with IPv6 addresses ({host.name})"
+            problems.append(Problem(fact, code="control-plane-ipv6-unsupported"))
     hint, with_api = "rehearse without --control-plane", manifests_of(change, "kube-apiserver")
     for m in change.cluster.mapping.members:
         if change.cluster.facts[m.name].unit_files:
-            fact = f"not supported yet: --control-plane with an etcd that systemd runs ({m.name})"
-            problems.append(Problem(fact, hint=hint))
+            fact = f"not supported yet: --control-plane with etcd as a systemd service ({m.name})"
+            problems.append(Problem(fact, hint=hint, code="control-plane-service-unsupported"))
     for host in nodes(change):
         if host.name not in with_api:
-            problems.append(Problem(f"no manifest of {host.name} runs kube-apiserver", hint=hint))
+            problems.append(
+                Problem(f"{host.name} has no kube-apiserver manifest", hint=hint, code="control-plane-needs-apiserver")
+            )
     if problems:
         raise Refused(*problems)
 
@@ -126,7 +143,8 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
     known = {
         name: known_of(folder / name, _flags_used(change, name)) for name in COMPONENTS if (folder / name).exists()
     }
-    etcd = _etcd(change, version, why)
+    same_minor = is_same_minor(images_of(change), version)
+    etcd = _etcd(change, version, same_minor)
     reasons = against(change, version, images_of(change), known, etcd)
     networks = _networks(change)
     pods = pod_network(networks.get("pods", ""), (*members(change), *nodes(change)), networks.get("services", ""))
@@ -143,9 +161,9 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
         **how,
     )
     if not reasons:
-        return Wanted(spec, why, (), ())
+        return Wanted(spec, why, (), (), same_minor)
     arguments, left = kept(change, known, spec.etcd_minor)
-    return Wanted(replace(spec, arguments=arguments), why, tuple(reasons), tuple(left))
+    return Wanted(replace(spec, arguments=arguments), why, tuple(reasons), tuple(left), same_minor)
 
 
 def _flags_used(change: Change, component: str) -> list[tuple[str, str]]:
@@ -165,11 +183,11 @@ def workers(change: Change) -> tuple[Node, ...]:
     return tuple(found)
 
 
-def _etcd(change: Change, version: str, why: str) -> str:
+def _etcd(change: Change, version: str, same_minor: bool) -> str:
     """The user's own minor with the user's own Kubernetes, else the one that belongs to the version."""
     minors = {minor_of_image(f.etcd.image) for f in change.cluster.facts.values() if f.etcd}
     mine = minors.pop() if len(minors) == 1 else ""
-    return mine if mine in download.MINORS and why.startswith("your minor") else ETCD["{}.{}".format(*minor(version))]
+    return mine if mine in download.MINORS and same_minor else ETCD["{}.{}".format(*minor(version))]
 
 
 def _networks(change: Change) -> dict[str, Any]:
@@ -192,7 +210,8 @@ def pod_network(given: str, hosts: Iterable[Node], services: str) -> str:
     for candidate in map(ip_network, filter(None, (given, *POD_NETWORKS))):
         if candidate.prefixlen <= 20 and not any(candidate.overlaps(other) for other in taken):
             return str(candidate)
-    raise Refused(Problem(f"all of {', '.join(POD_NETWORKS)} are in use", hint="rehearse without --control-plane"))
+    fact = f"the lab has no free pod network: {', '.join(POD_NETWORKS)} are all in use"
+    raise Refused(Problem(fact, hint="rehearse without --control-plane", code="no-free-pod-network"))
 
 
 def _is_network(text: str) -> bool:

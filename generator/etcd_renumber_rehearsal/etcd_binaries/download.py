@@ -53,12 +53,13 @@ def etcd(minor: str, cache: Path, tell: Callable[[str], None] = lambda line: Non
             if not (folder / "etcd").exists():
                 _fetch(minor, folder, source)
     except OSError as error:
-        raise Refused(Problem(f"no etcd {minor}: {error}", str(folder), hint=_hint(minor, folder))) from None
+        raise Refused(_unavailable(minor, folder, error)) from None
     return folder
 
 
-def _hint(minor: str, folder: Path) -> str:
-    return f"put etcd and etcdctl {minor} into {folder}; on Debian, with apt-get and a network, they are fetched"
+def _unavailable(minor: str, folder: Path, error: Exception) -> Problem:
+    hint = f"put etcd and etcdctl {minor} into {folder}; on Debian with network access, apt-get downloads them automatically"
+    return Problem(f"cannot obtain etcd {minor}: {error}", str(folder), hint=hint, code="etcd-download-failed")
 
 
 def _fetch(minor: str, folder: Path, source: Path | None) -> None:
@@ -70,9 +71,9 @@ def _fetch(minor: str, folder: Path, source: Path | None) -> None:
                 found = way(minor, Path(scratch))
                 said = _run([str(found / "etcd"), "--version"], found)
                 if f"etcd Version: {minor}." not in said:
-                    raise RuntimeError(f"this is not {minor}: {said.splitlines()[:1]}")
+                    raise RuntimeError(f"the program is not version {minor}: {said.splitlines()[:1]}")
             except (RuntimeError, OSError, KeyError, zipfile.BadZipFile) as error:
-                tried.append(Problem(f"no etcd {minor}: {error}", str(folder), hint=_hint(minor, folder)))
+                tried.append(_unavailable(minor, folder, error))
                 continue
             found.chmod(0o755)
             found.rename(folder)
@@ -89,10 +90,10 @@ def _debian(minor: str, scratch: Path) -> Path:
     """apt-get download with lists, caches and sources of its own, then dpkg -x."""
     for tool in ("apt-get", "dpkg"):
         if not shutil.which(tool):
-            raise RuntimeError(f"there is no {tool}")
+            raise RuntimeError(f"{tool} is not installed")
     sources = sources_for(RELEASES[minor], Path("/etc/apt"))
     if not sources:
-        raise RuntimeError("no Debian package source among this machine's")
+        raise RuntimeError("this machine has no Debian package source")
     conf = scratch / "apt.conf"
     for folder in ("state/lists/partial", "cache/archives/partial", "log", "root", "found"):
         (scratch / folder).mkdir(parents=True)

@@ -73,12 +73,22 @@ def _check(spec: Spec) -> None:
     problems = []
     if spec.version not in releases.versions():
         hint = f"choose one of {', '.join(releases.versions())}"
-        problems.append(Problem(f"Kubernetes {spec.version} is not available", hint=hint))
+        problems.append(
+            Problem(f"Kubernetes {spec.version} is not available", hint=hint, code="kubernetes-version-unknown")
+        )
     elif spec.docker and spec.minor >= (1, 24):
-        problems.append(Problem(f"kubelet {spec.version} does not support Docker", hint="add --version 1.20.3"))
+        problems.append(
+            Problem(
+                f"kubelet {spec.version} does not support Docker",
+                hint="add --version 1.20.3",
+                code="docker-unsupported",
+            )
+        )
     if spec.endpoint == "none" and len(spec.nodes) > 1:
         fact = f"kubeadm cannot join {len(spec.nodes)} control plane nodes without an endpoint"
-        problems.append(Problem(fact, hint="choose another --endpoint, or --control-planes 1"))
+        problems.append(
+            Problem(fact, hint="choose another --endpoint, or --control-planes 1", code="endpoint-required")
+        )
     if problems:
         raise Refused(*problems)
 
@@ -166,7 +176,11 @@ def hold(spec: str, name: Name = "cluster") -> None:
 def _machine(cluster: Cluster, host: str) -> Machine:
     machines = {**cluster.hosts, "gateway": cluster.gateway}
     if host not in machines:
-        raise Refused(Problem(f"there is no node called {host}", hint=f"choose one of {', '.join(machines)}"))
+        raise Refused(
+            Problem(
+                f"there is no node called {host}", hint=f"choose one of {', '.join(machines)}", code="unknown-lab-node"
+            )
+        )
     return machines[host]
 
 
@@ -177,7 +191,7 @@ def main() -> None:
     except Refused as refused:
         for problem in refused.problems:
             place = f"{problem.place}: " if problem.place else ""
-            print(f"{place}{problem.fact}\nhint: {problem.hint}", file=sys.stderr)
+            print(f"{place}{problem.fact} [{problem.code}]\nhint: {problem.hint}", file=sys.stderr)
         sys.exit(2)
     except (RuntimeError, TimeoutError, ValueError) as error:
         sys.exit(str(error))

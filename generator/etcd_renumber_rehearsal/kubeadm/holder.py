@@ -67,7 +67,13 @@ def owner(name: str) -> Owner | None:
 def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
     """Start the owner and relay its output until the cluster is ready. Raises Refused."""
     if owner(name):
-        raise Refused(Problem(f"the cluster '{name}' is already running", hint="remove it first: make cluster-down"))
+        raise Refused(
+            Problem(
+                f"the cluster '{name}' is already running",
+                hint="remove it first: make cluster-down",
+                code="lab-already-running",
+            )
+        )
     log = state_file(name).with_suffix(".log")
     log.parent.mkdir(parents=True, exist_ok=True)
     with open(log, "wb") as output:
@@ -91,7 +97,14 @@ def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
         raise
     _relay(log, shown, tell)
     if not owner(name):
-        raise Refused(Problem("the cluster did not start", str(log), hint="the last lines above give the reason"))
+        raise Refused(
+            Problem(
+                "the cluster did not start",
+                str(log),
+                hint="the last lines above give the reason",
+                code="test-cluster-start-failed",
+            )
+        )
 
 
 def _relay(log: Path, shown: int, tell: Callable[[str], None]) -> int:
@@ -110,7 +123,7 @@ def down(name: str) -> bool:
         return False
     os.kill(found.pid, signal.SIGTERM)
     if not gone(found.pid, 90):
-        raise Refused(Problem(f"Timed out after 90 s waiting for process {found.pid} to exit"))
+        raise Refused(Problem(f"timed out after 90 s waiting for process {found.pid} to exit", code="lab-stop-timeout"))
     return True
 
 
@@ -118,7 +131,9 @@ def attached(name: str = "cluster") -> Cluster:
     """Return the running cluster called `name`. Raises Refused."""
     found = owner(name)
     if not found:
-        raise Refused(Problem(f"the cluster '{name}' is not running", hint="start it: make cluster"))
+        raise Refused(
+            Problem(f"the cluster '{name}' is not running", hint="start it: make cluster", code="lab-not-running")
+        )
     return bring_up.attached(found.lab)
 
 

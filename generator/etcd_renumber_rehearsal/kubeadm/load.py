@@ -129,7 +129,9 @@ class Load:
         wanted, deadline = len(self.acked) + count, time.monotonic() + seconds
         while len(self.acked) < wanted:
             if time.monotonic() > deadline or self.processes[-1].poll() is not None:
-                raise TimeoutError(f"{count} writes: not acknowledged: {self.refused[-2:]}, {self.failed[-2:]}")
+                raise TimeoutError(
+                    f"timed out waiting for {count} acknowledged API writes: {self.refused[-2:]}, {self.failed[-2:]}"
+                )
             time.sleep(0.01)
 
     def stop(self) -> None:
@@ -172,7 +174,7 @@ class Load:
         words = ("get", "configmaps", "--namespace=default", "--chunk-size=2000", "-o", "name")
         said = self.cluster.kubectl(*words, timeout=120)
         if said.exit:
-            raise RuntimeError(f"the API answers no list: {said.text}")
+            raise RuntimeError(f"could not list the written objects: {said.text}")
         there = {line.rpartition("/")[2] for line in said.out.splitlines()}
         return [name for name, _ in self.acked if name not in there]
 
@@ -198,15 +200,15 @@ class Load:
     def summary(self) -> str:
         """For people."""
         lines = [
-            f"{len(self.acked)} acknowledged, largest gap {self.largest_gap():.2f} s, {len(self.failed)} failed, "
-            f"{len(self.timeouts)} of them time-outs, {len(self.refused)} refused connections"
+            f"{len(self.acked)} acknowledged, longest write gap {self.largest_gap():.2f} s, {len(self.failed)} failed, "
+            f"{len(self.timeouts)} of them timed out, {len(self.refused)} refused connections"
         ]
         for node in self.cluster.spec.control_plane:
             api, etcd = (", ".join(f"{s:.1f}" for s in self.away(k, node.name)) or "0" for k in ("ready", "etcd"))
-            lines.append(f"{node.name}: API away {api} s, etcd away {etcd} s")
+            lines.append(f"{node.name}: API down {api} s, etcd down {etcd} s")
         now = self.stopped or time.monotonic()
         for lease in dict.fromkeys(who for kind, _, who, _ in self.changes if kind == "lease"):
             times = [*self.renewals(lease), now]
             longest = max(after - before for before, after in pairwise(times))
-            lines.append(f"Lease {lease}: {len(times) - 1} renewals, longest time without {longest:.1f} s")
+            lines.append(f"Lease {lease}: {len(times) - 1} renewals, longest time without a renewal {longest:.1f} s")
         return "\n".join(lines)

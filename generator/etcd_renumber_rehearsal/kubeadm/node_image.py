@@ -85,4 +85,6 @@ def _debootstrap(directory: Path, packages: tuple[str, ...]) -> None:
     if result.returncode:
         last_lines = " / ".join(result.stdout.splitlines()[-5:])
         hint = "check that this machine can reach a Debian mirror; ETCD_RENUMBER_DEBIAN_MIRROR selects another one"
-        raise Refused(Problem(f"the node image could not be built: {last_lines}", hint=hint))
+        raise Refused(
+            Problem(f"the node image could not be built: {last_lines}", hint=hint, code="node-image-build-failed")
+        )

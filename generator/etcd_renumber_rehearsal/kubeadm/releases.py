@@ -59,13 +59,13 @@ def kubernetes(version: str, tell: Callable[[str], None] = lambda line: None) ->
 def coredns(tell: Callable[[str], None]) -> Path:
     """Return the folder with CoreDNS. Raises Refused if conda-forge's build cannot be downloaded or cannot run here."""
     if platform.machine() not in MACHINES:
-        raise Refused(Problem(f"conda-forge has no CoreDNS for {platform.machine()}"))
+        raise Refused(Problem(f"conda-forge has no CoreDNS for {platform.machine()}", code="coredns-unavailable"))
     return _fetched("CoreDNS", COREDNS, build.cache().parent / "conda" / "coredns-1.8.4", tell)
 
 
 def _fetched(title: str, packages: Mapping[str, str], folder: Path, tell: Callable[[str], None]) -> Path:
     if not folder.exists():
-        hint = "micromamba must be here and find packages of conda-forge: micromamba search -c conda-forge kubernetes-server"
+        hint = "install micromamba, and check that this works: micromamba search -c conda-forge kubernetes-server"
         try:
             _fetch(packages, folder, tell)
         except (
@@ -76,7 +76,9 @@ def _fetched(title: str, packages: Mapping[str, str], folder: Path, tell: Callab
             tarfile.TarError,
             zipfile.BadZipFile,
         ) as error:
-            raise Refused(Problem(f"no {title}: {error}", str(folder), hint=hint)) from None
+            raise Refused(
+                Problem(f"cannot download {title}: {error}", str(folder), hint=hint, code="download-failed")
+            ) from None
     return folder
 
 
@@ -101,13 +103,13 @@ def _fetch(packages: Mapping[str, str], folder: Path, tell: Callable[[str], None
             found.mkdir()
             there = channel()
             for name, wanted in packages.items():
-                tell(f"{name} is fetched from conda-forge")
+                tell(f"downloading {name} from conda-forge")
                 package = Path(scratch) / name
                 with urllib.request.urlopen(f"{there}/{name}", timeout=60) as answer, package.open("wb") as file:
                     while block := answer.read(1 << 20):
                         file.write(block)
                 if (said := hashlib.sha256(package.read_bytes()).hexdigest()) != wanted:
-                    raise ValueError(f"{there}/{name} has the SHA-256 {said}, not {wanted}")
+                    raise ValueError(f"{there}/{name} has the SHA-256 checksum {said}, expected {wanted}")
                 with _content(package) as tar:
                     _unpack(tar, found)
             found.rename(folder)
@@ -141,7 +143,7 @@ def _content(package: Path) -> Iterator[tarfile.TarFile]:
     try:
         import zstandard
     except ImportError:
-        raise ValueError("zstandard from PyPI unpacks it: pip install zstandard") from None
+        raise ValueError("unpacking it needs zstandard: pip install zstandard") from None
     with zipfile.ZipFile(package) as outer:
         (inner,) = (name for name in outer.namelist() if name.startswith("pkg-"))
         with (

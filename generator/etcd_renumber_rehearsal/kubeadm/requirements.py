@@ -50,12 +50,20 @@ def check() -> None:
     """Raise Refused with everything that this machine or this user lacks."""
     if os.geteuid():
         hint = "run it as root: the nodes mount file systems and create cgroups"
-        raise Refused(Problem(f"a lab cluster needs root, this is user {os.geteuid()}", hint=hint))
+        raise Refused(
+            Problem(f"a lab cluster needs root, but this is user {os.geteuid()}", hint=hint, code="root-required")
+        )
     missing = [program for program in PROGRAMS if not shutil.which(program, path=PATH)]
     problems = _cgroup_problems()
     if missing:
         packages = " ".join(sorted({PROGRAMS[program] for program in missing}))
-        problems.append(Problem(f"missing programs: {', '.join(missing)}", hint=f"apt-get install {packages}"))
+        problems.append(
+            Problem(
+                f"missing programs: {', '.join(missing)}",
+                hint=f"apt-get install {packages}",
+                code="lab-program-missing",
+            )
+        )
     if not {"unshare", "ip", "mount", "nft"} & set(missing):
         problems += _kernel_problems()
     if problems:
@@ -71,25 +79,33 @@ def _kernel_problems() -> list[Problem]:
     namespaces = _run_isolated("true")
     if namespaces.returncode:
         hint = "run it on a virtual machine or in a privileged container"
-        return [Problem(f"namespaces cannot be created: {namespaces.stderr.strip()}", hint=hint)]
+        return [
+            Problem(f"namespaces cannot be created: {namespaces.stderr.strip()}", hint=hint, code="machine-restricted")
+        ]
     missing = {name: module for name, (module, command) in KERNEL_FEATURES.items() if _run_isolated(command).returncode}
     if not missing:
         return []
     hint = f"load the modules: modprobe --all {' '.join(missing.values())}"
-    return [Problem(f"missing kernel features: {', '.join(missing)}", hint=hint)]
+    return [Problem(f"missing kernel features: {', '.join(missing)}", hint=hint, code="kernel-feature-missing")]
 
 
 def _cgroup_problems() -> list[Problem]:
     parents = lab.cgroup_parents()
     if not parents or not all(os.access(parent, os.W_OK) for parent in parents):
         hint = "run it on a virtual machine or in a privileged container"
-        return [Problem(f"{lab.CGROUP_ROOT} is not mounted or is read-only", hint=hint)]
+        return [Problem(f"{lab.CGROUP_ROOT} is not mounted or is read-only", hint=hint, code="cgroups-unavailable")]
     available = _controllers(lab.CGROUP_ROOT)
     if missing := [controller for controller in CGROUP_CONTROLLERS if controller not in available]:
-        return [Problem(f"missing cgroup controllers: {', '.join(missing)}", hint="enable them; kubelet needs them")]
+        return [
+            Problem(
+                f"missing cgroup controllers: {', '.join(missing)}",
+                hint="enable them; kubelet needs them",
+                code="cgroup-controller-missing",
+            )
+        ]
     if _cannot_delegate(lab.CGROUP_ROOT):
-        fact = f"{lab.CGROUP_ROOT} is a container's cgroup and contains processes, so it cannot hand controllers down"
-        return [Problem(fact, hint="start the container with --cgroupns=host")]
+        fact = f"{lab.CGROUP_ROOT} is a container's cgroup and contains processes, so it cannot delegate controllers"
+        return [Problem(fact, hint="start the container with --cgroupns=host", code="cgroup-cannot-delegate")]
     return []
 
 

@@ -226,5 +226,5 @@ class Host:
         deadline = time.monotonic() + seconds
         while not what():
             if time.monotonic() > deadline:
-                raise TimeoutError(f"{self.name}: {text}: not within {seconds:g} s")
+                raise TimeoutError(f"{self.name}: timed out after {seconds:g} s waiting until {text}")
             time.sleep(0.1)

@@ -102,7 +102,9 @@ class Writer:
         wanted, deadline = len(self.acked) + count, time.monotonic() + seconds
         while len(self.acked) < wanted:
             if time.monotonic() > deadline or self.process.poll() is not None:
-                raise TimeoutError(f"{count} writes: not acknowledged; refused {self.refused}, {self.failed[-3:]}")
+                raise TimeoutError(
+                    f"timed out waiting for {count} acknowledged writes; refused {self.refused}, {self.failed[-3:]}"
+                )
             time.sleep(0.01)
 
     def largest_gap(self, since: float | None = None, until: float | None = None) -> float:
@@ -119,7 +121,7 @@ class Writer:
         """The acknowledged keys that the cluster does not have, or has with another value; read from a majority."""
         ran = self.ask(["get", "--prefix", "w", "--consistency=l", "--order=ASCEND", "--sort-by=KEY"])
         if ran is None:
-            raise RuntimeError("no member answers a read")
+            raise RuntimeError("no member responds to a read request")
         lines = ran.out.splitlines()
         there = dict(zip(lines[::2], lines[1::2], strict=False))
         return [key for key, _ in self.acked if there.get(key) != key]

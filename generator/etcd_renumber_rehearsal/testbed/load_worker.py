@@ -137,9 +137,9 @@ def read(work: Work) -> None:
         answer = json.loads(body)
         revision = int(answer["header"]["revision"])
         if revision < highest:
-            say("back", f"{url} answers with revision {revision} after {highest}")
+            say("back", f"{url} returned revision {revision} after revision {highest}")
         elif not answer.get("kvs"):
-            say("back", f"{url} does not have {key}, which was acknowledged")
+            say("back", f"{url} does not have the acknowledged key {key}")
         else:
             say("read", str(revision))
         highest = max(highest, revision)

@@ -48,8 +48,9 @@ class Place:
         if not readable or not self.first.stdout.readline():
             self.first.kill()
             _, err = self.first.communicate()
-            hint = "the kernel or a container around this process forbids it; see kernel.unprivileged_userns_clone"
-            raise Refused(Problem(f"no {what}: {err.decode(errors='replace').strip()}", hint=hint))
+            hint = "the kernel or the container does not allow it; check the sysctl kernel.unprivileged_userns_clone"
+            fact = f"cannot create {what}: {err.decode(errors='replace').strip()}"
+            raise Refused(Problem(fact, hint=hint, code="machine-restricted"))
 
     def enter(self, *kinds: str) -> list[str]:
         """The words before a command that shall run in these namespaces: "net", "mount", "pid", "uts"."""
@@ -74,7 +75,7 @@ def needed() -> None:
     missing = [tool for tool in NEEDED if not any((Path(p) / tool).exists() for p in PATH.split(":"))]
     if missing:
         hint = "install iproute2, util-linux, hostname and openssl"
-        raise Refused(*(Problem(f"{tool} is not on this machine", hint=hint) for tool in missing))
+        raise Refused(*(Problem(f"{tool} is not installed", hint=hint, code="lab-program-missing") for tool in missing))
 
 
 def outer() -> Place:

@@ -28,7 +28,8 @@ def program(machine: str = "") -> bytes:
     """An ELF executable for this machine. Raises Refused where nobody has written one."""
     machine = machine or platform.machine()
     if machine not in CODE:
-        raise Refused(Problem(f"there is no placeholder program for {machine}", hint="use x86_64 or aarch64"))
+        fact = f"the rehearsal does not support the architecture {machine}"
+        raise Refused(Problem(fact, hint="use an x86_64 or aarch64 machine", code="architecture-unsupported"))
     number, code = CODE[machine]
     size = HEADERS + len(code)
     ident = b"\x7fELF\x02\x01\x01" + bytes(9)

@@ -88,7 +88,7 @@ class Running:
             self.kill_all()
             self.first.wait()
             text = self._text(None)
-            raise TimeoutError(f"{' '.join(self.argv)}: not done after {timeout} s; it said:\n{text}") from None
+            raise TimeoutError(f"{' '.join(self.argv)}: timed out after {timeout} s; its output:\n{text}") from None
         seen = time.monotonic()
         if self.reader:
             self.reader.join(0.5)  # a child that lives on may keep the stream open for good

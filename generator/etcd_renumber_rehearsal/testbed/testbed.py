@@ -91,7 +91,8 @@ class Bed:
     def _build(self) -> None:
         missing = [tool for tool in ("etcd", "etcdctl") if not (self.etcd / tool).exists()]
         if missing:
-            raise Refused(*(Problem(f"there is no {tool} in this folder", str(self.etcd)) for tool in missing))
+            facts = [f"the folder contains no {tool}" for tool in missing]
+            raise Refused(*(Problem(fact, str(self.etcd), code="etcd-program-missing") for fact in facts))
         self.wire = self._kept(outer())
         for number, _ in enumerate(self.networks):
             ip(self.wire, "link", "add", "name", f"net{number}", "type", "bridge", "mcast_snooping", "0")
@@ -175,7 +176,9 @@ class Bed:
         waiting = [h for h in self.members if not names or h.name in names]
         while waiting := [h for h in waiting if not h.etcd_pid() or not h.healthy()]:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"not healthy within {seconds:g} s: {', '.join(map(self._last_words, waiting))}")
+                raise TimeoutError(
+                    f"timed out after {seconds:g} s waiting for etcd to be healthy: {', '.join(map(self._last_words, waiting))}"
+                )
             time.sleep(0.1)
 
     def _last_words(self, host: Host) -> str:
