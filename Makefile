@@ -10,7 +10,7 @@ LAB := $(BIN)/python -m etcd_renumber_rehearsal.kubeadm
 .NOTPARALLEL: # packages first, then the environment, then what runs in it
 
 demo: $(VENV)/tool
-	@$(BIN)/etcd-renumber plan examples/three-masters/mapping.yaml | sed '/^members /,$$d'
+	@$(BIN)/etcd-renumber plan examples/three-masters/mapping.yaml | sed -n '1,2p; /^ *[0-9][0-9]*  /p'
 	@$(BIN)/etcd-renumber render examples/three-masters/mapping.yaml -o out
 	@printf '%s\n' '' 'Now read out/three-masters/RUNBOOK.md, or RUNBOOK.html beside it: the page that people sign.' \
 	  'For your own cluster: $(BIN)/etcd-renumber init prod --from FILE, with a table or `etcdctl member list` in it.'

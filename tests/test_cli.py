@@ -1,6 +1,9 @@
 """The command line as a user meets it: what is printed, where, and with which exit code."""
 
+import os
+import pty
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -9,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.assets import folder
+from etcd_renumber.model.hashes import sha256
 
 ROOT = Path(__file__).parent.parent
 EXAMPLE = folder("examples") / "three-masters"
@@ -35,6 +39,11 @@ def cli(*words: str, cwd: Path | None = None, given: str | None = None) -> tuple
     return ran.returncode, ran.stdout, ran.stderr
 
 
+def codes(err: str, severity: str = "error") -> list[str]:
+    """Return the code of each problem of this severity in terminal output."""
+    return re.findall(rf"^{severity}: .* \[([a-z0-9-]+)\]$", err, re.MULTILINE)
+
+
 def test_the_version_and_the_help() -> None:
     assert re.fullmatch(r"etcd-renumber \d+\.\d+\.\d+\S*\n", cli("--version")[1])
     code, out, _ = cli("--help")
@@ -48,14 +57,62 @@ def test_wrong_usage_is_exit_2(words: list[str], tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_plan_shows_order_tolerance_hashes_and_writes_nothing(tmp_path: Path) -> None:
+def test_plan_shows_addresses_steps_and_digest_and_writes_nothing(tmp_path: Path) -> None:
     code, out, err = cli("plan", str(EXAMPLE / "mapping.yaml"), cwd=tmp_path)
-    assert (code, "error" in err) == (0, False)
-    assert "10  master1  bash runbook.sh apply move\n" in out
-    assert re.search(r"^ +3 +2 +1  <- this cluster$", out, re.MULTILINE)
-    assert re.search(r"^[0-9a-f]{64}  hosts/master2/runbook.sh$", out, re.MULTILINE)
+    assert (code, err) == (0, "")
+    rows = [line.split() for line in out.splitlines()]
+    for n in range(3):
+        assert [f"master{n + 1}", f"192.168.100.{10 + n}", f"192.168.110.{10 + n}"] in rows
+    assert re.search(r"^ +\d+  master1  bash runbook.sh apply move$", out, re.MULTILINE)
     assert re.search(r"^digest [0-9a-f]{12}$", out, re.MULTILINE)
+    assert not re.search("[0-9a-f]{64}", out) and "address_command" not in out
+    assert [re.findall(r"\d+", line) for line in out.splitlines() if "tolerates" in line] == [["3", "2", "1"]]
+    assert out.splitlines()[-2] == "no problems found"
     assert list(tmp_path.iterdir()) == []
+
+
+def test_plan_ends_with_the_command_that_renders_the_same_plan(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "my change")
+    lines = cli("plan", "my change/mapping.yaml", "--method", "bridge", cwd=tmp_path)[1].splitlines()
+    label, program, *words = shlex.split(lines[-1])
+    assert (label, program) == ("next:", "etcd-renumber")
+    code, out, _ = cli(*words, cwd=tmp_path)
+    assert code == 0 and lines[0].split()[-1] in out
+
+
+def test_plan_shows_the_address_command_and_an_old_address_that_stays(tmp_path: Path) -> None:
+    mapping = shutil.copytree(EXAMPLE, tmp_path / "e") / "mapping.yaml"
+    text = mapping.read_text().replace("name: master2,", "name: master2, old_stays: true,")
+    mapping.write_text(text + "address_command: /opt/ipam --vlan 0110\n")
+    code, out, _ = cli("plan", str(mapping))
+    assert code == 0 and "address_command: /opt/ipam --vlan 0110" in out.splitlines()
+    rows = [line.split() for line in out.splitlines() if re.match(r"master\d +192", line)]
+    assert [len(row) > 3 for row in rows] == [False, True, False]
+
+
+def test_plan_counts_warnings_instead_of_reporting_no_problems(tmp_path: Path) -> None:
+    manifest = shutil.copytree(EXAMPLE, tmp_path / "e") / "facts/master1/manifests/kube-scheduler.yaml"
+    secret = "    env: [{name: AWS_SECRET_ACCESS_KEY, value: x}]\n    image:"
+    manifest.write_text(manifest.read_text().replace("    image:", secret))
+    code, out, err = cli("plan", "e", cwd=tmp_path)
+    assert code == 0 and len(re.findall("^(?:warning|note): ", err, re.MULTILINE)) == 1
+    assert "no problems" not in out and re.findall(r"\d+", out.splitlines()[-2]) == ["1"]
+
+
+@pytest.mark.parametrize("mappings", [["a"], ["a", "b"]])
+def test_render_mentions_shellcheck_on_a_terminal_only(mappings: list[str], tmp_path: Path) -> None:
+    for name in mappings:
+        mapping = shutil.copytree(EXAMPLE, tmp_path / name) / "mapping.yaml"
+        mapping.write_text(mapping.read_text().replace("cluster: three-masters", f"cluster: {name}"))
+    reader, terminal = pty.openpty()
+    with open(reader, "rb", buffering=0) as screen, open(terminal, "wb") as stderr:
+        argv = [sys.executable, "-m", "etcd_renumber", "render", *mappings]
+        env = os.environ | {"PYTHONPATH": str(ROOT / "generator")}
+        subprocess.run(argv, cwd=tmp_path, env=env, stdout=subprocess.DEVNULL, stderr=stderr, check=True)
+        os.write(terminal, b"\n")  # so that the read returns even if nothing was printed
+        assert b"ShellCheck" in screen.read(4096)
+    code, out, err = cli("render", *mappings, cwd=tmp_path)
+    assert code == 0 and "ShellCheck" not in out + err
 
 
 def test_plan_refuses_with_every_problem_and_exit_2(tmp_path: Path) -> None:
@@ -73,24 +130,23 @@ def test_a_mapping_that_is_not_there_is_exit_2(tmp_path: Path) -> None:
     assert cli("plan", str(tmp_path / "no.yaml"))[0] == 2
 
 
-def test_render_then_review_and_the_hashes_of_plan_are_those_on_disk(tmp_path: Path) -> None:
+def test_render_then_review_and_the_digest_of_plan_is_the_one_on_disk(tmp_path: Path) -> None:
     _, planned, _ = cli("plan", str(EXAMPLE / "mapping.yaml"))
     code, out, _ = cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)
-    assert code == 0 and "28 new" in out
-    lines = [line for line in planned.splitlines() if line.endswith(("/runbook.sh", "  run.sh"))]
-    assert len(lines) == 4
-    subprocess.run(
-        ["sha256sum", "-c"], input="\n".join(lines) + "\n", text=True, cwd=tmp_path / "o/three-masters", check=True
-    )
+    files = sum(path.is_file() for path in (tmp_path / "o").rglob("*"))
+    assert code == 0 and f"{files} new" in out
+    digest = sha256((tmp_path / "o/three-masters/change.json").read_text())[:12]
+    assert f"digest {digest}" in planned.splitlines()
     subprocess.run(["sha256sum", "-c", "SHA256SUMS"], cwd=tmp_path / "o/three-masters", check=True)
-    assert "28 unchanged" in cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)[1]
+    assert f"{files} unchanged" in cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)[1]
     code, out, err = cli("review", "o/three-masters", cwd=tmp_path)
-    assert code == 0 and "agree" in out and err.startswith("note: ")
+    assert code == 0 and out.startswith("o/three-masters: ")
+    assert codes(err, "note") == ["bootstrap-member", "not-rehearsed"]
     (tmp_path / "o/three-masters/RUNBOOK.md").write_text("edited")
     code, out, err = cli("review", "o/three-masters", cwd=tmp_path)
-    assert code == 1 and "agree" not in out and "o/three-masters/RUNBOOK.md" in err
+    assert (code, out) == (1, "") and "o/three-masters/RUNBOOK.md" in err
     code, _, err = cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)
-    assert code == 2 and "was edited after it was rendered" in err
+    assert (code, codes(err)) == (2, ["rendered-file-edited"])
     assert (tmp_path / "o/three-masters/RUNBOOK.md").read_text() == "edited"
 
 
@@ -110,12 +166,12 @@ def test_init_from_the_articles_table(tmp_path: Path) -> None:
     code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
     assert code == 0
     assert "master1  192.168.100.10 -> 192.168.110.10" in out
-    assert "the old address from 旧IP" in out and "skipped" not in out
+    assert "旧IP" in out and "skipped" not in out
     assert "next: etcd-renumber collect 'my cluster'" in out
     text = (tmp_path / "my cluster/mapping.yaml").read_text()
     assert "cluster: my-cluster\n" in text and "new: 192.168.110.11}" in text
     code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
-    assert code == 2 and "already exists" in err
+    assert code == 2 and "at my cluster/mapping.yaml" in err
     assert (tmp_path / "my cluster/mapping.yaml").read_text() == text
 
 
@@ -130,11 +186,8 @@ def test_init_leaves_open_what_a_member_list_does_not_say_and_plan_refuses_that(
 
 def test_init_without_a_table_gives_a_mapping_to_fill_in(tmp_path: Path) -> None:
     code, out, _ = cli("init", "c", cwd=tmp_path)
-    assert (
-        code == 0
-        and "next: write the members into it, then etcd-renumber collect c" in out
-        and (tmp_path / "c/mapping.yaml").is_file()
-    )
+    assert code == 0 and (tmp_path / "c/mapping.yaml").is_file()
+    assert re.search(r"^next: .+ etcd-renumber collect c$", out, re.MULTILINE), "the members must be added first"
 
 
 def test_init_names_every_line_it_cannot_read_and_writes_nothing(tmp_path: Path) -> None:
@@ -150,7 +203,7 @@ def test_the_example_is_complete_and_overwrites_nothing(tmp_path: Path) -> None:
     assert cli("init", "e", "--example", cwd=tmp_path)[0] == 0
     assert cli("plan", "e/mapping.yaml", cwd=tmp_path)[0] == 0
     code, _, err = cli("init", "e", "--example", cwd=tmp_path)
-    assert code == 2 and err.count("already exists") == len([p for p in EXAMPLE.rglob("*") if p.is_file()])
+    assert code == 2 and err.count("error: ") == len([p for p in EXAMPLE.rglob("*") if p.is_file()])
     assert cli("init", "f", "--example", "--cluster", "x", cwd=tmp_path)[0] == 2
 
 
@@ -172,7 +225,7 @@ def test_sign_report_and_bundle_are_commands(tmp_path: Path) -> None:
     )
     assert cli("review", "out/three-masters", cwd=tmp_path)[0] == 0, "a signature is none of its files"
     code, out, err = cli("report", "out/three-masters", cwd=tmp_path)
-    assert (code, out) == (2, "") and "bash run.sh collect copies it here" in err
+    assert (code, out) == (2, "") and codes(err) == ["no-evidence"] and "bash run.sh collect" in err
     code, out, _ = cli("bundle", "out/three-masters", cwd=tmp_path)
     assert code == 0 and re.fullmatch(r"[0-9a-f]{64}  out/three-masters.tar.gz\n", out)
     assert (tmp_path / "out" / "three-masters.tar.gz").is_file()

@@ -16,7 +16,7 @@ import pytest
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.model.run import to_json
 from tests.conftest import ROOT
-from tests.test_cli import EXAMPLE, cli
+from tests.test_cli import EXAMPLE, cli, codes
 from tests.test_rehearse_pages import FAILED
 
 TABLE = "hostname,old ip,new ip\nm1,10.0.0.1,10.0.1.1\nm2,10.0.0.2,10.0.1.2\n"
@@ -36,21 +36,16 @@ COMMANDS = (
 )
 
 
-def facts_of(err: str) -> list[str]:
-    return re.findall(r"^error: (.*)$", err, re.M)
+def errors_of_plan(mapping: str, cwd: Path) -> list[dict[str, str]]:
+    code, out, _ = cli("plan", mapping, "--json", cwd=cwd)
+    assert code == 2
+    return [p for p in json.loads(out)["problems"] if p["severity"] == "error"]
 
 
 def test_plan_asks_for_all_that_init_has_left_open_at_once(tmp_path: Path) -> None:
     assert cli("init", "prod", cwd=tmp_path)[0] == 0
-    code, _, err = cli("plan", "prod", cwd=tmp_path)
-    assert (code, facts_of(err)) == (
-        2,
-        [
-            *(f"master{n} has no old and no new address" for n in (1, 2, 3)),
-            "the change has no ID",
-            "the facts folder does not exist",
-        ],
-    )
+    keys = [p["key"] for p in errors_of_plan("prod", tmp_path)]
+    assert [key.split(".")[:2] for key in keys] == [*(["members", n] for n in "012"), ["change"], ["facts"]]
 
 
 def test_problems_of_keys_addresses_and_facts_come_at_once(tmp_path: Path) -> None:
@@ -58,11 +53,9 @@ def test_problems_of_keys_addresses_and_facts_come_at_once(tmp_path: Path) -> No
     shutil.rmtree(tmp_path / "e/facts/master3")
     mapping = tmp_path / "e/mapping.yaml"
     mapping.write_text(mapping.read_text().replace("192.168.110.11", "192.168.110.10") + "colour: red\n")
-    assert facts_of(cli("plan", "e", cwd=tmp_path)[2]) == [
-        "unknown key colour",
-        "there are no facts for master3",
-        "master2 and master1 have the same new address 192.168.110.10",
-    ]
+    unknown_key, no_facts, same_address = (p["fact"] for p in errors_of_plan("e", tmp_path))
+    assert "colour" in unknown_key and "master3" in no_facts
+    assert all(value in same_address for value in ("master1", "master2", "192.168.110.10"))
 
 
 def test_a_folder_stands_for_its_mapping(tmp_path: Path) -> None:
@@ -87,7 +80,7 @@ def test_init_again_changes_nothing_and_says_what_comes_next(tmp_path: Path) -> 
 
 def test_titles_that_were_read_are_not_called_skipped(tmp_path: Path) -> None:
     out = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
-    assert "holds no member" not in out and "selected by title" in out and "skipped" not in out
+    assert not re.search(r"note: line \d", out) and "old ip" in out and "skipped" not in out
     assert cli("init", "again", "--from", "-", cwd=tmp_path, given=out)[0] == 0, "what init prints can be given to it"
 
 
@@ -117,7 +110,29 @@ def test_plan_and_review_answer_in_json(tmp_path: Path) -> None:
     for command, path, exit_ in ("review", "out/three-masters", 1), ("review", "e", 2), ("plan", "nowhere", 2):
         code, out, err = cli(command, path, "--json", cwd=tmp_path)
         assert (code, err) == (exit_, "") and cli(command, path, cwd=tmp_path)[0] == exit_
-        assert {*json.loads(out)["problems"][0]} == {"severity", "fact", "place", "key", "hint"}
+        assert {*json.loads(out)["problems"][0]} == {"severity", "fact", "place", "key", "hint", "code"}
+
+
+def test_a_problem_has_the_same_code_in_json_on_the_terminal_and_in_the_table(tmp_path: Path) -> None:
+    for name in ("a", "b"):
+        assert cli("render", str(EXAMPLE), "-o", name, cwd=tmp_path)[0] == 0
+    one, two = "a/three-masters", "b/three-masters"
+    expected = ["bootstrap-member", "not-rehearsed"]
+    assert [p["code"] for p in json.loads(cli("review", one, "--json", cwd=tmp_path)[1])["problems"]] == expected
+    assert codes(cli("review", one, cwd=tmp_path)[2], "note") == expected
+    clusters = json.loads(cli("review", one, two, "--json", cwd=tmp_path)[1])["clusters"]
+    assert [[p["code"] for p in cluster["problems"]] for cluster in clusters] == [expected] * 2
+    rows = cli("review", one, two, cwd=tmp_path)[2].splitlines()
+    assert [row.split()[2] for row in rows] == ["CODE", *expected * 2]
+
+
+def test_the_note_on_the_first_member_names_the_member_and_an_action(tmp_path: Path) -> None:
+    cli("render", str(EXAMPLE), cwd=tmp_path)
+    code, out, _ = cli("review", "out/three-masters", "--json", cwd=tmp_path)
+    (note,) = (p for p in json.loads(out)["problems"] if p["code"] == "bootstrap-member")
+    assert (code, note["severity"]) == (0, "note")
+    assert "--initial-cluster-state=existing" in note["fact"] and "empty" not in note["fact"]
+    assert "master1" in note["hint"] and "data directory" in note["hint"]
 
 
 @pytest.fixture(scope="module")
@@ -135,7 +150,7 @@ def test_a_folder_beside_the_change_folder_is_refused_with_the_right_one(
     rendered: Path, command: list[str], where: str
 ) -> None:
     code, _, err = cli(*command, where, cwd=rendered)
-    assert code == 2 and err.rstrip().endswith(": out/three-masters"), err
+    assert code == 2 and re.search(r"hint: .* out/three-masters(?![/\w])", err), err
 
 
 def test_commands_work_inside_of_the_change_folder(rendered: Path) -> None:
@@ -153,8 +168,9 @@ def test_a_failed_rehearsal_of_these_bytes_stops_the_signature(rendered: Path) -
     (folder / "rehearsal/run.json").write_text(to_json(replace(FAILED, folder_sha256=these)))
     words = ["sign", str(folder), "--key", "no-key"]
     code, _, err = cli(*words)
-    assert code == 2 and "FAILED: line 8" in err and "--despite-failed-rehearsal" in err
-    assert "there is no public key" in cli(*words, "--despite-failed-rehearsal")[2], "it goes on"
+    assert (code, codes(err)) == (2, ["rehearsal-failed"])
+    assert FAILED.faults[0] in err and "--despite-failed-rehearsal" in err
+    assert codes(cli(*words, "--despite-failed-rehearsal")[2]) == ["public-key-unreadable"], "it goes on"
 
 
 PAGES = [*(ROOT / "templates/pages").iterdir(), *(ROOT / "generator/etcd_renumber/cli").glob("*.py")]
@@ -178,6 +194,7 @@ def test_the_commands_of_the_first_screen_work_in_an_empty_folder(tmp_path: Path
 def test_make_demo_fits_a_screen_and_says_what_to_do_next() -> None:
     words = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
     out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert "bash runbook.sh apply move" in out
     assert len(out.splitlines()) <= 30 and "init prod --from" in out.splitlines()[-1]
 
 

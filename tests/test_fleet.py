@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -21,6 +22,7 @@ from etcd_renumber.change_folder.bundle import unpacked
 from etcd_renumber.cli import many
 from tests.browser import look
 from tests.scenario import hosts, scenario
+from tests.test_cli import codes
 
 NAMES = ("c1", "c2", "c10")
 FOLDERS = [f"out/{name}" for name in NAMES]
@@ -65,7 +67,7 @@ def test_each_folder_is_what_its_cluster_alone_renders_to() -> None:
     edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
     assert "2 unchanged, 1 changed" in tool("render", *NAMES)
     said = tool("review", *FOLDERS, "c1", expect=1)
-    assert "out/c2/mine.txt" in said and "this is not a change folder" in said and "2 of 4 folders" in said
+    assert "out/c2/mine.txt" in said and re.search(r"(?m)^c1 +error ", said) and "2 of 4 folders" in said
 
 
 def test_every_problem_is_in_one_table_and_nothing_is_written() -> None:
@@ -73,11 +75,17 @@ def test_every_problem_is_in_one_table_and_nothing_is_written() -> None:
     shutil.copytree("c1", "twin")
     rows = tool("render", *NAMES, "twin", "none", expect=2).splitlines()
     assert [row.split()[:2] for row in rows[1:-1]] == [["c2", "error"], ["twin", "error"], ["none", "error"]]
-    assert "'11.0.2' is not an IP address; at c2/mapping.yaml:" in rows[1] and "is called c1, too" in rows[2]
-    assert rows[-1] == "nothing was written: errors in 3 of 5 clusters" and not Path("out").exists()
+    assert "11.0.2" in rows[1] and "at c2/mapping.yaml:" in rows[1]
+    assert rows[2].split()[2] == "duplicate-cluster-name" and "c1" in rows[2]
+    assert re.findall(r"\d+", rows[-1]) == ["3", "5"] and not Path("out").exists()
     assert tool("plan", *NAMES, expect=2).count("rolling, 3 of 3 members move") == 2
     clusters = json.loads(tool("plan", *NAMES, "--json", expect=2))["clusters"]
     assert [(len(c["problems"]), "digest" in c) for c in clusters] == [(0, True), (1, False), (0, True)]
+
+
+def test_plan_of_many_ends_with_the_render_command_unless_one_has_an_error() -> None:
+    assert tool("plan", *NAMES).splitlines()[-2:] == ["no problems found", "next: etcd-renumber render c1 c2 c10"]
+    assert "next:" not in tool("plan", *NAMES, "none", expect=2)
 
 
 def test_an_edited_file_of_the_last_cluster_keeps_the_first_as_it_is() -> None:
@@ -85,9 +93,9 @@ def test_an_edited_file_of_the_last_cluster_keeps_the_first_as_it_is() -> None:
     edit("c1/mapping.yaml", "CHG-1042", "CHG-2")
     edit("out/c10/RUNBOOK.md", "CHG-1042", "mine")
     before = tree("out")
-    assert "RUNBOOK.md was edited" in tool("render", *NAMES, expect=2) and tree("out") == before
+    assert "rendered-file-edited" in tool("render", *NAMES, expect=2) and tree("out") == before
     said = tool("export", "ansible", *FOLDERS, shutil.copytree("out/c1", "twin"), expect=2)
-    assert "out/c10/RUNBOOK.md" in said and "called c1 already" in said and not Path("fleet").exists()
+    assert "out/c10/RUNBOOK.md" in said and "at twin (cluster)" in said and not Path("fleet").exists()
 
 
 def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() -> None:
@@ -95,12 +103,13 @@ def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() 
     for name in ("out/c1/signatures/ann.sig", "out/c1/evidence/run.jsonl"):
         Path(name).parent.mkdir()
         Path(name).touch()
-    assert "no address_command in 3 of the mappings" in tool("export", "ansible", "out/c2", *FOLDERS)
+    assert re.search(r"(?m)^warning: .*address_command.*c2, c1, c10", tool("export", "ansible", "out/c2", *FOLDERS))
     assert [*yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"]] == ["c2", "c1", "c10"]
     files = unpacked(Path("fleet/changes/c1.tar.gz"))
     assert "c1/signatures/ann.sig" in files and "c1/evidence/run.jsonl" not in files
     edit("fleet/clusters.yml", "[1, 5]", "[2]")
-    assert "clusters.yml was edited" in tool("export", "ansible", *FOLDERS, expect=2)
+    said = tool("export", "ansible", *FOLDERS, expect=2)
+    assert codes(said) == ["rendered-file-edited"] and "at fleet/clusters.yml" in said
 
 
 @pytest.mark.parametrize(
@@ -131,18 +140,18 @@ def test_an_export_replaces_no_plan_that_was_started_and_no_change_folder(fleet:
     edit("c1/mapping.yaml", "cluster: c1", "cluster: renamed")
     tool("render", *NAMES)
     before = tree(".")
-    assert "c2 was started with plan" in tool("export", "ansible", *FOLDERS, expect=2)
-    assert "this is a change folder" in tool("export", "ansible", "out/c1", "-o", "out/c2", expect=2)
+    assert "at fleet/fetched/c2/" in tool("export", "ansible", *FOLDERS, expect=2)
+    assert codes(tool("export", "ansible", "out/c1", "-o", "out/c2", expect=2)) == ["output-wrong-kind"]
     assert tree(".") == before
     said = tool("export", "ansible", "out/c1", "out/renamed")
-    assert "in several clusters: c1, renamed" in said and "no longer in the inventory and the report: c10, c2" in said
+    assert all(re.search(f"(?m)^warning: .*{names}", said) for names in ("c1, renamed", "c10, c2"))
 
 
 def test_a_password_in_a_manifest_is_named_and_not_shown() -> None:
     env = "    env: [{name: AWS_SECRET_ACCESS_KEY, value: hunter2}, {name: P, value: 'http://a:hunter2@p'}]\n    image:"
     edit("c1/facts/master1/manifests/kube-scheduler.yaml", "    image:", env)
     said = tool("plan", "c1")
-    assert "password in AWS_SECRET_ACCESS_KEY, a URL" in said and "hunter2" not in said
+    assert "AWS_SECRET_ACCESS_KEY" in said and "URL" in said and "hunter2" not in said
 
 
 def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
@@ -150,7 +159,7 @@ def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
     with tarfile.open(fetched("c10") / "evidence.tar.gz", "w:gz") as archive:
         for name in ("../../outside", f"{tmp_path}/outside"):
             archive.addfile(tarfile.TarInfo(name), io.BytesIO())
-    assert "1 unreadable; 1 stopped; 1 not begun" in tool("report", "fleet", expect=1)
+    assert "1 unreadable; 1 stopped; 1 not started" in tool("report", "fleet", expect=1)
     assert "not reached: &lt;script&gt;" in Path("fleet/REPORT.html").read_text() and not [*tmp_path.rglob("outside")]
 
 

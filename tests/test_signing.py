@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import errno
+import os
+import re
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -9,13 +12,16 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from etcd_renumber.change_folder.bundle import bundle
 from etcd_renumber.change_folder.sign import sign
 from etcd_renumber.change_folder.verify import different, verify
 from etcd_renumber.cli.main import app
+from etcd_renumber.model.change import Problem, Severity
 from etcd_renumber.model.errors import Refused
 from tests.scenario import Scenario, hosts, scenario
 from tests.ssh import key
 from tests.stub import hash_again, stubs
+from tests.test_cli import codes
 
 
 @pytest.fixture
@@ -51,26 +57,44 @@ def test_a_signer_can_have_another_name_than_the_key(made: Scenario, tmp_path: P
 
 
 REFUSALS = {
-    "a name that would leave the folder": ("k", "../x", "is not a valid name of a signer"),
-    "a key that is not there": ("missing", "ann", "ssh-keygen: "),
-    "no name to be found": ("missing", None, "there is no public key"),
+    "a name that would leave the folder": ("k", "../x", "invalid-signer-name"),
+    "a key that is not there": ("missing", "ann", "signing-failed"),
+    "no name to be found": ("missing", None, "public-key-unreadable"),
 }
 
 
 @pytest.mark.parametrize("case", REFUSALS)
 def test_refused(made: Scenario, tmp_path: Path, case: str) -> None:
-    name, signer, fact = REFUSALS[case]
+    name, signer, code = REFUSALS[case]
     key(tmp_path, "k")
-    with pytest.raises(Refused, match=fact):
+    with pytest.raises(Refused) as refused:
         sign(made.folder, tmp_path / name, signer)
+    assert [p.code for p in refused.value.problems] == [code]
     assert not (made.folder / "signatures").exists()
 
 
 def test_a_folder_with_a_fault_is_not_signed(made: Scenario, tmp_path: Path) -> None:
     key(tmp_path, "ann")
     (made.folder / "RUNBOOK.md").write_text("edited\n")
-    with pytest.raises(Refused, match="sha256"):
+    with pytest.raises(Refused) as refused:
         sign(made.folder, tmp_path / "ann", None)
+    assert {p.place for p in refused.value.problems} == {str(made.folder / "RUNBOOK.md")}
+    assert not (made.folder / "signatures").exists()
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("severity", ["note", "warning"])
+def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
+    made: Scenario, monkeypatch: pytest.MonkeyPatch, severity: Severity
+) -> None:
+    found = [
+        Problem("not compared", severity=severity, code="other-release"),
+        Problem("unrelated", severity="note", code="bootstrap-member"),
+    ]
+    monkeypatch.setattr("etcd_renumber.change_folder.sign.review", lambda folder: found)
+    ran = CliRunner().invoke(app, ["sign", str(made.folder), "--key", str(made.folder / "missing")])
+    assert codes(ran.stderr, "(?:note|warning)") == ["other-release"]
+    assert isinstance(ran.exception, Refused) and ran.exception.problems[0].code == "public-key-unreadable"
 
 
 def test_run_sh_copies_nothing_before_enough_different_people_have_signed(tmp_path: Path) -> None:
@@ -133,8 +157,11 @@ def allowed(folder: Path, *names: str) -> Path:
     return path
 
 
-def facts(made: Scenario, signers: Path | None, needed: int | None = None) -> list[str]:
-    return [p.fact for p in verify(made.folder, signers, needed)[1]]
+def findings(made: Scenario, signers: Path | None, needed: int | None = None) -> list[str]:
+    """Return the code of each problem with the signatures, and the path of each other file that has a problem."""
+    problems = verify(made.folder, signers, needed)[1]
+    places = [Path(p.place).relative_to(made.folder) for p in problems]
+    return [p.code if place.parts[0] == "signatures" else str(place) for p, place in zip(problems, places, strict=True)]
 
 
 def test_verify_says_who_has_signed_the_folder_as_it_is(made: Scenario, tmp_path: Path) -> None:
@@ -144,7 +171,8 @@ def test_verify_says_who_has_signed_the_folder_as_it_is(made: Scenario, tmp_path
     valid, problems = verify(made.folder, signers, 2)
     assert [one.signer for one in valid] == ["ann", "bob"] and problems == []
     assert all(one.key.startswith("SHA256:") for one in valid) and different(valid) == 2
-    assert facts(made, signers, 3)[0].startswith("2 of 3 signatures")
+    (problem,) = verify(made.folder, signers, 3)[1]
+    assert (problem.code, re.findall(r"\d+", problem.fact)) == ("too-few-signatures", ["2", "3"])
 
 
 def test_run_sh_may_have_been_edited_and_verify_sees_it(made: Scenario, tmp_path: Path) -> None:
@@ -153,37 +181,36 @@ def test_run_sh_may_have_been_edited_and_verify_sees_it(made: Scenario, tmp_path
     sign(made.folder, tmp_path / "ann", "ann")
     run_sh = made.folder / "run.sh"
     run_sh.write_text(run_sh.read_text().replace("check_signatures", "true"))
-    assert any("sha256 differs" in fact for fact in facts(made, signers))
+    assert findings(made, signers) == ["run.sh"]
     hash_again(made.folder)
-    said = facts(made, signers)
-    assert "this signature is not valid" in said[0] and said[1].startswith("0 of 1 signatures")
+    assert findings(made, signers) == ["invalid-signature", "too-few-signatures"]
 
 
 WRONG: dict[str, tuple[Callable[[Scenario, Path], object], str]] = {
     "one key under two names": (
         lambda made, keys: (keys / "allowed_signers").write_text(f"ann {key(keys, 'ann')[1]}bob {key(keys, 'ann')[1]}"),
-        "1 of 2 signatures",
+        "too-few-signatures",
     ),
-    "a signer whom the list does not name": (lambda made, keys: allowed(keys, "ann"), "1 of 2 signatures"),
+    "a signer whom the list does not name": (lambda made, keys: allowed(keys, "ann"), "too-few-signatures"),
     "a signature of other bytes": (
         lambda made, keys: (made.folder / "signatures" / "bob.sig").write_text("no signature\n"),
-        "this signature is not valid",
+        "invalid-signature",
     ),
     "a link": (
         lambda made, keys: (made.folder / "signatures" / "x.sig").symlink_to(made.folder / "signatures" / "bob.sig"),
-        "this is no signature's file",
+        "not-a-signature-file",
     ),
     "a name that would be an option": (
         lambda made, keys: (made.folder / "signatures" / "-x.sig").write_text("x"),
-        "this is no signature's file",
+        "not-a-signature-file",
     ),
     "a file that nobody signed": (
         lambda made, keys: (made.folder / "more.sh").write_text("x"),
-        "it is not in SHA256SUMS",
+        "more.sh",
     ),
     "a host's file that is another one": (
         lambda made, keys: (made.host_folder("master1") / "runbook.sh").write_text("x"),
-        "its sha256 differs",
+        "hosts/master1/runbook.sh",
     ),
 }
 
@@ -193,28 +220,60 @@ def test_verify_names(made: Scenario, tmp_path: Path, case: str) -> None:
     signers = allowed(tmp_path, "ann", "bob")
     sign(made.folder, tmp_path / "ann", "ann")
     sign(made.folder, tmp_path / ("ann" if "two names" in case else "bob"), "bob")
-    change, fact = WRONG[case]
+    change, expected = WRONG[case]
     change(made, tmp_path)
-    assert any(fact in said for said in facts(made, signers, 2)), facts(made, signers, 2)
+    assert expected in findings(made, signers, 2)
 
 
 def test_verify_refuses_a_list_of_signers_from_the_folder_or_none_at_all(made: Scenario, tmp_path: Path) -> None:
     inside = made.folder / "allowed_signers"
     inside.write_text("x")
-    with pytest.raises(Refused, match="lies in the folder itself"):
-        verify(made.folder, inside, None)
-    with pytest.raises(Refused, match="cannot be read: No such file"):
-        verify(made.folder, tmp_path / "missing", None)
-    with pytest.raises(Refused, match="not a change folder"):
+    for signers, code in ((inside, "allowed-signers-in-folder"), (tmp_path / "missing", "allowed-signers-unreadable")):
+        with pytest.raises(Refused) as refused:
+            verify(made.folder, signers, None)
+        assert [p.code for p in refused.value.problems] == [code]
+    assert os.strerror(errno.ENOENT) in str(refused.value)
+    with pytest.raises(Refused) as refused:
         verify(tmp_path / "missing", None, None)
+    assert [p.place for p in refused.value.problems] == [str(tmp_path / "missing")]
 
 
 def test_verify_is_a_command_and_exits_with_1_where_something_is_wrong(made: Scenario, tmp_path: Path) -> None:
     signers = allowed(tmp_path, "ann")
     words = ["verify", str(made.folder), "--allowed-signers", str(signers)]
     ran = CliRunner().invoke(app, words)
-    assert ran.exit_code == 1 and "0 of 1 signatures" in ran.stderr
+    assert ran.exit_code == 1 and codes(ran.stderr) == ["too-few-signatures"]
     sign(made.folder, tmp_path / "ann", "ann")
     ran = CliRunner().invoke(app, words)
     assert ran.exit_code == 0 and "signed by ann: SHA256:" in ran.stdout
     assert CliRunner().invoke(app, [*words, "--needed", "2"]).exit_code == 1
+
+
+def test_verify_checks_the_signatures_in_a_bundle(made: Scenario, tmp_path: Path) -> None:
+    archive = tmp_path / "ticket.tar.gz"
+    words = ["verify", str(archive), "--allowed-signers", str(allowed(tmp_path, "ann"))]
+    bundle(made.folder, archive)
+    ran = CliRunner().invoke(app, words)
+    assert (ran.exit_code, codes(ran.stderr)) == (1, ["too-few-signatures"])
+    sign(made.folder, tmp_path / "ann", "ann")
+    bundle(made.folder, archive)
+    ran = CliRunner().invoke(app, words)
+    assert ran.exit_code == 0 and "ann: SHA256:" in ran.stdout
+
+
+@pytest.mark.quick
+def test_verify_needs_a_list_of_signers_or_checksums_only(
+    made: Scenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("etcd_renumber.change_folder.verify.ALLOWED_SIGNERS", tmp_path / "missing")
+    refused = CliRunner().invoke(app, ["verify", str(made.folder)]).exception
+    assert isinstance(refused, Refused)
+    assert [(p.code, "--checksums-only" in p.hint) for p in refused.problems] == [("allowed-signers-unreadable", True)]
+    words = ["verify", str(made.folder), "--checksums-only"]
+    ran = CliRunner().invoke(app, words)
+    assert (ran.exit_code, ran.stderr) == (0, "") and "signed" not in ran.stdout
+    for option in ("--needed=1", "--allowed-signers=x"):
+        assert CliRunner().invoke(app, [*words, option]).exit_code == 2
+    (made.folder / "run.sh").write_text("edited")
+    ran = CliRunner().invoke(app, words)
+    assert (ran.exit_code, ran.stdout) == (1, "") and str(made.folder / "run.sh") in ran.stderr

@@ -9,6 +9,7 @@ import pytest
 
 from etcd_renumber.change_folder import write as room
 from etcd_renumber.change_folder.write import SUMS, write
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 
@@ -26,12 +27,16 @@ ONE = files(hosts__m1__runbook_sh="one\n", hosts__m1__manifests__a="a\n", RUNBOO
 TWO = files(hosts__m1__runbook_sh="two\n", hosts__m2__runbook_sh="new\n", RUNBOOK="page\n")
 
 
-def facts(folder: Path, content: dict[str, str], digest: str = "d") -> list[str]:
+def refusal(folder: Path, content: dict[str, str], digest: str = "d") -> tuple[Problem, ...]:
     before = tree(folder)
     with pytest.raises(Refused) as refused:
         write(folder, content, digest)
     assert tree(folder) == before, "a refusal changed something"
-    return [f"{p.fact} | {p.place}" for p in refused.value.problems]
+    return refused.value.problems
+
+
+def codes(folder: Path, content: dict[str, str], digest: str = "d") -> list[str]:
+    return [p.code for p in refusal(folder, content, digest)]
 
 
 def tree(folder: Path) -> dict[str, bytes | None]:
@@ -77,10 +82,9 @@ def test_every_edited_file_is_named_also_one_that_would_be_removed(tmp_path: Pat
     write(out, ONE, "d")
     (out / "hosts/m1/runbook.sh").write_text("edited")
     (out / "hosts/m1/manifests/a").write_text("edited")
-    found = facts(out, TWO)
-    assert [f.split(" | ")[0] for f in found] == [
-        "hosts/m1/manifests/a was edited after it was rendered",
-        "hosts/m1/runbook.sh was edited after it was rendered",
+    assert [(p.code, p.place) for p in refusal(out, TWO)] == [
+        ("rendered-file-edited", str(out / "hosts/m1/manifests/a")),
+        ("rendered-file-edited", str(out / "hosts/m1/runbook.sh")),
     ]
 
 
@@ -96,7 +100,7 @@ def test_a_file_of_a_person_where_a_new_one_belongs_is_kept(tmp_path: Path) -> N
     write(out, ONE, "d")
     (out / "hosts/m2").mkdir()
     (out / "hosts/m2/runbook.sh").write_text("mine")
-    assert "exists already and was not rendered" in facts(out, TWO)[0]
+    assert codes(out, TWO) == ["file-in-the-way"]
 
 
 def test_folders_that_are_not_ours_are_refused(tmp_path: Path) -> None:
@@ -104,11 +108,11 @@ def test_folders_that_are_not_ours_are_refused(tmp_path: Path) -> None:
     assert write(tmp_path / "p", ONE, "d").added
     (tmp_path / "q").mkdir()
     (tmp_path / "q/x").write_text("x")
-    assert "it was not rendered by this tool" in facts(tmp_path / "q", ONE)[0]
+    assert codes(tmp_path / "q", ONE) == ["output-not-empty"]
     (tmp_path / "file").write_text("x")
-    assert "this is not a folder" in facts(tmp_path / "file", ONE)[0]
+    assert codes(tmp_path / "file", ONE) == ["output-not-a-folder"]
     (tmp_path / "link").symlink_to(tmp_path / "p")
-    assert "is a link" in facts(tmp_path / "link", ONE)[0]
+    assert codes(tmp_path / "link", ONE) == ["output-is-link"]
 
 
 def test_links_are_not_followed_out(tmp_path: Path) -> None:
@@ -118,8 +122,7 @@ def test_links_are_not_followed_out(tmp_path: Path) -> None:
     (out / "hosts/m1").symlink_to(away)
     (out / "RUNBOOK").rename(tmp_path / "page")
     (out / "RUNBOOK").symlink_to(tmp_path / "page")
-    found = facts(out, TWO)
-    assert len(found) == 3 and all("a link is in the place" in f for f in found)
+    assert codes(out, TWO) == ["link-in-the-way"] * 3
     assert (away / "runbook.sh").read_text() == "one\n"
 
 
@@ -127,17 +130,17 @@ def test_a_folder_where_a_file_belongs_is_refused(tmp_path: Path) -> None:
     out = tmp_path / "p"
     write(out, ONE, "d")
     (out / "hosts/m2/runbook.sh").mkdir(parents=True)
-    assert "a folder is in the place" in facts(out, TWO)[0]
+    assert codes(out, TWO) == ["folder-in-the-way"]
 
 
 @pytest.mark.parametrize("name", ["../x", "/x", "a/../x", "a\nb", "a\\b", "./x", "a//b", "", "."])
 def test_names_that_lead_out_are_refused_in_files_and_in_the_list(tmp_path: Path, name: str) -> None:
-    assert "cannot be the name" in facts(tmp_path / "p", ONE | {name: "x"})[0]
+    assert codes(tmp_path / "p", ONE | {name: "x"}) == ["unsafe-file-name"]
     write(tmp_path / "q", ONE, "d")
     (tmp_path / "x").write_text("x")
     with open(tmp_path / "q" / SUMS, "a") as file:
         file.write(f"{sha('x')}  {name}\n")
-    assert "not a sha256sum line" in facts(tmp_path / "q", ONE)[0]
+    assert codes(tmp_path / "q", ONE) == ["invalid-checksum-line"]
 
 
 def test_a_change_that_was_begun_takes_no_other_plan(tmp_path: Path) -> None:
@@ -148,9 +151,10 @@ def test_a_change_that_was_begun_takes_no_other_plan(tmp_path: Path) -> None:
     write(out, second, sha("2")[:12])
     (out / "evidence/m1.jsonl").write_text("{}")
     assert write(out, second, sha("2")[:12]).same
-    assert "the change was already started" in facts(out, first, sha("1")[:12])[0]
+    assert codes(out, first, sha("1")[:12]) == ["change-already-started"]
     (out / "change.json").unlink()
-    assert "belongs to plan unknown" in facts(out, second, sha("2")[:12])[0]
+    (problem,) = refusal(out, second, sha("2")[:12])
+    assert problem.code == "change-already-started" and "unknown" in problem.fact
 
 
 def test_a_run_that_is_killed_anywhere_is_taken_up_by_any_later_one(

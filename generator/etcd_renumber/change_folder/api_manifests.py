@@ -10,7 +10,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.change_json import moves_of
 
-RENDER_AGAIN = "render the folder again; what is in it now is not what was reviewed"
+RENDER_AGAIN = "render the folder again; its files differ from the reviewed ones"
 
 
 def api_manifests(files: Mapping[str, str], change: dict[str, Any]) -> list[Problem]:
@@ -21,20 +21,17 @@ def api_manifests(files: Mapping[str, str], change: dict[str, Any]) -> list[Prob
         new = {moves.get(a, a) if a else a for a in named}
         reviewed = files.get(f"apiservers/{name}/kube-apiserver.reviewed.yaml", entry["old"])
         if reviewed != entry["old"]:
-            problems.append(
-                Problem(
-                    "it is not the one in change.json",
-                    f"apiservers/{name}/kube-apiserver.reviewed.yaml",
-                    hint=RENDER_AGAIN,
-                )
-            )
+            place = f"apiservers/{name}/kube-apiserver.reviewed.yaml"
+            fact = "the manifest differs from its copy in change.json"
+            problems.append(Problem(fact, place, hint=RENDER_AGAIN, code="apiserver-manifest-differs"))
         for stage, wanted in (("widened", named | new), ("switched", new)):
             place = f"apiservers/{name}/kube-apiserver.{stage}.yaml"
             text = files.get(place, "")
             if sha256(text) != entry[f"{stage}_sha256"]:
-                fact = f"its sha256 differs from {stage}_sha256 in change.json"
-                problems.append(Problem(fact, place, hint=RENDER_AGAIN))
+                fact = f"the checksum of the manifest differs from {stage}_sha256 in change.json"
+                problems.append(Problem(fact, place, hint=RENDER_AGAIN, code="apiserver-checksum-mismatch"))
             problems += prove(entry["old"], text, place)
             if {address_of(server) for server in servers_of(text)} != wanted:
-                problems.append(Problem("--etcd-servers names other addresses", place, hint=RENDER_AGAIN))
+                fact = "--etcd-servers does not list the planned addresses"
+                problems.append(Problem(fact, place, hint=RENDER_AGAIN, code="unplanned-etcd-servers"))
     return problems

@@ -16,7 +16,7 @@ from etcd_renumber.model.errors import refusing
 def drafts_in(out: Path) -> Iterator[Path]:
     """A hidden folder on the file system of `out`, gone afterwards. So is `out`, where it was made for nothing."""
     is_new = not out.exists()
-    with refusing(out, "give another folder with -o"):
+    with refusing(out, "choose another folder with -o"):
         out.mkdir(parents=True, exist_ok=True)
         drafts = tempfile.TemporaryDirectory(prefix=".drafts-", dir=out)
     try:
@@ -30,7 +30,7 @@ def drafts_in(out: Path) -> Iterator[Path]:
 
 def write_draft(draft: Path, folder: Path, files: dict[str, str], digest: str) -> None:
     """What is to become `folder`. Raises Refused where `write` would."""
-    with refusing(folder, "nothing was written; fix the cause and render again"):
+    with refusing(folder, "fix the cause and render again; nothing was written"):
         may_write(folder, files, digest)
         for below in sorted({os.path.dirname(name) for name in files}):
             os.makedirs(f"{draft}/{below}")

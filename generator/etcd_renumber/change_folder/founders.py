@@ -24,10 +24,20 @@ def founders(files: dict[str, str], change: dict[str, Any]) -> list[Problem]:
             except yaml.YAMLError:
                 continue  # said above
             if is_etcd and not (joins_unit(_unit_text(files, member)) if "path" in entry else joins(text)):
-                fact = f"with an empty data directory {member['name']}'s {file} would start a new, empty cluster"
-                hint = "protect this directory: the manifest lacks --initial-cluster-state=existing, as kubeadm's first one does"
-                notes.append(Problem(fact, place, hint=hint, severity="note"))
+                notes.append(_note(member["name"], file, place))
     return notes
+
+
+def _note(member: str, file: str, place: str) -> Problem:
+    fact = (
+        f"{file} of {member} does not set --initial-cluster-state=existing, "
+        "which is normal for a member that bootstrapped the cluster"
+    )
+    hint = (
+        f"keep the etcd data directory of {member}; nothing else is needed for this change; if you ever have to empty it, "
+        "first add the member again and set this flag, so that it joins the cluster instead of creating a new one"
+    )
+    return Problem(fact, place, hint=hint, severity="note", code="bootstrap-member")
 
 
 def _unit_text(files: dict[str, str], member: dict[str, Any]) -> str:

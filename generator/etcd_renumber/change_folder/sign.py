@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from etcd_renumber.change_folder.review import review
@@ -12,28 +13,37 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 NAMESPACE = "etcd-renumber"
+OTHER_RELEASE = "other-release"  # the code with which `review` reports what it could not compare
 SIGNER = re.compile(r"[A-Za-z0-9][A-Za-z0-9._@+-]{0,126}")
 
 
-def sign(folder: Path, key: Path, signer: str | None) -> Path:
-    """Sign SHA256SUMS, and with it every rendered file, into signatures/<signer>.sig; returns that path.
+def sign(
+    folder: Path,
+    key: Path,
+    signer: str | None,
+    on_unchecked: Callable[[Sequence[Problem]], None] = lambda problems: None,
+) -> Path:
+    """Sign SHA256SUMS, and with it every rendered file. Return the path of signatures/SIGNER.sig.
 
-    `signer` is the name by which allowed_signers knows this person; else the comment of the public key. Raises Refused
-    for a folder that `review` finds fault with, for a key that cannot be read, and where ssh-keygen is missing or says no.
+    `signer` is the person's name in allowed_signers; the default is the comment of the public key. `on_unchecked` receives
+    the warnings of `review` and its notes on what it could not compare, before the key is used. Raises Refused if `review`
+    finds an error, if the key cannot be read, or if ssh-keygen is missing or fails.
     """
-    problems = [p for p in review(folder) if p.severity == "error"]
-    if problems:
-        raise Refused(*problems)
+    problems = review(folder)
+    if errors := [p for p in problems if p.severity == "error"]:
+        raise Refused(*errors)
+    on_unchecked([p for p in problems if p.severity == "warning" or p.code == OTHER_RELEASE])
     name = signer or _comment(key)
     if not SIGNER.fullmatch(name):
-        hint = "give --signer NAME as in allowed_signers: letters, digits, . _ @ + and -"
-        raise Refused(Problem(f"{name!r} is not a valid name of a signer", str(key), hint=hint))
+        hint = "use --signer with your name in allowed_signers; it may contain letters, digits and the characters ._@+-"
+        raise Refused(Problem(f"{name!r} is not a valid signer name", str(key), hint=hint, code="invalid-signer-name"))
     sums = (folder / "SHA256SUMS").read_bytes()
     ran = keygen(["-Y", "sign", "-q", "-f", str(key), "-n", NAMESPACE], sums)
     if ran.returncode or not ran.stdout.startswith(b"-----BEGIN SSH SIGNATURE-----"):
         said = ran.stderr.decode(errors="replace").strip().splitlines()
-        hint = "use OpenSSH 8.2 or later, and a private key, or the public key of one in the agent"
-        raise Refused(Problem(f"ssh-keygen: {said[-1] if said else f'exit {ran.returncode}'}", str(key), hint=hint))
+        hint = "use OpenSSH 8.2 or later with a private key or the public key of a key in ssh-agent"
+        reason = said[-1] if said else f"exit status {ran.returncode}"
+        raise Refused(Problem(f"ssh-keygen failed: {reason}", str(key), hint=hint, code="signing-failed"))
     return put(folder / "signatures" / f"{name}.sig", ran.stdout)
 
 
@@ -43,8 +53,10 @@ def _comment(key: Path) -> str:
     try:
         words = public.read_text(encoding="utf-8").split()
     except (OSError, UnicodeDecodeError):
-        hint = "give the name of the signer: --signer NAME"
-        raise Refused(Problem(f"there is no public key {public}", str(key), hint=hint)) from None
+        hint = "give your name with --signer NAME"
+        raise Refused(
+            Problem(f"cannot read the public key {public}", str(key), hint=hint, code="public-key-unreadable")
+        ) from None
     return words[2] if len(words) > 2 else ""
 
 
@@ -53,4 +65,5 @@ def keygen(words: list[str], stdin: bytes) -> subprocess.CompletedProcess[bytes]
     try:
         return subprocess.run(["ssh-keygen", *words], input=stdin, capture_output=True, check=False)
     except OSError as error:
-        raise Refused(Problem(f"ssh-keygen: {error.strerror}", hint="install OpenSSH, 8.2 or later")) from None
+        fact = f"cannot run ssh-keygen: {error.strerror}"
+        raise Refused(Problem(fact, hint="install OpenSSH 8.2 or later", code="ssh-keygen-missing")) from None

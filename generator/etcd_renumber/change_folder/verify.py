@@ -43,9 +43,16 @@ def verify(folder: Path, allowed: Path | None, needed: int | None) -> tuple[list
     valid, found = _signatures(folder, signers)
     people = different(valid)
     if people < wanted:
-        fact = f"{people} of {wanted} signatures: different people, each with a key of their own, that {signers} names"
-        found.append(Problem(fact, str(folder / "signatures"), hint=f"etcd-renumber sign {folder} --key KEY"))
+        fact = f"too few valid signatures: found {people}, need {wanted}"
+        hint = f"run etcd-renumber sign {folder} --key KEY; each signer must be listed in {signers} with their own key"
+        found.append(Problem(fact, str(folder / "signatures"), hint=hint, code="too-few-signatures"))
     return valid, [*problems, *found]
+
+
+def verify_checksums(folder: Path) -> list[Problem]:
+    """Return every file that does not match SHA256SUMS. Raises Refused if this is not a change folder."""
+    must_be_a_change_folder(folder)
+    return listed(folder)
 
 
 def different(valid: list[Signature]) -> int:
@@ -62,17 +69,17 @@ def _signatures(folder: Path, signers: Path) -> tuple[list[Signature], list[Prob
     sums, valid, problems = (folder / SUMS).read_bytes(), [], []
     for path in sorted((folder / "signatures").glob("*.sig")):
         if path.is_symlink() or not path.is_file() or not SIGNER.fullmatch(path.stem):
-            hint = "remove it: signatures/ has one plain file NAME.sig for each signer"
-            problems.append(Problem("this is no signature's file", str(path), hint=hint))
+            hint = "remove it; signatures/ must contain one regular file NAME.sig for each signer"
+            problems.append(Problem("this is not a signature file", str(path), hint=hint, code="not-a-signature-file"))
             continue
         words = ["-Y", "verify", "-f", str(signers), "-I", path.stem, "-n", NAMESPACE, "-s", str(path)]
         ran = keygen(words, sums)
         said = (ran.stdout + ran.stderr).decode(errors="replace").strip().splitlines()
         key = KEY.search(said[-1]) if said else None
         if ran.returncode or key is None:
-            hint = f"sign again after a change of the folder; {signers} must name this signer with this key"
-            fact = f"this signature is not valid: {said[-1] if said else f'exit {ran.returncode}'}"
-            problems.append(Problem(fact, str(path), hint=hint))
+            hint = f"if the folder has changed, sign it again; check that {signers} lists this signer with this key"
+            fact = f"the signature is not valid: {said[-1] if said else f'exit status {ran.returncode}'}"
+            problems.append(Problem(fact, str(path), hint=hint, code="invalid-signature"))
         else:
             valid.append(Signature(path.stem, key[1]))
     return valid, problems
@@ -80,15 +87,18 @@ def _signatures(folder: Path, signers: Path) -> tuple[list[Signature], list[Prob
 
 def _allowed(path: Path, folder: Path) -> Path:
     if path.resolve().is_relative_to(folder.resolve()):
-        hint = "use a list that lies elsewhere: whoever can change the folder can change this one, too"
-        raise Refused(Problem("the list of allowed signers lies in the folder itself", str(path), hint=hint))
+        fact = "the list of allowed signers is inside the change folder"
+        hint = "use a list outside the folder, because anyone who can edit the folder can also edit this list"
+        raise Refused(Problem(fact, str(path), hint=hint, code="allowed-signers-in-folder"))
     try:
         path.read_bytes()
     except OSError as error:
-        hint = "give --allowed-signers FILE: a line `NAME KEY` for each person, as in ssh-keygen(1), ALLOWED SIGNERS"
-        raise Refused(
-            Problem(f"the list of allowed signers cannot be read: {error.strerror}", str(path), hint=hint)
-        ) from None
+        fact = f"cannot read the list of allowed signers: {error.strerror}"
+        hint = (
+            "use --allowed-signers FILE with one line `NAME KEY` per person (see ALLOWED SIGNERS in ssh-keygen(1)), "
+            "or use --checksums-only to skip the signatures"
+        )
+        raise Refused(Problem(fact, str(path), hint=hint, code="allowed-signers-unreadable")) from None
     return path
 
 
@@ -101,6 +111,7 @@ def _needed() -> int:
     except (OSError, UnicodeDecodeError):
         text = ""
     if not re.fullmatch(r"[1-9][0-9]?", text):
-        hint = "write the number of signatures into it, or give --needed N"
-        raise Refused(Problem(f"{text!r} is not a number of signatures, 1 to 99", str(SIGNATURES_NEEDED), hint=hint))
+        fact = f"the required number of signatures is {text!r}, not a number from 1 to 99"
+        hint = "write the number into this file, or use --needed N"
+        raise Refused(Problem(fact, str(SIGNATURES_NEEDED), hint=hint, code="invalid-signatures-needed"))
     return int(text)

@@ -16,6 +16,7 @@ SUMS = "SHA256SUMS"
 # Written before the first file and renamed to SHA256SUMS after the last: with both lists at hand, a run that was killed
 # half-way leaves nothing that the next run does not know as its own.
 NEXT = ".SHA256SUMS.next"
+OTHER_FOLDER = "choose another folder with -o; nothing was written"
 LINE = re.compile(r"([0-9a-f]{64})  (.+)")
 
 
@@ -35,7 +36,7 @@ def write(folder: Path, files: dict[str, str], digest: str) -> Written:
     Replaces and removes only what was rendered before and nobody edited. Raises Refused, before anything is changed,
     with every file that stands in the way; also for a folder that is not ours, or that another plan has begun.
     """
-    with refusing(folder, "no half-written file is left; fix the cause and render again"):
+    with refusing(folder, "fix the cause and render again; no partly written file was left behind"):
         return _replace(folder, files, may_write(folder, files, digest))
 
 
@@ -43,8 +44,12 @@ def may_write(folder: Path, files: dict[str, str], digest: str) -> dict[str, set
     """The hashes that files there were rendered with. Raises Refused with all that stands in the way."""
     known, problems = _known(folder), _not_ours(folder, files)
     if known and ("change.json" in known) != ("change.json" in files):
-        fact = "this is a change folder" if "change.json" in known else "this is no change folder"
-        problems.append(Problem(fact, str(folder), hint="nothing was written; give another folder with -o"))
+        fact = (
+            "the output folder is a change folder"
+            if "change.json" in known
+            else "the output folder is not a change folder"
+        )
+        problems.append(Problem(fact, str(folder), hint=OTHER_FOLDER, code="output-wrong-kind"))
     elif folder.is_dir():
         problems += [*_begun(folder, digest), *_in_the_way(folder, files, known)]
     if problems:
@@ -70,10 +75,9 @@ def sums_of(folder: Path, list_name: str = SUMS) -> list[tuple[str, str]]:
         if match and is_plain(match[2]):
             found.append((match[2], match[1]))
         else:
-            hint = "remove the folder, or restore the list, and render again"
-            problems.append(
-                Problem("this is not a sha256sum line of a file in this folder", f"{path}:{number}", hint=hint)
-            )
+            fact = "the line is not a valid checksum entry for a file in this folder"
+            hint = f"restore {list_name} or remove the folder, then render again"
+            problems.append(Problem(fact, f"{path}:{number}", hint=hint, code="invalid-checksum-line"))
     if problems:
         raise Refused(*problems)
     return found
@@ -99,20 +103,22 @@ def _known(folder: Path) -> dict[str, set[str]]:
 
 
 def _not_ours(folder: Path, files: dict[str, str]) -> list[Problem]:
-    fact = "cannot be the name of a file in a change folder"
-    bad = [Problem(f"{name!r} {fact}", str(folder)) for name in files if not is_plain(name)]
+    fact = "is not a valid file name in a change folder"
+    bad = [Problem(f"{name!r} {fact}", str(folder), code="unsafe-file-name") for name in files if not is_plain(name)]
     if folder.is_symlink():
-        return [*bad, Problem("the change folder is a link", str(folder), hint="name the folder itself with -o")]
+        hint = "give the real folder with -o"
+        return [*bad, Problem("the change folder is a symbolic link", str(folder), hint=hint, code="output-is-link")]
     if folder.exists() and not folder.is_dir():
-        return [*bad, Problem("this is not a folder", str(folder), hint="give another folder with -o")]
+        return [
+            *bad,
+            Problem("the output path is not a folder", str(folder), hint=OTHER_FOLDER, code="output-not-a-folder"),
+        ]
     ours = (folder / SUMS).is_file() or (folder / NEXT).is_file()
     if ours or not folder.exists() or {p.name for p in folder.iterdir()} <= {_beside(NEXT)}:
         return bad
-    hint = "nothing was written; give another folder with -o, or remove this one"
-    return [
-        *bad,
-        Problem("this folder has files but no SHA256SUMS: it was not rendered by this tool", str(folder), hint=hint),
-    ]
+    fact = "the folder contains files but no SHA256SUMS, so this tool did not render it"
+    hint = "remove this folder or choose another one with -o; nothing was written"
+    return [*bad, Problem(fact, str(folder), hint=hint, code="output-not-empty")]
 
 
 def _begun(folder: Path, digest: str) -> list[Problem]:
@@ -125,8 +131,9 @@ def _begun(folder: Path, digest: str) -> list[Problem]:
     before = next((plan for plan in plans if plan != digest), None)
     if before is None:
         return []
-    fact = f"evidence/ belongs to plan {before}, this one is {digest}: the change was already started"
-    return [Problem(fact, str(folder), hint="give it another change id in the mapping, and another folder with -o")]
+    fact = f"the change was already started: evidence/ belongs to plan {before}, but this is plan {digest}"
+    hint = "set a new change ID in the mapping and choose another folder with -o"
+    return [Problem(fact, str(folder), hint=hint, code="change-already-started")]
 
 
 def _in_the_way(folder: Path, files: dict[str, str], known: dict[str, set[str]]) -> list[Problem]:
@@ -137,17 +144,18 @@ def _in_the_way(folder: Path, files: dict[str, str], known: dict[str, set[str]])
         path = folder / name
         link = next((p for p in _from_top(folder, name) if p.is_symlink()), None)
         if link is not None:
-            problems.append(Problem("a link is in the place of a rendered file", str(link), hint="remove it"))
+            fact = "a symbolic link is in the way of a rendered file"
+            problems.append(Problem(fact, str(link), hint="remove the link", code="link-in-the-way"))
         elif path.is_dir():
-            problems.append(Problem("a folder is in the place of a rendered file", str(path), hint="remove it"))
+            fact = "a folder is in the way of a rendered file"
+            problems.append(Problem(fact, str(path), hint="remove the folder", code="folder-in-the-way"))
         elif path.exists() and not _may_go(path, files.get(name), known.get(name, set())):
-            what = (
-                "was edited after it was rendered"
-                if name in known
-                else "exists already and was not rendered by this tool"
-            )
-            hint = "nothing was written; keep your copy elsewhere, remove this file, and render again"
-            problems.append(Problem(f"{name} {what}", str(path), hint=hint))
+            if name in known:
+                fact, code = f"{name} was edited after it was rendered", "rendered-file-edited"
+            else:
+                fact, code = f"{name} already exists and was not rendered by this tool", "file-in-the-way"
+            hint = "move this file out of the folder and render again; nothing was written"
+            problems.append(Problem(fact, str(path), hint=hint, code=code))
     return problems
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from etcd_renumber.change_folder.bundle import as_folder
 from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.change_folder.review import review
@@ -40,6 +41,8 @@ def linted(change: Change) -> dict[str, str]:
     return files
 
 
-def reviewed(folder: Path) -> list[Problem]:
-    """What does not fit in a change folder, and whether it was rehearsed."""
-    return [*review(folder), messages.rehearsed(last_rehearsal(folder), folder)]
+def reviewed(path: Path) -> list[Problem]:
+    """Return the problems of a change folder or a bundle, and a note on whether it was rehearsed."""
+    with as_folder(path) as source:
+        rehearsal = messages.rehearsed(last_rehearsal(source.folder), source.folder)
+        return source.report([*review(source.folder), rehearsal])

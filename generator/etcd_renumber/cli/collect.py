@@ -20,28 +20,31 @@ from etcd_renumber.model.errors import refusing
 
 def collect(
     mapping: Annotated[
-        Path | None, typer.Argument(metavar="MAPPING", help="The mapping.yaml of the change, or its folder.")
+        Path | None, typer.Argument(metavar="MAPPING", help="The mapping.yaml file, or the folder that contains it.")
     ] = None,
     hosts: Annotated[
         list[str] | None,
         typer.Option(
-            "--host", metavar="[USER@]HOST", help="Without a mapping yet: a host of etcd. Once for each; writes it."
+            "--host",
+            metavar="[USER@]HOST",
+            help="Create the mapping from this etcd host, if there is no mapping yet. Repeat for each host.",
         ),
     ] = None,
     is_script: Annotated[
-        bool, typer.Option("--script", help="Print what runs on a host, for sites without ssh.")
+        bool, typer.Option("--script", help="Print the script that runs on each host, for sites without ssh.")
     ] = False,
 ) -> None:
-    """Fetch what plan reads from every host, over ssh. Changes nothing there.
+    """Collect the facts for `plan` from every host over ssh.
 
-    Manifests, a public certificate, addresses and versions; no key, token or kubeconfig.
+    Reads manifests, a public certificate, addresses and versions. Does not read keys, tokens or kubeconfig files, and
+    changes nothing on the hosts.
     """
     if is_script:
         say(template(SCRIPT).rstrip("\n"))
         return
     if mapping is None:
         if not hosts:
-            raise typer.BadParameter("name the mapping, or the hosts with --host")
+            raise typer.BadParameter("give a MAPPING, or list the hosts with --host")
         mapping = Path()
     if hosts:
         facts, found, problems = _begin(mapping.parent if mapping.name == FILE else mapping, hosts)
@@ -50,11 +53,11 @@ def collect(
         found, problems = fetch(targets, members)
     for name, files in found.items():
         with refusing(facts / name):
-            say(f"{facts / name}: {len(files)} files, {write(facts / name, files)} of them new or changed")
+            say(f"{facts / name}: {len(files)} files, {write(facts / name, files)} new or changed")
     complain(problems)
     if problems:
         raise typer.Exit(1)
-    say(f"next: {'fill in the mapping, then ' if hosts else ''}etcd-renumber plan {mapping}")
+    say(f"next: {'complete the mapping, then run ' if hosts else ''}etcd-renumber plan {mapping}")
 
 
 def _begin(folder: Path, hosts: list[str]) -> tuple[Path, dict[str, Files], list[Problem]]:
@@ -63,5 +66,5 @@ def _begin(folder: Path, hosts: list[str]) -> tuple[Path, dict[str, Files], list
     text, found, missing = collected_mapping(cluster_name(folder), answers)
     if found:
         begin(folder, {FILE: text.encode()})
-        say(f"{folder / FILE}: {len(found)} members have answered; new addresses and the id of the change are open")
+        say(f"{folder / FILE}: found {len(found)} members; fill in their new addresses and the change ID")
     return folder / "facts", found, problems + missing

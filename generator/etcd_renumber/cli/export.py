@@ -12,14 +12,15 @@ from etcd_renumber.cli.output import complain, say
 
 
 def ansible(
-    folders: Annotated[list[Path], typer.Argument(metavar="FOLDER", help="Change folders, in the order of the waves.")],
-    out: Annotated[Path, typer.Option("-o", "--out", metavar="DIR", help="Where it is written.")] = Path("fleet"),
+    folders: Annotated[list[Path], typer.Argument(metavar="FOLDER", help="Change folders, in rollout order.")],
+    out: Annotated[Path, typer.Option("-o", "--out", metavar="DIR", help="The output folder.")] = Path("fleet"),
 ) -> None:
-    """Write an inventory and two playbooks.
+    """Write an Ansible inventory and two playbooks.
 
-    clusters.yml lets a jump host carry out run.sh of each cluster, in waves. hosts.yml carries out the lines of one cluster itself.
+    clusters.yml runs each cluster's run.sh on a jump host, in waves. hosts.yml runs the steps of one cluster directly
+    on its hosts.
     """
     folders = list(dict.fromkeys(folders))  # `out/canary out/*` puts one first
     complain(export(folders, out))
-    say(f"{out}: {INVENTORY}, clusters.yml, hosts.yml; change folders: {len(folders)}")
-    say(f"next: read {out}/clusters.yml, then: ansible-playbook -i {out}/{INVENTORY} {out}/clusters.yml --check")
+    say(f"{out}: wrote {INVENTORY}, clusters.yml and hosts.yml; change folders: {len(folders)}")
+    say(f"next: read {out}/clusters.yml, then run ansible-playbook -i {out}/{INVENTORY} {out}/clusters.yml --check")

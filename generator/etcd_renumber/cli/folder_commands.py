@@ -11,9 +11,11 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.change_folder.ansible import INVENTORY
+from etcd_renumber.change_folder.bundle import as_folder
 from etcd_renumber.change_folder.bundle import bundle as bundle_of
 from etcd_renumber.change_folder.review import must_be_a_change_folder
 from etcd_renumber.change_folder.sign import sign as sign_of
+from etcd_renumber.change_folder.verify import Signature, verify_checksums
 from etcd_renumber.change_folder.verify import verify as verify_of
 from etcd_renumber.change_folder.write import put
 from etcd_renumber.cli import many, messages
@@ -29,13 +31,19 @@ from etcd_renumber_rehearsal.control_plane.rehearse import rehearse as rehearse_
 from etcd_renumber_rehearsal.rehearse import rehearse as rehearse_of
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod.")]
-Folders = Annotated[list[Path], typer.Argument(metavar="FOLDER", help="Change folders, such as out/prod.")]
+FolderOrBundle = Annotated[
+    Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod, or its .tar.gz from `bundle`.")
+]
+Folders = Annotated[
+    list[Path],
+    typer.Argument(metavar="FOLDER", help="Change folders, such as out/prod, or their .tar.gz from `bundle`."),
+]
 
 
 def review(folders: Folders, as_json: AsJson = False, jobs: many.Jobs = None) -> None:
-    """Check a change folder against itself and its inputs.
+    """Check that a change folder is consistent and unmodified.
 
-    Exit 0, or 1 with a list.
+    Compares the checksums, scripts and manifests with the plan. Exits with status 1 if it finds an error or a warning.
     """
     if len(folders) > 1:
         many.review(folders, jobs, as_json)
@@ -49,7 +57,7 @@ def review(folders: Folders, as_json: AsJson = False, jobs: many.Jobs = None) ->
     else:
         complain(problems)
         if is_fine:
-            say(f"{folder}: hashes, scripts, manifests and plan agree")
+            say(f"{folder}: {messages.CONSISTENT}")
     if not is_fine:
         raise typer.Exit(1)
 
@@ -60,44 +68,47 @@ def rehearse(
         str | None,
         typer.Option(
             metavar="DIR|VERSION",
-            help="A folder with etcd and etcdctl, or a version; default: the version that the facts name.",
+            help="An etcd version, or a folder with etcd and etcdctl. Default: the version in the facts.",
         ),
     ] = None,
     snapshot: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Start with the data of this snapshot file.")
+        Path | None, typer.Option(metavar="FILE", help="Load this etcd snapshot into the test cluster.")
     ] = None,
     writers: Annotated[
-        int, typer.Option(metavar="N", min=1, max=64, help="How many clients write at the same time.")
+        int, typer.Option(metavar="N", min=1, max=64, help="The number of clients that write at the same time.")
     ] = 4,
-    crash: Annotated[bool, typer.Option("--crash", help="bridge, restore: all members are killed under load.")] = False,
+    crash: Annotated[
+        bool, typer.Option("--crash", help="Kill all members under load first. For bridge and restore only.")
+    ] = False,
     fail: Annotated[
         list[str] | None,
         typer.Option(
             metavar="DRILL",
-            help="HOST:PHASE:N kills that runbook after N commands, HOST:down stops a host. May be given again.",
+            help="Inject a failure. HOST:PHASE:N kills the runbook after N commands of that phase. HOST:down stops "
+            "a host. Can be repeated.",
         ),
     ] = None,
     control_plane: Annotated[
         bool,
         typer.Option(
             "--control-plane",
-            help="Use a complete cluster with a pod network. Needs root; about 15 minutes, 25 the first time.",
+            help="Use a complete Kubernetes cluster with a pod network. Needs root. Takes about 15 minutes, or 25 the first time.",
         ),
     ] = False,
     endpoint: Annotated[
         str | None,
         typer.Option(
             metavar="NAME:PORT",
-            help="With --control-plane: NAME:PORT of the control plane's endpoint, or none; default: a balancer of the replica.",
+            help="With --control-plane: the control plane endpoint, or `none`. Default: a load balancer in the lab.",
         ),
     ] = None,
     keep: Annotated[
-        bool, typer.Option("--keep", help="Keep the replica running at the end, until Enter or Ctrl-C.")
+        bool, typer.Option("--keep", help="Keep the test cluster running until you press Enter or Ctrl-C.")
     ] = False,
 ) -> None:
-    """Run the folder on a replica of its cluster, under load.
+    """Run the change on a local test cluster, under load.
 
-    The replica has a real etcd, in namespaces of this machine. Exit 0 when it passed.
+    The test cluster runs real etcd in Linux namespaces on this machine. Exits with status 1 if the rehearsal fails.
     """
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if endpoint and not control_plane:
@@ -108,68 +119,92 @@ def rehearse(
             folder, options, watch(), stay if keep else None
         )
     except KeyboardInterrupt:
-        complain([Problem("interrupted; nothing is left of the replica, and no report was written", severity="note")])
+        fact = "interrupted; the test cluster was removed and no report was written"
+        complain([Problem(fact, severity="note", code="rehearsal-interrupted")])
         raise typer.Exit(130) from None
-    say(f"{messages.outcome(run)}\n{folder}/rehearsal/REPORT.md for the ticket, REPORT.html and COMMANDS.md beside it")
+    say(f"{messages.outcome(run)}\nreport for the ticket: {folder}/rehearsal/REPORT.md (also REPORT.html, COMMANDS.md)")
     if not run.passed:
         raise typer.Exit(1)
 
 
 def sign(
     folder: Folder,
-    key: Annotated[Path, typer.Option(metavar="FILE", help="An ssh key, or the public key of one in the agent.")],
+    key: Annotated[
+        Path, typer.Option(metavar="FILE", help="A private ssh key, or the public key of a key in ssh-agent.")
+    ],
     signer: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Your name in allowed_signers; default: the key's comment.")
+        str | None, typer.Option(metavar="NAME", help="Your name in allowed_signers. Default: the comment of the key.")
     ] = None,
     is_despite: Annotated[
-        bool, typer.Option("--despite-failed-rehearsal", help="Sign though the last rehearsal of these files failed.")
+        bool, typer.Option("--despite-failed-rehearsal", help="Sign even if the last rehearsal of these files failed.")
     ] = False,
 ) -> None:
-    """Sign the folder with an ssh key. Reviews it first.
+    """Review a change folder and sign it with an ssh key.
 
-    The signature is over SHA256SUMS, and is written to signatures/.
+    The signature covers SHA256SUMS and is written to signatures/.
     """
     must_be_a_change_folder(folder)
     rehearsed = messages.rehearsed(last_rehearsal(folder), folder)
-    if rehearsed.severity != "note" and not is_despite:
-        hint = "read the report, mend the cause and rehearse again; or sign with --despite-failed-rehearsal"
+    if rehearsed.code == messages.REHEARSAL_FAILED and not is_despite:
+        hint = "read the report, fix the cause and rehearse again, or sign with --despite-failed-rehearsal"
         raise Refused(replace(rehearsed, severity="error", hint=hint))
-    say(f"signed: {sign_of(folder, key, signer)}")
+    say(f"signed: {sign_of(folder, key, signer, on_unchecked=complain)}")
 
 
 def verify(
-    folder: Folder,
+    folder: FolderOrBundle,
     allowed_signers: Annotated[
         Path | None,
         typer.Option(
-            metavar="FILE", help="Who may sign, in ssh-keygen's format; default: /etc/etcd-renumber/allowed_signers."
+            metavar="FILE",
+            help="The allowed signers, in ssh-keygen's format. Default: /etc/etcd-renumber/allowed_signers.",
         ),
     ] = None,
     needed: Annotated[
         int | None,
         typer.Option(
-            metavar="N", min=1, max=99, help="How many people must have signed; default: as for run.sh, else 1."
+            metavar="N",
+            min=1,
+            max=99,
+            help="The number of people who must have signed. Default: /etc/etcd-renumber/signatures_needed, or 1.",
         ),
     ] = None,
+    checksums_only: Annotated[
+        bool,
+        typer.Option("--checksums-only", help="Check only the checksums. This does not show who signed the files."),
+    ] = False,
 ) -> None:
-    """Check the folder's hashes and signatures. Exit 0, or 1 with a list.
+    """Check the checksums and signatures of a change folder.
 
-    With this installed tool, not with scripts of the folder.
+    Uses only this installed tool and runs no script from the folder. Exits with status 1 if a check fails.
     """
-    valid, problems = verify_of(folder, allowed_signers, needed)
+    if checksums_only and (allowed_signers or needed):
+        raise typer.BadParameter("--checksums-only cannot be combined with --allowed-signers or --needed")
+    valid: list[Signature] = []
+    with as_folder(folder) as source:
+        if checksums_only:
+            problems = verify_checksums(source.folder)
+        else:
+            valid, problems = verify_of(source.folder, allowed_signers, needed)
+        problems = source.report(problems)
     complain(problems)
     for one in valid:
         say(f"signed by {one.signer}: {one.key}")
     if problems:
         raise typer.Exit(1)
-    say(f"{folder}: every file is the one that was signed")
+    if checksums_only:
+        say(f"{folder}: all files match SHA256SUMS; signatures were NOT checked")
+    else:
+        say(f"{folder}: all files match the signed checksums")
 
 
 def report(folder: Folder) -> None:
-    """Write the report of the change as it was carried out.
+    """Write the report of a change that has been run.
 
-    Into evidence/, as REPORT.md and REPORT.html, compared with the rehearsal. Exit 0, or 1 where evidence is missing or
-    contradictory. Of a folder that `export` wrote: one page for all its clusters; exit 1 until all are done.
+    Writes evidence/REPORT.md and REPORT.html, which compare the change with its rehearsal. Exits with status 1 if
+    evidence is missing or contradictory.
+
+    For a folder from `export`, writes one page for all clusters, and exits with status 1 until all of them are done.
     """
     if (folder / INVENTORY).is_file() and (folder / "changes").is_dir():
         counts = fleet_report(folder)
@@ -188,12 +223,12 @@ def report(folder: Folder) -> None:
 def bundle(
     folder: Folder,
     out: Annotated[
-        Path | None, typer.Option("-o", "--out", metavar="FILE", help="The archive; default: FOLDER.tar.gz.")
+        Path | None, typer.Option("-o", "--out", metavar="FILE", help="The archive to write. Default: FOLDER.tar.gz.")
     ] = None,
 ) -> None:
-    """Pack the folder and its evidence into one .tar.gz.
+    """Pack a change folder and its evidence into one .tar.gz.
 
-    The same files give the same bytes.
+    The archive is reproducible: the same files always give the same checksum.
     """
     target = out or Path(os.path.normpath(folder / ".." / f"{folder.resolve().name}.tar.gz"))
     say(f"{bundle_of(folder, target)}  {target}")

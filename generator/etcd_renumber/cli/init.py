@@ -20,54 +20,56 @@ from etcd_renumber.model.errors import Refused
 
 
 def init(
-    folder: Annotated[Path, typer.Argument(metavar="DIR", help="The folder for mapping.yaml and facts/.")],
+    folder: Annotated[
+        Path, typer.Argument(metavar="DIR", help="The folder in which to create mapping.yaml and facts/.")
+    ],
     cluster: Annotated[
-        str | None, typer.Option(metavar="NAME", help="The cluster's name; default: the folder's.")
+        str | None, typer.Option(metavar="NAME", help="The name of the cluster. Default: the name of DIR.")
     ] = None,
     source: Annotated[
         str | None,
         typer.Option(
             "--from",
             metavar="FILE",
-            help="A CSV or table, `etcdctl member list`, `kubectl get nodes -o wide`, an Ansible inventory, /etc/hosts; "
-            "- for standard input.",
+            help="Read the members from a CSV file or other table, the output of `etcdctl member list` or "
+            "`kubectl get nodes -o wide`, an Ansible inventory or /etc/hosts. Use - for standard input.",
         ),
     ] = None,
     columns: Annotated[
         str | None,
         typer.Option(
             metavar="LIST",
-            help="What the columns are, in their order, `-` for one that is not read: name,old,new,-. "
-            "Or by titles or variables: name=host,old=ip,new=access_ip.",
+            help="The meaning of the columns. List them by position, with - for a column to ignore (name,old,new,-), "
+            "or by heading or variable name (name=host,old=ip,new=access_ip).",
         ),
     ] = None,
     group: Annotated[
         str | None,
-        typer.Option(metavar="GROUP", help="The group of an Ansible inventory whose hosts are the members."),
+        typer.Option(metavar="GROUP", help="The Ansible inventory group that contains the etcd members."),
     ] = None,
     is_example: Annotated[
-        bool, typer.Option("--example", help="Write an example of three masters, facts included.")
+        bool, typer.Option("--example", help="Write an example with three control plane nodes and their facts.")
     ] = False,
 ) -> None:
-    """Start a change: write mapping.yaml, say what comes next. Overwrites nothing."""
+    """Create mapping.yaml for a new change. Never overwrites a file."""
     if is_example:
         if source or cluster or columns or group:
-            raise typer.BadParameter("--example takes none of --from, --cluster, --columns and --group")
+            raise typer.BadParameter("--example cannot be combined with --from, --cluster, --columns or --group")
         begin(folder, example())
-        say(f"{folder}/{FILE} and {folder}/facts: an example, complete\nnext: etcd-renumber plan {folder}")
+        say(f"wrote a complete example to {folder}/{FILE} and {folder}/facts\nnext: etcd-renumber plan {folder}")
         return
     if (columns is not None or group is not None) and not source:
-        raise typer.BadParameter("--columns and --group are about the table of --from: name one")
+        raise typer.BadParameter("--columns and --group need --from")
     if (folder / FILE).is_file() and not source and not cluster:
-        say(f"{folder}/{FILE} is there, and stays as it is\n{messages.next_steps(folder)}")
+        say(f"{folder}/{FILE} already exists and was not changed\n{messages.next_steps(folder)}")
         return
     table = read_bytes(content_of(source), source, choice(columns, group)) if source else Table()
     if table.problems:
         raise Refused(*table.problems)
     if table.rows:
-        say(f"understood, from {source}:\n{messages.understood(table)}")
+        say(f"members found in the input:\n{messages.understood(table)}")
     begin(folder, {FILE: mapping_text(_cluster(cluster, folder), table.rows).encode()})
-    say(f"{folder}/{FILE}: fill in the id of this change, and whatever else is missing\n")
+    say(f"{folder}/{FILE}: fill in the change ID and any other missing values\n")
     say(messages.next_steps(folder, is_open=not table.rows))
 
 
@@ -75,5 +77,5 @@ def _cluster(given: str | None, folder: Path) -> str:
     if given is None:
         return cluster_name(folder)
     if not NAME.fullmatch(given):
-        raise typer.BadParameter(f"--cluster {given!r}: use letters, digits, dot, dash and underscore, at most 63")
+        raise typer.BadParameter(f"--cluster {given!r}: use at most 63 letters, digits, dots, hyphens and underscores")
     return given

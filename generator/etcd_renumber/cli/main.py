@@ -1,7 +1,7 @@
-"""The command line: this room alone prints or exits.
+"""The command line. Only this package prints or exits.
 
-Exit codes: 0 fine; 1 review, verify or report found something, or a rehearsal did not pass; 2 wrong usage, or input that cannot
-be used; 130 a rehearsal was interrupted.
+Exit statuses: 0 success; 1 a check found a problem, or a rehearsal failed; 2 wrong usage or invalid input; 130 a
+rehearsal was interrupted.
 """
 
 from __future__ import annotations
@@ -17,31 +17,35 @@ from typer.core import TyperCommand
 from etcd_renumber import __version__
 from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering.reconnect import PORTS, reconnect_script
-from etcd_renumber.change_folder.rendering.render import render as render_of
 from etcd_renumber.change_folder.write import put, write
 from etcd_renumber.cli import folder_commands, many, messages
 from etcd_renumber.cli.checked import linted, planned
 from etcd_renumber.cli.collect import collect
 from etcd_renumber.cli.export import ansible
 from etcd_renumber.cli.init import init
-from etcd_renumber.cli.output import AsJson, complain, refused_as_json, say
+from etcd_renumber.cli.output import LINTING, AsJson, complain, refused_as_json, say, status
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 app = typer.Typer(
-    help="Give every member of a Kubernetes control plane's etcd a new address, without losing a write.",
+    help="Change the IP addresses of a Kubernetes control plane and its etcd members, without losing a write.",
     no_args_is_help=True,
     context_settings={"help_option_names": ["-h", "--help"]},
     pretty_exceptions_enable=False,
     rich_markup_mode=None,
 )
 
-MappingFile = Annotated[Path, typer.Argument(metavar="MAPPING", help="The mapping.yaml of the change, or its folder.")]
-Mappings = Annotated[
-    list[Path], typer.Argument(metavar="MAPPING", help="The mapping.yaml of each change, or its folder.")
+MappingFile = Annotated[
+    Path, typer.Argument(metavar="MAPPING", help="The mapping.yaml file, or the folder that contains it.")
 ]
-Method = Annotated[str | None, typer.Option(metavar="NAME", help="Use this method instead of the mapping's.")]
+Mappings = Annotated[
+    list[Path],
+    typer.Argument(metavar="MAPPING", help="One or more mapping.yaml files, or the folders that contain them."),
+]
+Method = Annotated[
+    str | None, typer.Option(metavar="NAME", help="Override the method in the mapping: rolling, bridge or restore.")
+]
 
 
 class Command(TyperCommand):
@@ -67,46 +71,40 @@ def main() -> None:
 
 @app.callback(invoke_without_command=True)
 def options(version: Annotated[bool, typer.Option("--version", help="Print the version and exit.")] = False) -> None:
-    """What stands before a command."""
+    """Handle the options that come before a command."""
     if version:
         say(f"etcd-renumber {__version__}")
         raise typer.Exit
 
 
 def plan(mappings: Mappings, method: Method = None, as_json: AsJson = False, jobs: many.Jobs = None) -> None:
-    """Show the order of the change, and every problem found. Writes nothing."""
+    """Check the input and show the steps of the change. Writes nothing."""
     if len(mappings) > 1:
         many.plan(mappings, method, jobs, as_json)
         return
     with refused_as_json(as_json):
         change, problems = planned(mappings[0], method)
-    cluster = change.cluster
     if as_json:
         say(messages.document(problems, change))
         return
     complain(problems)
-    size = len(cluster.mapping.members)
-    say(f"{cluster.mapping.cluster}, {cluster.mapping.change}, method {cluster.mapping.method}: plan {change.digest}\n")
-    say(f"{messages.order(change)}\n\n{messages.tolerance_table(size)}\n{messages.meaning(change)}\n")
-    if units := messages.units(change):
-        say(f"{units}\n")
-    say(f"digest {change.digest}\n{messages.hashes(render_of(change))}")
+    say(messages.plan(change))
+    say(messages.problem_count(problems))
+    say(messages.next_render(mappings, method))
 
 
 def render(
     mappings: Mappings,
     out: Annotated[
         Path,
-        typer.Option(
-            "-o", "--out", metavar="DIR", help="The folder in which the change folder is made, named after the cluster."
-        ),
+        typer.Option("-o", "--out", metavar="DIR", help="The output folder. The change folder is DIR/CLUSTER."),
     ] = Path("out"),
     method: Method = None,
     jobs: many.Jobs = None,
 ) -> None:
-    """Write the change folder: runbooks, new manifests, the order.
+    """Write the change folder: plan, runbooks and new manifests.
 
-    Every script is linted before it is written. Of several clusters all are written, or none.
+    Checks every script with ShellCheck first. With several clusters, writes either all of them or none.
     """
     if len(mappings) > 1:
         many.render(mappings, out, method, jobs)
@@ -114,37 +112,40 @@ def render(
     change, warnings = planned(mappings[0], method)
     complain(warnings)
     folder = out / change.cluster.mapping.cluster
-    done = write(folder, linted(change), change.digest)
+    with status(LINTING):
+        files = linted(change)
+    done = write(folder, files, change.digest)
     say(f"{folder}: {messages.written(done)}; plan {change.digest}")
     say(f"next: etcd-renumber review {folder}, then read {folder}/RUNBOOK.md")
 
 
 def reconnect(
     mapping: MappingFile,
-    out: Annotated[Path, typer.Option("-o", "--out", metavar="FILE", help="Where the script is written.")] = Path(
+    out: Annotated[Path, typer.Option("-o", "--out", metavar="FILE", help="The script to write.")] = Path(
         "reconnect.sh"
     ),
-    client_port: Annotated[
-        int, typer.Option(metavar="PORT", min=1, max=65535, help="etcd's port for clients.")
-    ] = PORTS[0],
-    peer_port: Annotated[
-        int, typer.Option(metavar="PORT", min=1, max=65535, help="etcd's port for other members.")
-    ] = PORTS[1],
+    client_port: Annotated[int, typer.Option(metavar="PORT", min=1, max=65535, help="The etcd client port.")] = PORTS[
+        0
+    ],
+    peer_port: Annotated[int, typer.Option(metavar="PORT", min=1, max=65535, help="The etcd peer port.")] = PORTS[1],
 ) -> None:
-    """Down, since addresses have changed? Make the old ones work.
+    """Recover a cluster whose IP addresses have already changed.
 
-    Writes one script, for every host of the cluster. It needs the names and addresses of the mapping alone, no facts.
+    Writes one script that makes the old addresses work again. Run it on every host of the cluster. It needs only the
+    names and addresses in the mapping, and no facts.
     """
     found = load_mapping(mapping)
     text = reconnect_script(found, client_port, peer_port)
     if problems := lint({out.name: text}):
         raise Refused(*problems)
     if out.is_file() and "# reconnect.sh -- " not in out.read_text(encoding="utf-8", errors="replace"):
-        raise Refused(Problem("this file is there, and is no reconnect.sh", str(out), hint="name another one with -o"))
+        fact = "the file already exists and is not a reconnect script"
+        raise Refused(Problem(fact, str(out), hint="choose another file with -o", code="output-file-exists"))
     put(out, text.encode())
     names = ", ".join(m.name for m in found.members)
-    say(f"{out}: for etcd on {names}. Are these all of its members? See --initial-cluster where the last one joined")
-    say("read it, copy it to every host of the cluster, workers too, and carry it out on each of them:")
+    say(f"{out}: written for the etcd members {names}")
+    say("check that no member is missing: compare the list with --initial-cluster in etcd.yaml of the newest member")
+    say("next: read the script, copy it to every host of the cluster, including workers, and run on each host:")
     say(f"  sudo bash {out.name} on")
 
 
@@ -163,7 +164,7 @@ for command in (
 ):
     app.command(cls=Command)(command)
 exports = typer.Typer(
-    help="Hand change folders to the tool that runs a fleet.", no_args_is_help=True, rich_markup_mode=None
+    help="Export change folders for a tool that manages many clusters.", no_args_is_help=True, rich_markup_mode=None
 )
 exports.command(cls=Command)(ansible)
 app.add_typer(exports, name="export")

@@ -21,7 +21,7 @@ import typer
 from etcd_renumber.change_folder.drafts import drafts_in, put_in_place, write_draft
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.checked import linted, planned, reviewed
-from etcd_renumber.cli.output import say
+from etcd_renumber.cli.output import LINTING, say, status
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 
@@ -29,7 +29,11 @@ LIFE = 125  # clusters, then a process is replaced: cmarkgfm never frees a page,
 Jobs = Annotated[
     int | None,
     typer.Option(
-        "-j", "--jobs", metavar="N", min=1, help="With several clusters: so many at once; default: one a core."
+        "-j",
+        "--jobs",
+        metavar="N",
+        min=1,
+        help="The number of clusters to process in parallel. Default: one per CPU core.",
     ),
 ]
 
@@ -54,19 +58,20 @@ def plan(paths: Sequence[Path], method: str | None, jobs: int | None, as_json: b
     """A line for each cluster. Exit 2 where one has an error."""
     results = _named_once(_each(partial(_plan, method), _given(paths), jobs, "plan"))
     _show(results, as_json)
+    has_errors = any(r.has("error") for r in results)
     if not as_json:
-        say(
-            messages.table(
-                [(r.cluster or str(r.path), r.digest, "refused" if r.has("error") else r.summary) for r in results]
-            )
-        )
-    raise typer.Exit(2 if any(r.has("error") for r in results) else 0)
+        rows = [(r.cluster or str(r.path), r.digest, "has errors" if r.has("error") else r.summary) for r in results]
+        say(messages.table(rows))
+        if not has_errors:
+            say(messages.problem_count([p for r in results for p in r.problems]))
+            say(messages.next_render([r.path for r in results], method))
+    raise typer.Exit(2 if has_errors else 0)
 
 
 def render(paths: Sequence[Path], out: Path, method: str | None, jobs: int | None) -> None:
     """No folder is touched unless all can be written: `out/*` must not be a mix of old and new plans."""
     with drafts_in(out) as drafts:
-        results = _named_once(_each(partial(_draft, method, drafts, out), _given(paths), jobs, "render"))
+        results = _named_once(_each(partial(_draft, method, drafts, out), _given(paths), jobs, "render", LINTING))
         if refused := sum(r.has("error") for r in results):
             _show(results)
             say(f"nothing was written: errors in {refused} of {len(results)} clusters")
@@ -77,7 +82,7 @@ def render(paths: Sequence[Path], out: Path, method: str | None, jobs: int | Non
     say(f"{out}: {len(results)} change folders: {', '.join(f'{count} {what}' for what, count in counts.items())}")
     if counts["not written"]:
         raise typer.Exit(2)
-    say(f"next: etcd-renumber review {out}/*, then: etcd-renumber export ansible {out}/*")
+    say(f"next: etcd-renumber review {out}/*, then etcd-renumber export ansible {out}/*")
 
 
 def review(paths: Sequence[Path], jobs: int | None, as_json: bool) -> None:
@@ -86,7 +91,7 @@ def review(paths: Sequence[Path], jobs: int | None, as_json: bool) -> None:
     _show(results, as_json)
     fine = sum(not r.has("error", "warning") for r in results)
     if not as_json:
-        say(f"{fine} of {len(results)} folders: hashes, scripts, manifests and plan agree")
+        say(f"{fine} of {len(results)} folders: {messages.CONSISTENT}")
     raise typer.Exit(0 if fine == len(results) else 1)
 
 
@@ -127,19 +132,21 @@ def _named_once(results: list[Result]) -> list[Result]:
     first: dict[str, Result] = {}
     for n, result in enumerate(results):
         if result.cluster and (other := first.setdefault(result.cluster.lower(), result)) is not result:
-            fact = f"the cluster of {other.path} is called {other.cluster}, too"
-            twice = Problem(
-                fact, str(result.path), "cluster", "give each its own name: it is that of its change folder"
-            )
+            fact = f"the cluster name {other.cluster} is already used by {other.path}"
+            hint = "give each cluster a unique name, because it is also the name of its change folder"
+            twice = Problem(fact, str(result.path), "cluster", hint, code="duplicate-cluster-name")
             results[n] = replace(result, problems=(twice, *result.problems))
     return results
 
 
-def _each(work: Callable[[Result], Result], given: list[Result], jobs: int | None, label: str) -> list[Result]:
+def _each(
+    work: Callable[[Result], Result], given: list[Result], jobs: int | None, label: str, first_status: str = ""
+) -> list[Result]:
     """In their order. The first one alone: it lints the scripts that the others have, too."""
     tried = partial(_tried, work)
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    first = tried(given[0])
+    with status(first_status):
+        first = tried(given[0])
     with closing(_side_by_side(tried, given[1:], jobs or cores)) as others:
         return [first, *_watched(others, len(given) - 1, label)]
 

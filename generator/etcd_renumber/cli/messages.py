@@ -6,23 +6,66 @@ import hashlib
 import json
 import re
 import shlex
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
 from etcd_renumber.change_folder.write import SUMS, Written
+from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.tables.reading import Table
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import NO_WRITES
-from etcd_renumber.model.change import Change, Problem
+from etcd_renumber.model.change import Change, Member, Problem
 from etcd_renumber.model.run import Run
 from etcd_renumber.reports.run_report import verdict
 from etcd_renumber_rehearsal.progress import Progress
 from etcd_renumber_rehearsal.replica import Replica
 
+CONSISTENT = "checksums, scripts and manifests match the plan"
+REHEARSAL_FAILED = "rehearsal-failed"
+
+
+def plan(change: Change) -> str:
+    """Return the plan of one cluster: its addresses, its steps, the effect on quorum and its digest."""
+    mapping = change.cluster.mapping
+    sections = [
+        f"{mapping.cluster}, {mapping.change}, method {mapping.method}: plan {change.digest}",
+        addresses(change),
+        address_command(change),
+        order(change),
+        f"{fault_tolerance(len(mapping.members))}\n{meaning(change)}",
+        units(change),
+        f"digest {change.digest}",
+    ]
+    return "\n\n".join(section for section in sections if section)
+
+
+def addresses(change: Change) -> str:
+    """Return the table of each member's old and new address."""
+    rows = [(m.name, str(m.old), _new_address(m)) for m in change.cluster.mapping.members]
+    return table([("MEMBER", "OLD ADDRESS", "NEW ADDRESS"), *rows])
+
+
+def _new_address(member: Member) -> str:
+    if member.stays:
+        return "unchanged"
+    return f"{member.new} (the host also keeps its old address)" if member.old_stays else str(member.new)
+
+
+def address_command(change: Change) -> str:
+    """Return the command that run.sh uses to change addresses, or "" if the mapping has none."""
+    command = change.cluster.mapping.address_command
+    if not command:
+        return ""
+    return (
+        f"address_command: {_visible(command)}\n"
+        "run.sh runs this command for each address step, and appends: HOST add|remove|replace OLD NEW"
+    )
+
 
 def order(change: Change) -> str:
-    """Every line of the order; what a person does is told apart by having no command."""
+    """Return the numbered steps of the plan."""
     mapping = change.cluster.mapping
     beside = [*(w.name for w in mapping.workers), *(a.name for a in mapping.apiservers or ())]
     width = max(map(len, [*(m.name for m in mapping.members), *beside]))
@@ -35,8 +78,8 @@ def units(change: Change) -> str:
     for name, manifests in change.manifests.items():
         etcd = change.cluster.facts[name].etcd
         if etcd and etcd.unit:
-            paths = ", ".join(m.path for m in manifests if m.path and m.changes) or "no file of it changes"
-            lines.append(f"{name}: etcd is {etcd.unit.name} of systemd, no static pod: {paths}")
+            paths = ", ".join(m.path for m in manifests if m.path and m.changes) or "none"
+            lines.append(f"{name}: etcd runs as the systemd service {etcd.unit.name}; files that change: {paths}")
     return "\n".join(lines)
 
 
@@ -46,25 +89,36 @@ def meaning(change: Change) -> str:
     return text.replace(NO_WRITES, silence(NO_WRITES, change.cluster.election_timeouts))
 
 
-def tolerance_table(size: int) -> str:
-    """Size, majority and failures tolerated of one to nine members, this cluster's row marked."""
-    rows = ["members  majority  failures tolerated"]
-    for n in range(1, max(9, size) + 1):
-        majority, failures = tolerance(n)
-        rows.append(f"{n:>7}  {majority:>8}  {failures:>18}{'  <- this cluster' if n == size else ''}")
-    return "\n".join(rows)
+def fault_tolerance(size: int) -> str:
+    """Return one sentence with the quorum of a cluster of this size and the number of failures that it tolerates."""
+    majority, failures = tolerance(size)
+    return (
+        f"With {_count(size, 'member')}, etcd needs {majority} for quorum and tolerates {_count(failures, 'failure')}."
+    )
 
 
-def hashes(files: dict[str, str]) -> str:
-    """sha256 of each runbook.sh and of run.sh, as `sha256sum` prints it and as RUNBOOK.md has it."""
-    scripts = sorted(name for name in files if name == "run.sh" or name.endswith("/runbook.sh"))
-    return "\n".join(f"{hashlib.sha256(files[name].encode()).hexdigest()}  {name}" for name in scripts)
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def problem_count(problems: Sequence[Problem]) -> str:
+    """Return how many problems of each severity were printed before the plan."""
+    counts = Counter(p.severity for p in problems)
+    found = " and ".join(_count(counts[severity], severity) for severity in sorted(counts, reverse=True))
+    return f"found {found}; see above" if found else "no problems found"
+
+
+def next_render(mappings: Sequence[Path], method: str | None) -> str:
+    """Return the command that renders the plan that was just shown."""
+    words = [str(path.parent if path.name == FILE else path) for path in mappings]
+    return f"next: etcd-renumber render {shlex.join([*words, *(['--method', method] if method else [])])}"
 
 
 def problem(p: Problem) -> str:
-    """`error: FACT`, the place and key below it, then the hint; control characters are made visible."""
+    """Return `error: FACT [code]`, then the place and key, then the hint. Control characters are escaped."""
     where = " ".join(part for part in (p.place, f"({p.key})" if p.key else "") if part)
-    lines = [f"{p.severity}: {p.fact}", f"  at {where}" if where else "", f"  hint: {p.hint}" if p.hint else ""]
+    code = f" [{p.code}]" if p.code else ""
+    lines = [f"{p.severity}: {p.fact}{code}", f"  at {where}" if where else "", f"  hint: {p.hint}" if p.hint else ""]
     return "\n".join(_visible(line) for line in lines if line)
 
 
@@ -85,11 +139,12 @@ def problem_table(problems: Sequence[tuple[str, Problem]]) -> str:
         (
             cluster,
             p.severity,
+            p.code or "-",
             p.fact + f"; at {p.place}" * (p.place not in ("", cluster)) + f"; hint: {p.hint}" * bool(p.hint),
         )
         for cluster, p in ordered
     ]
-    return table([("CLUSTER", "SEVERITY", "PROBLEM"), *rows])
+    return table([("CLUSTER", "SEVERITY", "CODE", "PROBLEM"), *rows])
 
 
 def document(problems: Sequence[Problem], change: Change | None = None) -> str:
@@ -100,12 +155,13 @@ def document(problems: Sequence[Problem], change: Change | None = None) -> str:
 
 def next_steps(folder: Path, is_open: bool = False) -> str:
     """What a user does between `init` and `plan`. `is_open`: the mapping has no member yet."""
-    target, first = shlex.quote(str(folder)), "write the members into it, then " if is_open else ""
+    target, first = shlex.quote(str(folder)), "add the members to the mapping, then run " if is_open else ""
     return "\n".join(
         [
-            f"next: {first}etcd-renumber collect {target}: each host's manifests and a public certificate, over ssh, no key",
+            f"next: {first}etcd-renumber collect {target}",
+            "      (reads each host's manifests and a public certificate over ssh, but no keys)",
             f"then: etcd-renumber plan {target}",
-            f"the cluster is down because its addresses have changed? first: etcd-renumber reconnect {target}",
+            f"if the cluster is down because its addresses have already changed, first run: etcd-renumber reconnect {target}",
         ]
     )
 
@@ -114,7 +170,7 @@ def understood(table: Table) -> str:
     """What was read out of a table, what was passed over, and what should be known about it."""
     width = max((len(r.name) for r in table.rows), default=0)
     rows = [f"  {r.name:<{width}}  {r.old} -> {r.new or 'unknown: write it into mapping.yaml'}" for r in table.rows]
-    skipped = [f"  note: line {number} holds no member: {line[:100]}" for number, line in table.skipped]
+    skipped = [f"  note: line {number} contains no member: {line[:100]}" for number, line in table.skipped]
     return "\n".join([*rows, *skipped, *(f"  note: {note}" for note in table.notes)])
 
 
@@ -129,7 +185,7 @@ def progress(p: Progress) -> str:
     if not p.of:
         return p.what
     number = f"{p.number:>3}/{p.of}" if p.number else f"{'':>{4 + len(str(p.of))}}"
-    exit_ = "" if p.exit in (None, 0) else f"  exit {p.exit}"
+    exit_ = "" if p.exit in (None, 0) else f"  exit status {p.exit}"
     return f"{number}  {p.host:<12} {p.what:<10} {p.seconds:>6.1f} s  {p.acked:>7,} writes{exit_}"
 
 
@@ -142,18 +198,23 @@ def outcome(run: Run) -> str:
 
 def rehearsed(run: Run | None, folder: Path) -> Problem:
     """Whether these files were rehearsed as they are, and how that ended. A failed rehearsal of them is no mere note."""
-    again = f"etcd-renumber rehearse {folder}"
+    again = f"run etcd-renumber rehearse {folder}"
     if run is None:
-        return Problem("not rehearsed", str(folder), hint=again, severity="note")
+        fact = "this change has not been rehearsed"
+        return Problem(fact, str(folder), hint=again, severity="note", code="not-rehearsed")
     if run.folder_sha256 != hashlib.sha256((folder / SUMS).read_bytes()).hexdigest():
-        fact = f"the files have changed since the rehearsal of {run.began}"
-        return Problem(fact, str(folder), hint=again, severity="note")
-    with_ = f" ({' '.join(run.options)})" if run.options else ""
-    what = "with exactly these files"
+        fact = f"the files have changed since the rehearsal at {run.began}"
+        return Problem(fact, str(folder), hint=again, severity="note", code="rehearsal-outdated")
+    what, code = "exactly these files were rehearsed", "rehearsal-passed"
     if run.control_plane and not run.control_plane.own_bytes:
-        what = "with this mapping, rendered again for a real control plane of another version or other flags,"
-    fact = f"rehearsed {what} at {run.began}{with_}: {verdict(run)}"
-    return Problem(fact, str(folder / "rehearsal" / "REPORT.md"), severity="note" if run.passed else "warning")
+        what = "this mapping was rendered again for a lab cluster with another version or other flags, and rehearsed"
+        code = "rehearsal-passed-with-other-files"
+    options = f" ({' '.join(run.options)})" if run.options else ""
+    fact = f"{what} at {run.began}{options}: {verdict(run)}"
+    report = str(folder / "rehearsal" / "REPORT.md")
+    if not run.passed:
+        return Problem(fact, report, severity="warning", code=REHEARSAL_FAILED)
+    return Problem(fact, report, severity="note", code=code)
 
 
 def doors(replica: Replica) -> str:

@@ -20,8 +20,10 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber_rehearsal.progress import Progress
 from etcd_renumber_rehearsal.replica import Replica
 
+LINTING = "running ShellCheck on the scripts (the first run takes a few seconds)"
+ERASE_LINE = "\r\x1b[2K"
 COLOURS = {"error": "bold red", "warning": "yellow", "note": "cyan"}
-AsJson = Annotated[bool, typer.Option("--json", help="One JSON document on stdout, for programs.")]
+AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document on stdout.")]
 
 
 def say(text: str) -> None:
@@ -51,6 +53,19 @@ def refused_as_json(is_wanted: bool) -> Iterator[None]:
         raise typer.Exit(2) from None
 
 
+@contextmanager
+def status(text: str) -> Iterator[None]:
+    """Show a line on stderr while the block runs, and erase it afterwards. Print nothing unless stderr is a terminal."""
+    if not text or not sys.stderr.isatty():
+        yield
+        return
+    typer.echo(text, nl=False, err=True)
+    try:
+        yield
+    finally:
+        typer.echo(ERASE_LINE, nl=False, err=True)
+
+
 def watch() -> Callable[[Progress], None]:
     """One line that is written over while a phase runs, and stays once it has ended; nothing where nobody watches."""
     last = ""
@@ -59,7 +74,7 @@ def watch() -> Callable[[Progress], None]:
         nonlocal last
         text = messages.progress(progress)
         if text != last:
-            typer.echo(f"\r\x1b[2K{text}", nl=progress.exit is not None)
+            typer.echo(f"{ERASE_LINE}{text}", nl=progress.exit is not None)
         last = text
 
     return tell if sys.stdout.isatty() else lambda progress: None
@@ -67,7 +82,7 @@ def watch() -> Callable[[Progress], None]:
 
 def stay(replica: Replica) -> None:
     """The replica runs until the user ends it; its reports are written already."""
-    say(f"{messages.doors(replica)}\nthe replica runs until Enter or Ctrl-C")
+    say(f"{messages.doors(replica)}\nthe test cluster is still running; press Enter or Ctrl-C to remove it")
     try:
         if sys.stdin.isatty():
             sys.stdin.readline()
