@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import tarfile
 import zipfile
 from pathlib import Path
 
@@ -51,6 +52,13 @@ def test_the_wheel_holds_templates_example_and_both_commands(dist: Path) -> None
     )
     assert "etcd_renumber/py.typed" in names
     assert wheel.stat().st_size < 1_000_000
+
+
+def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
+    (archive,) = dist.glob("*.tar.gz")
+    with tarfile.open(archive) as file:
+        names = {name.partition("/")[2] for name in file.getnames()}
+    assert {"CONTRIBUTING.md", *(f"docs/{path.name}" for path in (ROOT / "docs").glob("*.md"))} <= names
 
 
 def test_built_again_by_somebody_else_it_has_the_same_bytes(dist: Path, tmp_path: Path) -> None:
