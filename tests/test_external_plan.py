@@ -88,9 +88,7 @@ def test_review_sees_another_address_in_a_manifest_of_theirs(tmp_path: Path) -> 
     made = external(tmp_path)
     file = made.folder / "apiservers/master2/kube-apiserver.widened.yaml"
     file.write_text(file.read_text().replace(NEWS[1], "https://192.168.110.99:2379"))
-    facts = [p.fact for p in review(made.folder)]
-    assert "--etcd-servers names other addresses" in facts
-    assert "its sha256 differs from widened_sha256 in change.json" in facts
+    assert {"unplanned-etcd-servers", "apiserver-checksum-mismatch"} <= {p.code for p in review(made.folder)}
 
 
 def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:

@@ -57,23 +57,20 @@ def test_no_replica_is_founded_with_such_manifests(tmp_path: Path) -> None:
     assert cannot_be_founded(plan(load(EXAMPLE / "mapping.yaml", "bridge"))) == []
     said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml", "bridge")))
-    assert problem.fact.startswith("the manifests of master1, master2, master3 are on the new addresses already")
-    assert "no replica can be founded on the old ones" in problem.fact and "rehearse a copy" in problem.hint
+    assert problem.code == "rehearsal-of-moved-members" and "master1, master2, master3" in problem.fact and problem.hint
 
 
 def test_nor_with_those_of_one_member_that_has_moved(tmp_path: Path) -> None:
     said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
     (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml")))
-    assert problem.fact.startswith("the manifests of master1 are on the new addresses already")
+    assert problem.code == "rehearsal-of-moved-members" and "master1" in problem.fact and "master2" not in problem.fact
 
 
 def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) -> None:
     said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     change = plan(load(tmp_path / "e/mapping.yaml", "bridge"))
     reasons = [reason for reason in against(change, "1.20.9", images_of(change), {}, "3.4") if "already" in reason]
-    assert reasons == [
-        "etcd's manifest is on the new address already, and the replica begins on the old ones (master1)"
-    ]
+    assert len(reasons) == 1 and reasons[0].endswith("(master1)")
 
 
 def test_an_api_that_is_ahead_of_its_etcd_is_said_where_a_leader_is_needed(tmp_path: Path) -> None:

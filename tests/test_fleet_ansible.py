@@ -59,7 +59,7 @@ def test_the_waves_stop_at_the_cluster_that_fails_and_go_on_from_there(tmp_path:
             said = run("env", "ANSIBLE_STRATEGY=free", *PLAY, "fleet/clusters.yml", "-e", '{"waves": [1]}', expect=2)
             assert "line 14, master2: exit 7" in said
             assert is_on(a, "new") and is_untouched(c)
-            assert "1 stopped; 1 not begun; 1 done" in run("etcd-renumber", "report", "fleet", expect=1)
+            assert "1 stopped; 1 not started; 1 done" in run("etcd-renumber", "report", "fleet", expect=1)
             page = (tmp_path / "fleet/REPORT.html").read_text()
             assert "line 14, master2: exit 7" in page and "9 of 15" in page
 

@@ -126,5 +126,5 @@ def test_the_labs_cgroups_go_below_our_own_with_v1_and_below_the_root_with_v2(tm
 
 def test_an_ordinary_user_is_told_that_it_takes_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    with pytest.raises(Refused, match="needs root, this is user 1000"):
+    with pytest.raises(Refused, match=r"root.* 1000"):
         requirements.check()

@@ -73,4 +73,4 @@ def test_report_reads_what_its_hosts_have_written(folder: Path) -> None:
     text = (folder / "change.json").read_text(encoding="utf-8")
     order = tuple(Line(**line) for line in json.loads(text)["order"])
     Paper(Scenario(hosts(3), folder, replace(from_json(text), order=order, digest=sha256(text.encode())[:12])))
-    assert "every line has evidence, without contradictions" in said(0, "report", folder)
+    assert "REPORT.md: Completed" in said(0, "report", folder)

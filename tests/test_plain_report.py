@@ -14,7 +14,7 @@ from etcd_renumber.methods.commands import of
 from tests.paper import NAMES, START, Paper, add, report, serious, stamp
 from tests.scenario import hosts, scenario
 
-EXACTLY = "On the hosts exactly the commands of RUNBOOK.md were carried out."
+EXACTLY = "The hosts ran exactly the commands that RUNBOOK.md lists."
 ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
 KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "HERE": "/root/CHG-1", "PID": "479 490", "ID": "8e9e05c5"}
 

@@ -204,6 +204,4 @@ def test_a_rehearsal_runs_the_unit_of_the_facts(name: str, tmp_path: Path) -> No
     made = rendered(tmp_path, masters, {"master1": given}, ca_pem(), certificates="narrow")
     run, _ = rehearse(made.folder, "--etcd", "3.4")
     assert [d.what for d in run.lines][-1] == "narrow"
-    assert (
-        "that know only kubelet.service and the unit of etcd" in (made.folder / "rehearsal" / "REPORT.md").read_text()
-    )
+    assert "kubelet.service and the etcd service" in (made.folder / "rehearsal" / "REPORT.md").read_text()

@@ -62,7 +62,7 @@ def test_a_path_or_a_name_in_a_unit_stays_and_is_said(shape: str, old: str, own:
 def test_plan_says_which_hosts_have_a_unit(tmp_path: Path) -> None:
     rendered(tmp_path, MASTERS, {h.name: facts(SHAPES["Debian"], h, MASTERS) for h in MASTERS})
     said = CliRunner().invoke(app, ["plan", str(tmp_path / "mapping.yaml")]).output
-    assert "master2: etcd is etcd.service of systemd, no static pod: /etc/default/etcd\n" in said
+    assert "master2: etcd runs as the systemd service etcd.service; files that change: /etc/default/etcd\n" in said
 
 
 def test_a_cluster_of_pods_and_units_renders(tmp_path: Path) -> None:

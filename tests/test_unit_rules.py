@@ -111,9 +111,5 @@ def test_a_real_control_plane_cannot_run_a_unit(tmp_path: Path) -> None:
         made = rendered(folder, MASTERS, {h.name: facts(SHAPES[name], h, MASTERS) for h in MASTERS})
         with pytest.raises(Refused) as refused:
             refuse_what_cannot_be(made.change)
-        said = [
-            p
-            for p in refused.value.problems
-            if "not supported yet: --control-plane with an etcd that systemd" in p.fact
-        ]
+        said = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]
         assert len(said) == 3 and said[0].hint == "rehearse without --control-plane"
