@@ -72,8 +72,8 @@ def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: Cluster, tm
         while killed:
             after += 1
             three.must(["bash", SCRIPT, "off"])
-            cut = three.read_text(SCRIPT).replace("run() {", f"run() {{ ((++ran <= {after})) || kill -9 $$;", 1)
-            three.write_text("/root/cut.sh", cut.replace("\nhost=''", "\nran=0 host=''", 1))
+            kill = f"ran=0\nprint_command() {{ ((++ran <= {after})) || kill -9 $$;"
+            three.write_text("/root/cut.sh", three.read_text(SCRIPT).replace("print_command() {", kill, 1))
             killed = three.run(["bash", "/root/cut.sh", "on"]).exit == 137
             three.must(["bash", SCRIPT, "on"])
             cluster.wait_healthy(60)

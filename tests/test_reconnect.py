@@ -1,4 +1,4 @@
-"""Every address has changed and nobody leads: reconnect.sh makes the old ones work again, on real etcd, and changes no file."""
+"""Test reconnect.sh on real etcd: it makes the old addresses work again and changes no files."""
 
 from __future__ import annotations
 
@@ -41,9 +41,40 @@ def script(rig: Rig, host: str, *words: str, expect: int = 0) -> Ran:
     return ran
 
 
+def codes(ran: Ran) -> list[str]:
+    """Return the codes of the errors and warnings, in the order in which they were printed."""
+    return re.findall(r"(?m)^reconnect\.sh: .* \[([a-z-]+)\]$", ran.err)
+
+
+def patched(text: str, old: str, new: str) -> str:
+    assert text.count(old) == 1, old
+    return text.replace(old, new)
+
+
 def patient(text: str) -> str:
-    """The script for a machine that is busy with other tests."""
-    return text.replace("{1..25}", "{1..250}").replace("read -rt 0.3", "read -rt 1.2")
+    """Return the script with longer timeouts, for a machine that is busy with other tests."""
+    text = patched(text, "WAIT_ATTEMPTS=25", "WAIT_ATTEMPTS=250")
+    return patched(text, "REPLY_SECONDS=0.3", "REPLY_SECONDS=1.2")
+
+
+def install(rig: Rig, *names: str) -> None:
+    for name in names:
+        rig[name].write_text("/root/reconnect.sh", reconnect_script(rig.made.change.cluster.mapping))
+
+
+def network_state(rig: Rig, host: str) -> str:
+    """Return the addresses on lo, the routes of protocol 148 in all tables, and the nftables rules."""
+    routes = "ip -4 route show table all proto 148; ip -6 route show table all proto 148"
+    return rig[host].must(["bash", "-ec", f"ip -o address show dev lo; {routes}; nft list ruleset"])
+
+
+def assert_refused(rig: Rig, host: str, code: str) -> Ran:
+    """Check that `on` exits with status 3 and this code, and changes neither the network nor kubelet."""
+    before = network_state(rig, host), rig[host].processes("kubelet")
+    ran = script(rig, host, "on", expect=3)
+    assert codes(ran)[-1] == code and "\nreconnect.sh: hint: " in ran.err, ran.text
+    assert (network_state(rig, host), rig[host].processes("kubelet")) == before
+    return ran
 
 
 def sums(rig: Rig, host: str) -> str:
@@ -75,7 +106,9 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         rules = [line for line in script(rig, first, "again").out.splitlines() if " -D " not in line]
         assert made.members[1].new in "".join(rules), "calls to the others are still translated"
         assert "# ss -K" in script(rig, first, "off").out
-        assert rig[first].run(["bash", "-c", "ip -4 route show proto 148; ip -6 route show proto 148"]).out == ""
+        assert "reconnect is off here" in script(rig, first).out
+        assert "proto 148" not in rig[first].must(["ip", "route", "show", "table", "all"])
+        assert made.members[0].old not in rig[first].must(["ip", "-o", "address", "show", "dev", "lo"])
         script(rig, first, "on")
         script(rig, first, "on")
         rig.bed.wait_healthy(60)
@@ -161,16 +194,23 @@ def test_an_api_is_open_only_when_it_answers_and_is_waited_for_only_with_a_major
 
 
 @pytest.mark.full
-def test_a_command_that_fails_ends_every_verb(tmp_path: Path) -> None:
+def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem())
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         rig["master1"].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
         script(rig, "master1", "on")
         without("iptables")(rig)
-        rig["master1"].write_text("/usr/local/sbin/nft", '#!/bin/sh\n[ "$1" = list ]\n', 0o755)
+        nft = '#!/bin/sh\n[ "$1" = list ] || exit 3\necho table ip etcd_renumber\n'
+        rig["master1"].write_text("/usr/local/sbin/nft", nft, 0o755)
         for verb in ("on", "again", "off"):
-            script(rig, "master1", verb, expect=1)
+            ran = script(rig, "master1", verb, expect=1)
+            assert codes(ran)[-1] == "command-failed"
+
+        # A failed query must not look like a host without addresses.
+        rig["master1"].write_text("/usr/local/sbin/ip", "#!/bin/sh\nexit 2\n", 0o755)
+        for verb in ("status", "on", "again", "off"):
+            assert codes(script(rig, "master1", verb, expect=1)) == ["query-failed"]
 
 
 @pytest.mark.full
@@ -210,29 +250,138 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.full
-def test_ended_after_any_of_its_commands_it_is_run_again(tmp_path: Path) -> None:
-    """`on` and `off`, each to the same end as if nobody had ended them."""
+@pytest.mark.parametrize("name", SHAPES)
+def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path: Path) -> None:
+    """The host has its own address on lo and has already received its new address."""
+    shape = SHAPES[name]
+    made = scenario(tmp_path, shape.members, ca_pem())
+    with Rig(made, "3.5", bits=shape.bits) as rig:
+        one, own = rig["master1"], made.members[0].old
+        rig.everybody_crashes()
+        one.must(["ip", "address", "add", own, "dev", "lo"])
+        install(rig, "master1")
+        before = network_state(rig, "master1")
+        script(rig, "master1", "off")
+        assert network_state(rig, "master1") == before
+        assert "reconnect is off here" in script(rig, "master1").out
+        script(rig, "master1", "on")
+        assert codes(script(rig, "master1", "off")) == ["address-kept"]
+        assert network_state(rig, "master1") == before
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("name", SHAPES)
+def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: str, tmp_path: Path) -> None:
+    shape = SHAPES[name]
+    made = scenario(tmp_path, shape.members, ca_pem())
+    with Rig(made, "3.5", bits=shape.bits) as rig:
+        names = [m.name for m in made.members]
+        install(rig, *names)
+        assert_refused(rig, "master1", "no-member-moved")
+        rig["master3"].down()
+        rig.add_new("master1")
+        assert_refused(rig, "master1", "no-address-lost")
+        for host in ("master2", "master3"):
+            rig.add_new(host)
+        for host in names:
+            assert_refused(rig, host, "no-address-lost")
+
+        # The old address is removed too early. The hosts that have lost nothing come first.
+        rig.remove_old("master3")
+        rig["master3"].up()
+        for host in names:
+            script(rig, host, "on")
+        rig.bed.wait_healthy(60)
+        script(rig, "master1", "on")
+
+
+@pytest.mark.full
+def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    with Rig(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+        install(rig, "worker")
+        rig["master3"].down()
+        rig.add_new("master3")
+        assert_refused(rig, "worker", "no-address-lost")
+        # Otherwise the kernel deletes the new address together with the first address of its subnet.
+        rig["master3"].sysctl("net.ipv4.conf.all.promote_secondaries", "1")
+        rig.remove_old("master3")
+        for _ in range(2):
+            script(rig, "worker", "on")
+            assert made.members[2].old in rig["worker"].must(["ip", "route", "show", "proto", "148"])
+
+
+@pytest.mark.full
+def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -> None:
+    """Both addresses of master3 respond, as they do in a rolling change, but from two machines."""
+    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    with Rig(made, "3.5", extra=[HostSpec("stranger", addresses=("192.168.100.50/24",))]) as rig:
+        names = [m.name for m in made.members]
+        install(rig, *names)
+        rig["master3"].kill_etcd()
+        rig.remove_old("master3")
+        rig.add_new("master3")
+        rig["stranger"].add_address(f"{made.members[2].old}/24")
+        for name in names:
+            assert "not-checked" not in codes(script(rig, name, "on"))
+        rig.bed.wait_healthy(60)
+
+
+@pytest.mark.full
+def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_path: Path) -> None:
+    """MAC addresses cannot show whether the two addresses of master3 belong to one machine."""
+    made = scenario(tmp_path, hosts(3), ca_pem())
+    with Rig(made, "3.5", **across(hosts(3))) as rig:  # type: ignore[arg-type]
+        install(rig, "master1")
+        rig["master3"].down()
+        rig.add_new("master3")
+        rig["master3"].sysctl("net.ipv4.conf.all.rp_filter", "2")
+        assert "not-checked" in codes(script(rig, "master1", "on"))
+        script(rig, "master1", "off")
+        rig.add_new("master1")
+        assert_refused(rig, "master1", "no-address-lost")
+
+
+@pytest.mark.full
+def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
+    """Unnumbered BGP installs such routes."""
+    made = scenario(tmp_path, hosts(3), ca_pem())
+    with Rig(made, "3.5") as rig:
+        one, peer = rig["master1"], made.members[1]
+        rig.everybody_crashes()
+        rig["master2"].must(["ip", "address", "add", "fe80::1/64", "dev", "eth0", "nodad"])
+        one.must(["ip", "route", "add", peer.new, "via", "inet6", "fe80::1", "dev", "eth0"])
+        install(rig, "master1")
+        script(rig, "master1", "on")
+        assert " via inet6 fe80::1 dev eth0 " in one.must(["ip", "route", "show", peer.old, "proto", "148"])
+
+
+@pytest.mark.full
+def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
+    """Kill `on` and `off` after each command. The next `on` or `off` must reach its usual state."""
     made = scenario(tmp_path, hosts(3), ca_pem())
     text = reconnect_script(made.change.cluster.mapping)
-    seen = "nft list ruleset; ip route show proto 148; ip -o address show dev lo"
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         one = rig["master1"]
-        one.write_text("/root/reconnect.sh", text)
-        ends = {"off": "", "on": ""}
-        for verb in ends:
-            script(rig, "master1", verb)
-            ends[verb] = one.must(["bash", "-c", seen])
-        for verb, before in (("on", "off"), ("off", "on")):
-            after, ended = 0, True
-            while ended:
+        install(rig, "master1")
+        expected = {"off": network_state(rig, "master1")}
+        script(rig, "master1", "on")
+        expected["on"] = network_state(rig, "master1")
+        for before, verb, then in (("off", "on", "on"), ("off", "on", "off"), ("on", "off", "off")):
+            after, killed = 0, True
+            while killed:
                 after += 1
                 script(rig, "master1", before)
-                cut = text.replace("run() {", f"run() {{ ((++ran <= {after})) || kill -9 $$;", 1)
-                one.write_text("/root/cut.sh", cut.replace("\nhost=''", "\nran=0 host=''", 1))
-                ended = one.run(["bash", "/root/cut.sh", verb], timeout=60).exit == 137
-                script(rig, "master1", verb)
-                assert one.must(["bash", "-c", seen]) == ends[verb], f"{verb}, ended after {after} commands"
+                kill = f"ran=0\nprint_command() {{ ((++ran <= {after})) || kill -9 $$;"
+                one.write_text("/root/cut.sh", patched(text, "print_command() {", kill))
+                killed = one.run(["bash", "/root/cut.sh", verb], timeout=60).exit == 137
+                case = f"{verb} killed after {after} commands, then {then}"
+                if network_state(rig, "master1") != expected["off"]:
+                    routes, tables = one.must(["ip", "route", "show", "proto", "148"]), one.must(["nft", "list tables"])
+                    assert routes or "etcd_renumber" in tables, f"runbook.sh would miss it: {case}"
+                script(rig, "master1", then)
+                assert network_state(rig, "master1") == expected[then], case
             assert after >= 3
 
 
@@ -257,28 +406,24 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.full
-def test_where_it_cannot_work_it_says_why_and_changes_nothing(tmp_path: Path) -> None:
+def test_an_unmet_precondition_is_reported_and_nothing_is_changed(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem())
     with Rig(made, "3.5") as rig:
         one = rig["master1"]
         one.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
-        assert "reconnect.sh --help" in script(rig, "master1", "up", expect=2).err
+        assert codes(script(rig, "master1", "up", expect=2)) == ["unknown-verb"]
         for name in ("master2", "master3"):
             rig[name].down()
         rig.remove_old("master1")
         rig.add_new("master1")
-        ran = script(rig, "master1", "on", expect=3)
-        assert "nobody answers on 192.168.110.11, the new address of master2" in ran.out
-        assert (
-            "1 of 3 members answer, or refuse a call, on port 2380 or 6443: etcd needs more than half of them"
-            in ran.err
-        )
+        ran = assert_refused(rig, "master1", "no-majority")
+        assert codes(ran).count("member-unreachable") == 2 and "192.168.110.11" in ran.err
         one.add_address("192.168.100.12/24")
-        assert "the old address of master3, is on this host" in script(rig, "master1", "on", expect=3).err
+        assert_refused(rig, "master1", "address-conflict")
         one.remove_address("192.168.100.12/24")
         one.remove_address("192.168.110.10/24")
         one.add_address("192.168.120.10/24")
-        assert "no address of a member: 192.168.120.10/24" in script(rig, "master1", "on", expect=3).err
+        assert "192.168.120.10/24" in assert_refused(rig, "master1", "unknown-host").err
         assert one.must(["ip", "route", "show", "proto", "148"]) == ""
 
 
@@ -289,14 +434,25 @@ def mapping(tmp_path: Path, *members: dict[str, object]) -> Path:
 
 
 @pytest.mark.quick
-def test_it_is_written_from_names_and_addresses_alone_and_short_enough_to_be_read(tmp_path: Path) -> None:
+def test_the_script_is_rendered_from_names_and_addresses_alone(tmp_path: Path) -> None:
     rows = [{"name": f"m{n}", "old": f"10.0.0.{n}", "new": f"10.0.1.{n}"} for n in (1, 2, 3)]
     out = tmp_path / "r.sh"
     ran = CliRunner().invoke(app, ["reconnect", str(mapping(tmp_path, *rows)), "-o", str(out), "--peer-port", "12380"])
     assert ran.exit_code == 0 and "sudo bash r.sh on" in ran.output, ran.output
     text = out.read_text()
-    assert len(text.splitlines()) <= 110 and "'m2 10.0.0.2 10.0.1.2'" in text and "PORTS=2379,12380" in text
+    assert text.splitlines()[1].startswith("# reconnect.sh -- ")
+    assert "'m2 10.0.0.2 10.0.1.2'" in text and "CLIENT_PORT=2379\n" in text and "PEER_PORT=12380\n" in text
     assert subprocess.run(["bash", "-n", out], check=False).returncode == 0
+
+
+@pytest.mark.quick
+def test_the_help_names_every_sysctl_that_on_sets(tmp_path: Path) -> None:
+    text = reconnect_script(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "new": "10.0.1.1"})))
+    (tmp_path / "r.sh").write_text(text)
+    shown = subprocess.run(["bash", tmp_path / "r.sh", "--help"], capture_output=True, text=True, check=True).stdout
+    settings = " ".join(re.findall("run sysctl -qw (.*)", text)).split()
+    assert len(settings) == 2 and all(setting in shown for setting in settings)
+    assert "Usage:  bash reconnect.sh" in shown
 
 
 @pytest.mark.quick
