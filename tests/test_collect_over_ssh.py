@@ -93,10 +93,8 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
         rig["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")
         said = at_desk(rig["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1)
         assert "facts/master1: 6 files" in said, "on its new address, by the host key of its old one"
-        assert (
-            re.search("facts of master2: .*(sudo|reported)", said)
-            and "x.yml holds a key, a token or a kubeconfig" in said
-        )
+        assert re.search("facts of master2: .*(sudo|reported)", said)
+        assert re.search(r"x\.yml .*\[secret-found\]", said)
 
 
 @pytest.mark.real
