@@ -6,7 +6,7 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
+from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber_rehearsal.kubeadm import configs
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from tests.real import Real

@@ -157,7 +157,7 @@ class Rig(Replica):
                 host = line.host
                 ran = self.apply(host, line.phase, *self.options_of(line.phase, host))
                 assert commands(ran) == [], ran.text
-                assert f"apply {line.phase} on {host}: done, 0 commands carried out" in ran.text
+                assert f"apply {line.phase} on {host}: done, 0 commands run" in ran.text
                 self.verify(host, line.phase)
 
     def person(self, host: str, action: str) -> None:

@@ -1,12 +1,11 @@
-# run_lines.bash -- for BASH_ENV: notes in the file RUN_LINES which lines of a script have carried a command out, without a change
-# of its bytes. `run` prints each command with printf before it does it; this printf looks who asked.
+# For BASH_ENV: appends to the file RUN_LINES the place of each line that has run a command.
+# `execute` prints each command through `note`, so this printf can look up its callers.
 if [[ -n ${RUN_LINES-} ]]; then
   printf() {
-    if [[ ${FUNCNAME[2]-} == say_command && ${2-} == '# '* ]]; then
-      builtin printf '%s\n' "${BASH_LINENO[3]}" >>"$RUN_LINES"
-    elif [[ ${FUNCNAME[1]-}:${FUNCNAME[2]-} == note:run && ${2-} == '# '* ]]; then # the short runbook
-      builtin printf '%s\n' "${BASH_LINENO[2]}" >>"$RUN_LINES"
+    if [[ ${FUNCNAME[2]-}:${FUNCNAME[3]-} == note:execute && ${2-} == '    # '* ]]; then
+      builtin printf '%s:%s\n' "${BASH_SOURCE[5]##*/}" "${BASH_LINENO[4]}" >>"$RUN_LINES"
     fi
+    # shellcheck disable=SC2059 # The caller gives the format.
     builtin printf "$@"
   }
 fi

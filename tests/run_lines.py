@@ -12,42 +12,40 @@ from tests.pki import TEMPLATES
 
 LISTENER, THERE, NOTES = Path(__file__).with_name("run_lines.bash"), "/run/run_lines.bash", "/run/run_lines"
 ON_A_HOST = {"BASH_ENV": THERE, "RUN_LINES": NOTES}
-COMMAND = re.compile(r"\b(run|draft) [^;]")
+COMMAND = re.compile(r"run(_to_file|_and_ignore_failure)? ")
 seen: set[str] = set()  # of this process: lines of bash, as they stand in the parts
 
 
-def bash(folder: Path, script: str, *words: str | Path, seconds: float) -> subprocess.CompletedProcess[str]:
-    """`bash WORDS`, which carries out this script outside of any host; `folder` is for the notes."""
+def bash(folder: Path, *words: str | Path, seconds: float) -> subprocess.CompletedProcess[str]:
+    """Run `bash WORDS` outside of any host. `folder` is for the notes."""
     notes = folder / "run_lines"
-    notes.unlink(missing_ok=True)  # of another script
     env = os.environ | {"BASH_ENV": str(LISTENER), "RUN_LINES": str(notes)}
     done = subprocess.run(
         ["bash", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds, env=env
     )
-    note(script, notes)
+    note(notes)
     return done
 
 
 def listen(replica: Replica) -> None:
-    """Every host gets the listener. The hosts must be up."""
+    """Copy the listener to every host. The hosts must be up."""
     for name in [*(m.name for m in replica.roster), *replica.workers]:
         replica[name].write_text(THERE, LISTENER.read_text())
 
 
 def collect(replica: Replica) -> None:
-    """What the hosts have noted, before they go."""
-    for member in replica.roster:
-        note((replica.folder / "hosts" / member.name / "runbook.sh").read_text(), replica[member.name].path(NOTES))
-    for name in replica.workers:
-        script = replica.folder / replica.change.script(name).name / "runbook.sh"
-        note(script.read_text(), replica[name].path(NOTES))
+    """Read the notes of every host, before the hosts are removed."""
+    for name in [*(m.name for m in replica.roster), *replica.workers]:
+        note(replica[name].path(NOTES))
 
 
-def note(script: str, notes: Path) -> None:
-    """What this script has noted."""
-    if notes.exists():
-        lines = joined(script)
-        seen.update(lines[number] for number in set(map(int, notes.read_text().split())) if number in lines)
+def note(notes: Path) -> None:
+    if not notes.exists():
+        return
+    for place in set(notes.read_text().split()):
+        name, _, number = place.partition(":")
+        if (file := TEMPLATES / "lib" / name).is_file():
+            seen.add(joined(file.read_text())[int(number)])
 
 
 def joined(text: str) -> dict[int, str]:
@@ -64,9 +62,9 @@ def joined(text: str) -> dict[int, str]:
 
 
 def wanted() -> set[str]:
-    """Every line that gives a command to `run`, or to a function that does."""
-    lines = (line.strip() for part in sorted(TEMPLATES.glob("plain/*.sh")) for line in part.read_text().splitlines())
-    return {line for line in lines if COMMAND.search(line.partition(" # ")[0]) and not re.match(r"#|run\(\)", line)}
+    """Return every line of the library that runs a command."""
+    lines = (line for file in TEMPLATES.glob("lib/*.sh") for line in joined(file.read_text()).values())
+    return {line for line in lines if COMMAND.match(line)}
 
 
 def write(folder: Path, *, append: bool) -> str:

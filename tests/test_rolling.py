@@ -34,7 +34,7 @@ def test_three_masters_get_new_addresses_and_no_write_is_lost(tmp_path: Path, ve
         assert rig.old_connections() == []
         print(f"{version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
         seen = rig.status("master1")
-        assert "    Packet filters, network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in seen
-        assert "next: nothing is left to do on this host" in seen
+        assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in seen
+        assert "Nothing is left to do on master1." in seen
         if version == "3.6":  # in every run of the tests on one host: test_shapes.py
             rig.everything_again_changes_nothing()

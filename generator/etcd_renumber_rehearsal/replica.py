@@ -63,7 +63,7 @@ class Replica:
         for member in self.roster:
             self.bed[member.name].copy_in(self.folder / "hosts" / member.name, FOLDER)
         for name in self.workers:
-            self.bed[name].copy_in(self.folder / self.change.script(name).name, FOLDER)
+            self.bed[name].copy_in(self.folder / self.change.folder_of(name), FOLDER)
 
     def __getitem__(self, name: str) -> Host:
         return self.bed[name]
@@ -104,9 +104,15 @@ class Replica:
         return ("apply", phase, *self.options_of(phase, host))
 
     def options_of(self, phase: str, host: str) -> tuple[str, ...]:
-        """What the phase must be told there."""
-        options = {p.name: p.options for p in self.change.method.phases}.get(phase, "")  # a worker's has none
-        return (self.bring_the_best(),) if "SHA256" in options else ()
+        """Do what the operator does before this phase, and return the phase's arguments."""
+        declared = self.change.phase_named(host, phase)
+        if declared and declared.manual:
+            self.do_manual_step(host, phase)
+            return ("--confirm",)
+        return (self.bring_the_best(),) if declared and "SHA256" in declared.arguments else ()
+
+    def do_manual_step(self, host: str, phase: str) -> None:
+        """Do the work that a manual phase checks. Without Kubernetes there is none."""
 
     def heard(self, host: str, phase: str, ran: Ran) -> None:
         """Keep what the next lines need. Raises RuntimeError where a phase that ended well did not say it."""
@@ -120,9 +126,8 @@ class Replica:
 
     @property
     def kept(self) -> str:
-        """STATE of RUNBOOK.md, the same on each host."""
-        mapping = self.change.cluster.mapping
-        return f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{self.change.digest}"
+        """The state directory, which is the same on each host."""
+        return self.change.state_directory
 
     def let_etcd_run(self) -> None:
         """What `preflight` asks for where its address is gone: it completes its data from its log."""

@@ -141,7 +141,7 @@ class Stage:
                 self.faults.append(f"{self._where(line, host)}: {error}")
                 row = replace(row, exit=1, said=tuple(ran.text.splitlines()[-LAST_LINES:]))
         row = replace(row, term=self._term(host))
-        if line.phase not in READS_ONLY:
+        if line.phase not in READS_ONLY and not line.manual:
             self.statuses.ask(f"after {self._where(line, host)}")
         self.done.append(row)
         self.tell(self._progress(line, host, row.seconds, row.exit))

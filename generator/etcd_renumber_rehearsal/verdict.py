@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
 from etcd_renumber.model.addresses import url
 from etcd_renumber.model.change import Change, Member
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.model.run import Seat
+from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber_rehearsal.replica import Replica
 from etcd_renumber_rehearsal.testbed.load_client import Writer
 

@@ -1,110 +1,1029 @@
 #!/usr/bin/env bash
-# reconnect.sh -- the hosts of cluster three-masters answer on their old addresses again, over the new ones
-# For a cluster that stopped when its hosts got other addresses. Carry it out on one after another, workers too; the file is the same.
-# It changes no file: it adds an address, routes and NAT, restarts kubelet and an API without its etcd, and starts an enabled unit of etcd, k3s, rke2 or k0s. After a reboot run it again.
-# Usage:  bash reconnect.sh [status | on | off]     status only reads. runbook.sh calls `again`, which renews the NAT
-# Exit:   0 done. 1 a command failed. 2 usage. 3 it cannot work here, and nothing was changed.
+# reconnect.sh -- restores the old IP addresses of cluster three-masters
+#
+# Use this script if the cluster is down because the IP addresses of its hosts have changed. Run
+# it on every host, including workers, one host at a time. The file is the same for all hosts.
+#
+# The script changes no files, so run it again after a reboot. "on" makes these changes:
+#   - It adds routes and NAT rules that redirect each old address to the new one.
+#   - If this host has lost its old address, it adds that address to lo. For IPv4 it also sets
+#     the sysctls net.ipv4.conf.all.arp_ignore=1 and net.ipv4.conf.all.arp_announce=2.
+#     "off" does not restore these two sysctls. They keep their values until the next reboot.
+#   - It kills kube-apiserver if this host has moved and its etcd is not running.
+#   - It restarts kubelet.
+#   - It starts the services etcd, k3s, rke2-server and k0scontroller if they are enabled.
+#
+# Usage:  bash reconnect.sh [status]   Check the old addresses. Changes nothing.
+#         bash reconnect.sh on         Make the old addresses work.
+#         bash reconnect.sh off        Remove the address, NAT rules and routes that "on" added.
+#         bash reconnect.sh again      Rewrite the NAT rules. Only runbook.sh uses this.
+#
+# Exit status:
+#   0  Success.
+#   1  A command failed.
+#   2  Usage error.
+#   3  A precondition is not met. Nothing was changed.
 set -o errexit -o nounset -o pipefail
-export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+export LC_ALL=C
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
-# --- values: 'NAME OLD NEW' of each member of etcd; OLD twice where it has not moved ---
-readonly FAMILY=4 BITS=32 IP=ip PORTS=2379,2380 API_PORT=6443 MARK=etcd_renumber ROUTES=148
+# --- values: 'NAME OLD NEW' for each etcd member; repeat OLD if the member has not moved ---
 readonly -a MEMBERS=(
   'master1 192.168.100.10 192.168.110.10'
   'master2 192.168.100.11 192.168.110.11'
   'master3 192.168.100.12 192.168.110.12'
 )
+readonly FAMILY=4
+readonly PREFIX_LENGTH=32
+readonly NFT_FAMILY=ip
+readonly IPTABLES=iptables
+readonly CLIENT_PORT=2379
+readonly PEER_PORT=2380
+readonly API_PORT=6443
 # --- end values ---
-host='' old='' new='' moved='' # the member on this host, none on a worker; OLD NEW of each other one that has left its old address
+
+# runbook.sh detects that reconnect is on by these two values. The first is the name of the
+# nftables table and the comment on the iptables rules. The second is set on every added route.
+readonly NAT_NAME=etcd_renumber
+readonly ROUTE_PROTOCOL=148
+
+# Arguments that many functions share:
+#   OLD, NEW  The addresses of this host. They are equal if the host has not moved, and both are
+#             empty on a worker.
+#   MOVES     One word FROM=TO for each other member whose old address must be redirected.
+#
+# errexit is off inside conditions and command substitutions, so queries end with "|| exit".
 
 main() {
-  local entry name from to unit pid way=() there=0 running=0
-  [[ ${1-} != @(-h|--help|help) ]] || exec sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
-  [[ $EUID == 0 ]] || stop 2 "not root: sudo bash reconnect.sh ${1-}"
-  find_this_host
-  case ${1-status} in
-    on) switch_on ;;
-    again) find_routes && put_rules ;; # runbook.sh asks for it where etcd here changes its address: kubelet is stopped then
-    off) find_routes && switch_off ;;
-    status) printf 'reconnect is %s here\n' "$([[ -n $(ip "-$FAMILY" route show proto "$ROUTES")$(own_on_lo) ]] && echo on || echo off)" ;;
-    *) stop 2 "not understood: $*: bash reconnect.sh --help" ;;
+  local verb=${1-status}
+  local member name old new moves
+
+  case $verb in
+    status | on | off | again) ;;
+    -h | --help | help)
+      print_help
+      return
+      ;;
+    *)
+      fail 2 unknown-verb "Unknown verb: $verb" 'Run: bash reconnect.sh --help'
+      ;;
   esac
-  [[ ${1-} == @(again|off) ]] || for entry in "${MEMBERS[@]}"; do say_what_answers <<<"$entry" & done | sort
+  if [[ $EUID != 0 ]]; then
+    fail 2 not-root 'This script must run as root.' "Run: sudo bash reconnect.sh $verb"
+  fi
+
+  member=$(find_local_member)
+  if [[ -z $member ]]; then
+    require_worker
+  fi
+  read -r name old new <<<"$member"
+
+  case $verb in
+    status)
+      print_status "$old"
+      print_port_states
+      ;;
+    on)
+      switch_on "$name" "$old" "$new"
+      print_port_states
+      ;;
+    off)
+      switch_off "$old" "$new"
+      ;;
+    again)
+      moves=$(routed_moves)
+      add_nat_rules "$old" "$new" "$moves"
+      ;;
+  esac
 }
-say_what_answers() { read -r name from _ && printf '  %s on %s: etcd %s, API %s\n' "$name" "$from" "$(knock "$from" "${PORTS##*,}")" "$(knock "$from" "$API_PORT")"; }
-stop() { printf 'reconnect.sh: %s\n' "$2" >&2 && exit "$1"; }
-run() { printf '# %s\n' "$*" && "$@"; }
-has() { [[ -n $(ip -o address show to "$1") ]]; }
-pids_of() { pgrep -x --ns 1 --nslist net "$1"; } # none of a container with a network of its own
-own_on_lo() { [[ $old == "$new" ]] || ip -o address show dev lo to "$old"; }
-# knock ADDRESS PORT -- closed: a host has the address. waiting: it takes the call and `read` times out, as with an API that starts, or has no etcd.
-knock() { case $(timeout 2 bash -c "exec 3<>/dev/tcp/$1/$2 && echo open && printf 'GET / HTTP/1.0\n\n' >&3 && read -rt 0.3 <&3; echo \$?" 2>&1) in open*142) echo waiting ;; open*) echo open ;; *refused*) echo closed ;; *) echo silent ;; esac }
-is_there() { case $(knock "$1" "${PORTS##*,}") in open) running=$((running + 1)) ;; silent) [[ $(knock "$1" "$API_PORT") != silent ]] ;; esac } # counts etcds, too. A firewall may open one port only
-find_this_host() {
-  for entry in "${MEMBERS[@]}"; do read -r host old new <<<"$entry" && ! has "$new" || return 0; done
-  for entry in "${MEMBERS[@]}"; do read -r host old _ <<<"$entry" && new=$old && ! has "$old" || return 0; done # it has not moved
-  host='' old='' new=''
-  [[ ! -e /etc/kubernetes/manifests/etcd.yaml && ! -d /var/lib/etcd/member ]] ||
-    stop 3 "this host has an etcd, but no address of a member: $(ip "-$FAMILY" -o address show scope global | awk '{ print $4 }' | paste -sd ' ')"
-}
+
+# switch_on NAME OLD NEW
 switch_on() {
+  local name=$1 old=$2 new=$3
+  local others moves
+
+  require_no_foreign_address "$name"
+  flush_neighbour_cache "$name"
+  others=$(locate_other_members "$name")
+  moves=$(moves_of "$others")
+  report_unreachable_members "$others"
+  require_moved_member "$old" "$new" "$moves"
+  require_majority "$name" "$others"
+  # While reconnect is on, it makes the old addresses respond, so they cannot be checked.
+  if ! is_on "$old"; then
+    require_lost_address "$old" "$new" "$others"
+  fi
+
+  # The address is added last and removed first. If the script is interrupted, the address
+  # therefore never exists without the NAT rules that runbook.sh detects.
+  add_routes "$old" "$new" "$moves"
+  add_nat_rules "$old" "$new" "$moves"
+  add_old_address "$old" "$new"
+
+  kill_apiserver_without_etcd "$old" "$new"
+  restart_services
+  if [[ -n $name ]]; then
+    wait_for_control_plane "$old" "$others"
+  fi
+}
+
+# switch_off OLD NEW
+switch_off() {
+  local old=$1 new=$2
+  local moves
+
+  moves=$(routed_moves)
+  close_redirected_connections "$moves"
+  remove_old_address "$old" "$new"
+  remove_nat_rules
+  remove_routes
+}
+
+# is_on OLD
+# Succeeds if any route, address or NAT rule from "on" is present.
+is_on() {
+  local old=$1
+
+  has_routes || has_address_marker "$old" || has_nat_rules
+}
+
+# print_status OLD
+print_status() {
+  local old=$1
+
+  if is_on "$old"; then
+    echo 'reconnect is on here'
+  else
+    echo 'reconnect is off here'
+  fi
+}
+
+# Prints the comment at the top of this file.
+print_help() {
+  local line
+
+  while IFS= read -r line; do
+    case $line in
+      '#!'*) ;;
+      '#'*) printf '%s\n' "${line:2}" ;;
+      *) break ;;
+    esac
+  done <"${BASH_SOURCE[0]}"
+}
+
+# --- Preconditions ---
+
+# A host with etcd files is not a worker. If it has no member's address, MEMBERS is wrong.
+require_worker() {
+  local listing address
+  local addresses=''
+
+  if [[ ! -e /etc/kubernetes/manifests/etcd.yaml && ! -d /var/lib/etcd/member ]]; then
+    return 0
+  fi
+  listing=$(query ip "-$FAMILY" -o address show scope global) || exit
+  while read -r _ _ _ address _; do
+    addresses+=" $address"
+  done <<<"$listing"
+  fail 3 unknown-host "This host has etcd files, but none of its addresses is listed:$addresses" \
+    'Correct MEMBERS at the top of this script.'
+}
+
+# require_no_foreign_address OWN_NAME
+# Connections to an address of this host cannot be redirected to another member.
+require_no_foreign_address() {
+  local own_name=$1
+  local entry name old
+
+  for entry in "${MEMBERS[@]}"; do
+    read -r name old _ <<<"$entry"
+    if [[ $name != "$own_name" ]] && has_address "$old"; then
+      fail 3 address-conflict "This host has $old, which is the old address of $name." \
+        'Give this host a different address first.' \
+        "If an incorrect MEMBERS list left it on lo: ip address del $old/$PREFIX_LENGTH dev lo"
+    fi
+  done
+}
+
+# require_moved_member OLD NEW MOVES
+require_moved_member() {
+  local old=$1 new=$2 moves=$3
+
+  if [[ -z $moves && $old == "$new" ]]; then
+    fail 3 no-member-moved 'No member was found on a new address.' \
+      'Check whether OLD and NEW are swapped in MEMBERS at the top of this script.'
+  fi
+}
+
+# require_majority OWN_NAME OTHERS
+require_majority() {
+  local own_name=$1 others=$2
+  local reachable
+
+  reachable=$(count_responses "$others" etcd host)
+  if [[ -n $own_name ]]; then
+    reachable=$((reachable + 1))
+  fi
+  if ! is_majority "$reachable"; then
+    fail 3 no-majority \
+      "Only $reachable of ${#MEMBERS[@]} members are reachable on port $PEER_PORT or $API_PORT." \
+      'etcd needs more than half of its members. Start the other hosts and check the firewalls.'
+  fi
+}
+
+# require_lost_address OLD NEW OTHERS
+# NAT and a kubelet restart cannot repair a cluster that still has all its old addresses.
+require_lost_address() {
+  local old=$1 new=$2 others=$3
+  local name from to response state
+  local found_both=no undecided=''
+
+  if [[ $old != "$new" ]]; then
+    if ! has_address "$old"; then
+      return 0
+    fi
+    found_both=yes
+  fi
+
+  while read -r name from to response; do
+    if [[ $from == "$to" || $response == none ]]; then
+      continue
+    fi
+    state=$(old_address_state "$from" "$to" "$response") || exit
+    case $state in
+      lost) return 0 ;;
+      kept) found_both=yes ;;
+      unknown) undecided+=" $name" ;;
+    esac
+  done < <(lines_of "$others")
+
+  # A host with both addresses indicates a rolling change. Without that sign, an inconclusive
+  # check must not block the recovery of a cluster.
+  if [[ -n $undecided && $found_both == no ]]; then
+    warn not-checked "Could not determine whether these members lost their old address:$undecided"
+    return 0
+  fi
+  fail 3 no-address-lost 'Found no member that has lost its old address.' \
+    'If a member is unhealthy, check its etcd log. This script cannot repair it.' \
+    'If a host has lost its old address, start that host and run "on" there first.'
+}
+
+# is_majority COUNT
+is_majority() {
+  local count=$1
+
+  ((2 * count > ${#MEMBERS[@]}))
+}
+
+# --- Locating the members ---
+
+# Prints "NAME OLD NEW" for the member on this host, or nothing on a worker.
+find_local_member() {
+  local entry name old new
+
+  for entry in "${MEMBERS[@]}"; do
+    read -r name old new <<<"$entry"
+    if has_address "$new"; then
+      printf '%s %s %s\n' "$name" "$old" "$new"
+      return 0
+    fi
+  done
+
+  # A host that has only its old address has not moved.
+  for entry in "${MEMBERS[@]}"; do
+    read -r name old _ <<<"$entry"
+    if has_address "$old"; then
+      printf '%s %s %s\n' "$name" "$old" "$old"
+      return 0
+    fi
+  done
+}
+
+# flush_neighbour_cache OWN_NAME
+# A stale ARP or NDP entry can make an old address appear to work.
+flush_neighbour_cache() {
+  local own_name=$1
+  local entry name old
+
+  for entry in "${MEMBERS[@]}"; do
+    read -r name old _ <<<"$entry"
+    if [[ $name != "$own_name" ]]; then
+      run ip neigh flush to "$old"
+    fi
+  done
+}
+
+# locate_other_members OWN_NAME
+# Prints the list that other functions take as OTHERS: one line "NAME FROM TO RESPONSE" for each
+# other member. FROM is its old address, TO is its current address, and RESPONSE is the result
+# of probe_host.
+locate_other_members() {
+  local own_name=$1
+  local entry name from to response
+
   for entry in "${MEMBERS[@]}"; do
     read -r name from to <<<"$entry"
-    [[ $name != "$host" ]] || { there=$((there + 1)) && continue; }
-    ! has "$from" || stop 3 "$from, the old address of $name, is on this host: give it another address first. Left on lo by a wrong MEMBERS? ip address del $from/$BITS dev lo"
-    run ip neigh flush to "$from" # this host may still remember who had it
-    if is_there "$to" || { is_there "$from" && to=$from; }; then there=$((there + 1)); else printf '  nobody answers on %s, the new address of %s: is it up? Once it is, on its old one: here off, then on\n' "$to" "$name"; fi
-    [[ $from == "$to" || -z $(way_to "$to") ]] || moved+="$from $to"$'\n'
+    if [[ $name == "$own_name" ]]; then
+      continue
+    fi
+    response=$(probe_host "$to")
+    # A member that responds only on its old address has not moved.
+    if [[ $response == none ]]; then
+      response=$(probe_host "$from")
+      if [[ $response != none ]]; then
+        to=$from
+      fi
+    fi
+    printf '%s %s %s %s\n' "$name" "$from" "$to" "$response"
   done
-  [[ $moved$old != "$new" ]] || stop 3 'no member has left its old address. Are old and new exchanged above, in MEMBERS?'
-  ((2 * there > ${#MEMBERS[@]})) || stop 3 "$there of ${#MEMBERS[@]} members answer, or refuse a call, on port ${PORTS##*,} or $API_PORT: etcd needs more than half of them"
-  if [[ $old != "$new" ]] && ! has "$old"; then
-    [[ $FAMILY == 6 ]] || run sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 # no ARP for the old address: another machine may have it by now
-    run ip address add "$old/$BITS" dev lo
+}
+
+# moves_of OTHERS
+# Prints MOVES. An unreachable member is included, because it is expected on its new address.
+moves_of() {
+  local others=$1
+  local from to
+
+  while read -r _ from to _; do
+    if [[ $from != "$to" && -n $(next_hop "$to") ]]; then
+      printf '%s=%s ' "$from" "$to"
+    fi
+  done < <(lines_of "$others")
+}
+
+# report_unreachable_members OTHERS
+report_unreachable_members() {
+  local others=$1
+  local name to response
+
+  while read -r name _ to response; do
+    if [[ $response == none ]]; then
+      warn member-unreachable "$name does not respond on its new address $to." \
+        'Check that it is up. If it starts with its old address, run "off" and then "on" here.'
+    fi
+  done < <(lines_of "$others")
+}
+
+# count_responses OTHERS RESPONSE...
+# Prints the number of members that gave one of these responses.
+count_responses() {
+  local others=$1 wanted=" ${*:2} "
+  local response
+  local count=0
+
+  while read -r _ _ _ response; do
+    if [[ $wanted == *" $response "* ]]; then
+      count=$((count + 1))
+    fi
+  done < <(lines_of "$others")
+  echo "$count"
+}
+
+# old_address_state FROM TO RESPONSE
+# Prints "lost", "kept" or "unknown" for a member that gave RESPONSE on its new address TO.
+# A response on FROM is not enough, because another machine may have taken that address.
+old_address_state() {
+  local from=$1 to=$2 new_response=$3
+  local old_response api_state machines
+
+  old_response=$(probe_host "$from")
+  if [[ $old_response == none ]]; then
+    echo lost
+    return 0
   fi
-  while read -r from to; do # a call needs a route before NAT sees it
-    [[ -z $from ]] || { read -ra way < <(way_to "$to") && run ip route replace "$from" "${way[@]}" proto "$ROUTES" metric 4096; }
-  done <<<"$moved"
-  put_rules
-  [[ $old == "$new" || -n $(pids_of etcd) ]] || for pid in $(pids_of kube-apiserver); do run kill -KILL "$pid" || true; done # without etcd the API hangs, and kubelet asks it before starting etcd
-  for unit in kubelet etcd k3s rke2-server k0scontroller; do
-    [[ $unit:$(systemctl is-enabled "$unit" 2>/dev/null):$(systemctl is-active "$unit" 2>/dev/null) != @(kubelet:*:active|*:enabled:!(active)) ]] || run systemctl restart --no-block "$unit" # resets the back-off
+
+  # kube-apiserver normally listens on all addresses of its host. If etcd is on the new address
+  # and the old address has neither etcd nor an API, the old one belongs to another machine.
+  if [[ $new_response == etcd && $old_response != etcd ]]; then
+    api_state=$(probe_port "$from" "$API_PORT")
+    if [[ $api_state == closed || $api_state == silent ]]; then
+      echo lost
+      return 0
+    fi
+  fi
+
+  machines=$(compare_mac_addresses "$from" "$to") || exit
+  if [[ $machines == different ]]; then
+    echo lost
+  elif [[ $machines == same ]]; then
+    echo kept
+  elif [[ $old_response == etcd && $new_response != etcd ]]; then
+    echo kept
+  else
+    echo unknown
+  fi
+}
+
+# compare_mac_addresses ADDRESS ADDRESS
+# Prints "same" or "different" if both addresses are neighbours on one interface, and "unknown"
+# otherwise. Probe both addresses first, so that the neighbour cache contains them.
+compare_mac_addresses() {
+  local address entry
+  local -a interfaces=() macs=()
+  # Example: 192.0.2.1 dev eth0 lladdr 02:00:00:00:00:01 REACHABLE
+  local neighbour_pattern=' dev ([^ ]+) lladdr ([^ ]+)'
+
+  for address in "$@"; do
+    entry=$(query ip neigh show to "$address") || exit
+    if [[ ! $entry =~ $neighbour_pattern ]]; then
+      echo unknown
+      return 0
+    fi
+    interfaces+=("${BASH_REMATCH[1]}")
+    macs+=("${BASH_REMATCH[2]}")
   done
-  [[ -n $host ]] && comes_up "${PORTS##*,}" || return 0 # before the next host: two etcds that start at once stall each other
-  [[ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ]] || ((2 * (running + 1) <= ${#MEMBERS[@]})) || comes_up "$API_PORT" || true
+
+  if [[ ${interfaces[0]} != "${interfaces[1]}" ]]; then
+    echo unknown
+  elif [[ ${macs[0]} == "${macs[1]}" ]]; then
+    echo same
+  else
+    echo different
+  fi
 }
-comes_up() { for _ in {1..25}; do [[ $(knock "$old" "$1") == @(closed|waiting) ]] && sleep 0.2 || return 0; done && false; } # PORT of this host: 5 s to open, 12 s to answer. The API can once most etcds run
-find_routes() { for entry in "${MEMBERS[@]}"; do read -r _ from to <<<"$entry" && [[ -z $(ip "-$FAMILY" route show "$from" proto "$ROUTES") ]] || moved+="$from $to"$'\n'; done; }
-switch_off() { # first closes translated connections: they would hang. Some kernels cannot
-  while read -r from _; do [[ -z $from || -z $(ss -Htn state established dst "$from/$BITS") ]] || run ss -Kt state established dst "$from/$BITS" || true; done <<<"$moved"
-  ! nft list table "$IP" "$MARK" &>/dev/null || run nft delete table "$IP" "$MARK"
-  remove_by_iptables
-  run ip "-$FAMILY" route flush proto "$ROUTES"
-  [[ -z $(own_on_lo) ]] || run ip address del "$old/$BITS" dev lo
+
+# --- Probing ports ---
+
+readonly PROBE_SECONDS=2
+readonly REPLY_SECONDS=0.3
+
+# probe_port ADDRESS PORT
+# Prints one word:
+#   open     The port accepts a connection and reacts to a request.
+#   waiting  The port accepts a connection but does not reply. kube-apiserver does this while it
+#            starts or has no etcd.
+#   closed   The connection is refused, so a host has this address.
+#   silent   The address is unreachable, or the connection attempt times out.
+probe_port() {
+  local address=$1 port=$2
+  local output
+  local read_timed_out=142
+  # Bash returns status 1 for every failed connection. The name of the error, which LC_ALL=C
+  # keeps constant, is the only way to distinguish ECONNREFUSED from an unreachable host.
+  local econnrefused='Connection refused'
+  # shellcheck disable=SC2016 # The inner bash expands these variables.
+  local probe='
+    exec 3<>"/dev/tcp/$1/$2" || exit
+    echo connected
+    printf "GET / HTTP/1.0\n\n" >&3
+    read -rt "$3" <&3
+    echo "$?"'
+  local -a command=(bash -c "$probe" probe "$address" "$port" "$REPLY_SECONDS")
+
+  output=$(timeout "$PROBE_SECONDS" "${command[@]}" 2>&1) || true
+  case $output in
+    connected*"$read_timed_out") echo waiting ;;
+    connected*) echo open ;;
+    *"$econnrefused"*) echo closed ;;
+    *) echo silent ;;
+  esac
 }
-way_to() { ip -o route get "$1" 2>/dev/null | sed -nE 's/.* (via [^ ]+) +(dev [^ ]+).*/\1 \2 onlink/p; t; s/.* (dev [^ ]+).*/via '"$1"' \1 onlink/p' | sed "$([[ $old == "$new" ]] || echo "s/\$/ src $new/")"; }
-has_old_etcd() { [[ -n $host && ($old == "$new" || $(grep -ohswF -e "$old" -e "$new" /etc/{kubernetes/manifests/etcd.yaml,etcd.env,default/etcd,systemd/system/etcd.service} | sort -u) != "$new") ]]; }
-takes_new() { ! has_old_etcd && [[ $(openssl x509 -noout -checkip "$new" -in /etc/kubernetes/pki/etcd/peer.crt 2>&1) == *'does match'* ]]; }
-# put_rules -- calls to an old address go to the new one. etcd listens on one of them, and takes a caller by the addresses in its certificate.
-put_rules() { { [[ -z $host ]] || has_old_etcd || moved+="$old $new"$'\n'; } && if nft -c "$(rules)" 2>/dev/null; then run nft "$(rules)"; else by_iptables; fi; }
-rules() {
-  there=$(sed '/^$/d; s/ / : /' <<<"$moved" | paste -sd ,) back=$(sed -E '/^$/d; s/(.*) (.*)/\2 : \1/' <<<"$moved" | paste -sd ,)
-  printf 'add table %s %s; delete table %s %s; table %s %s {\n' "$IP" "$MARK" "$IP" "$MARK" "$IP" "$MARK"
-  [[ -z $there ]] || printf ' chain output { type nat hook output priority -110; dnat to %s daddr map { %s }; }\n' "$IP" "$there"
-  [[ -z $there || -z $host ]] || takes_new || printf ' chain input { type nat hook input priority 90; snat to %s saddr map { %s }; }\n' "$IP" "$back"
-  [[ $old == "$new" ]] || ! has_old_etcd || printf ' chain prerouting { type nat hook prerouting priority -110; %s daddr %s tcp dport { %s } dnat to %s; }\n' "$IP" "$new" "$PORTS" "$old"
-  [[ $old == "$new" ]] || printf ' chain postrouting { type nat hook postrouting priority 90; oifname != lo %s saddr %s snat to %s; }\n' "$IP" "$old" "$new"
+
+# probe_host ADDRESS
+# Prints "etcd" if etcd responds, "host" if only the host responds, and "none" otherwise. The API
+# port is tried as well, because a firewall may allow only that port.
+probe_host() {
+  local address=$1
+  local state
+
+  state=$(probe_port "$address" "$PEER_PORT")
+  if [[ $state == open ]]; then
+    echo etcd
+  elif [[ $state != silent || $(probe_port "$address" "$API_PORT") != silent ]]; then
+    echo host
+  else
+    echo none
+  fi
+}
+
+# Probes all members in parallel, because a silent member takes 4 s.
+print_port_states() {
+  local entry name old
+
+  for entry in "${MEMBERS[@]}"; do
+    read -r name old _ <<<"$entry"
+    printf '  %s on %s: etcd %s, API %s\n' \
+      "$name" "$old" "$(probe_port "$old" "$PEER_PORT")" "$(probe_port "$old" "$API_PORT")" &
+  done | query sort
+}
+
+# --- Routes ---
+
+# add_routes OLD NEW MOVES
+# The kernel looks up a route before it applies NAT, so each old address needs one.
+add_routes() {
+  local old=$1 new=$2 moves=$3
+  local move from to
+  local -a hop
+
+  for move in $moves; do
+    IFS='=' read -r from to <<<"$move"
+    if ! read -ra hop < <(next_hop "$to"); then
+      continue
+    fi
+    if [[ $old != "$new" ]]; then
+      hop+=(src "$new")
+    fi
+    run ip route replace "$from" "${hop[@]}" proto "$ROUTE_PROTOCOL" metric 4096
+  done
+}
+
+remove_routes() {
+  run ip "-$FAMILY" route flush proto "$ROUTE_PROTOCOL"
+}
+
+# has_routes [DESTINATION]
+# Succeeds if the main routing table contains a route that "on" added.
+has_routes() {
+  local routes
+
+  routes=$(query ip "-$FAMILY" route show "$@" proto "$ROUTE_PROTOCOL") || exit
+  [[ -n $routes ]]
+}
+
+# Prints MOVES as an earlier "on" left them in the routing table.
+routed_moves() {
+  local entry from to
+
+  for entry in "${MEMBERS[@]}"; do
+    read -r _ from to <<<"$entry"
+    if has_routes "$from"; then
+      printf '%s=%s ' "$from" "$to"
+    fi
+  done
+}
+
+# next_hop ADDRESS
+# Prints "via GATEWAY dev INTERFACE onlink", or only a warning if there is no route. An address
+# on a directly connected network is its own gateway.
+next_hop() {
+  local address=$1
+  local route
+  # Example: 192.0.2.1 via 198.51.100.1 dev eth0 src 198.51.100.2
+  # Example: 192.0.2.1 via inet6 fe80::1 dev eth0 src 198.51.100.2
+  local gateway_pattern=' via ((inet6? )?[^ ]+) +dev ([^ ]+)'
+  # Example: 192.0.2.1 dev eth0 src 192.0.2.2
+  local direct_pattern=' dev ([^ ]+)'
+
+  if ! route=$(ip -o route get "$address" 2>&1); then
+    warn no-route "Found no route to $address: $route"
+  elif [[ $route =~ $gateway_pattern ]]; then
+    printf 'via %s dev %s onlink\n' "${BASH_REMATCH[1]}" "${BASH_REMATCH[3]}"
+  elif [[ $route =~ $direct_pattern ]]; then
+    printf 'via %s dev %s onlink\n' "$address" "${BASH_REMATCH[1]}"
+  fi
+}
+
+# --- NAT ---
+# The nftables and iptables back ends write the same four kinds of rules:
+#   output       A connection to a member's old address goes to its new address.
+#   input        A connection from a member's new address appears to come from its old address,
+#                because etcd checks the address of a peer against the peer's certificate.
+#   prerouting   A connection to etcd on this host's new address goes to the old address.
+#   postrouting  A connection from this host's old address leaves with the new address.
+
+# add_nat_rules OLD NEW MOVES
+# Replaces any rules from an earlier run.
+add_nat_rules() {
+  local old=$1 new=$2 moves=$3
+  local ruleset
+
+  # After the local etcd has moved, this host's own old address must be redirected as well.
+  if [[ -n $old ]] && ! etcd_listens_on_old "$old" "$new"; then
+    moves+="$old=$new "
+  fi
+
+  ruleset=$(nft_ruleset "$old" "$new" "$moves") || exit
+  # The check fails if nft is missing or the kernel does not support these rules.
+  if nft -c "$ruleset" 2>/dev/null; then
+    run nft "$ruleset"
+  else
+    add_iptables_rules "$old" "$new" "$moves"
+  fi
+}
+
+remove_nat_rules() {
+  if has_nft_table; then
+    run nft delete table "$NFT_FAMILY" "$NAT_NAME"
+  fi
+  remove_iptables_rules
+}
+
+has_nat_rules() {
+  has_nft_table || [[ -n $(list_iptables_rules) ]]
+}
+
+# close_redirected_connections MOVES
+# These connections would hang without the NAT rules. Not every kernel can close them.
+close_redirected_connections() {
+  local moves=$1
+  local move destination connections
+
+  for move in $moves; do
+    destination=${move%=*}/$PREFIX_LENGTH
+    if ! connections=$(ss -Htn state established dst "$destination" 2>&1); then
+      warn not-checked "Could not list the connections to $destination: $connections"
+    elif [[ -n $connections ]]; then
+      run_optional ss -Kt state established dst "$destination"
+    fi
+  done
+}
+
+# etcd_listens_on_old OLD NEW
+# Succeeds on a member, unless etcd's configuration contains NEW and does not contain OLD.
+etcd_listens_on_old() {
+  local old=$1 new=$2
+
+  if [[ -z $old ]]; then
+    return 1
+  fi
+  [[ $old == "$new" ]] || etcd_config_contains "$old" || ! etcd_config_contains "$new"
+}
+
+# etcd_config_contains ADDRESS
+etcd_config_contains() {
+  local address=$1
+  local file status
+  local -a files=(
+    /etc/kubernetes/manifests/etcd.yaml
+    /etc/etcd.env
+    /etc/default/etcd
+    /etc/systemd/system/etcd.service
+  )
+
+  for file in "${files[@]}"; do
+    if [[ ! -f $file ]]; then
+      continue
+    fi
+    status=0
+    grep -qwF "$address" "$file" || status=$?
+    if ((status == 0)); then
+      return 0
+    elif ((status > 1)); then
+      fail 1 query-failed "Could not read $file." 'Fix the error above and run this script again.'
+    fi
+  done
+  return 1
+}
+
+# peers_must_appear_old OLD NEW
+# Succeeds on a member until its etcd listens on NEW and its peer certificate contains NEW.
+peers_must_appear_old() {
+  local old=$1 new=$2
+
+  if [[ -z $old ]]; then
+    return 1
+  fi
+  etcd_listens_on_old "$old" "$new" || ! peer_certificate_contains "$new"
+}
+
+# peer_certificate_contains ADDRESS
+# Also fails if the certificate is not at kubeadm's path. That is the safe result: the input rule
+# stays, and peers keep the old addresses that their certificates contain.
+peer_certificate_contains() {
+  local address=$1
+  local certificate=/etc/kubernetes/pki/etcd/peer.crt
+  local result
+
+  # Most OpenSSL versions exit with status 0 for either result, so the output must be read.
+  result=$(openssl x509 -noout -checkip "$address" -in "$certificate" 2>&1) || return 1
+  [[ $result == *"IP $address does match certificate"* ]]
+}
+
+# --- NAT with nftables ---
+
+# nft_ruleset OLD NEW MOVES
+# Prints one transaction that replaces the table.
+nft_ruleset() {
+  local old=$1 new=$2 moves=$3
+  local table="table $NFT_FAMILY $NAT_NAME"
+  local move from to
+  local old_to_new='' new_to_old=''
+
+  for move in $moves; do
+    IFS='=' read -r from to <<<"$move"
+    old_to_new+="${old_to_new:+,}$from : $to"
+    new_to_old+="${new_to_old:+,}$to : $from"
+  done
+
+  # The table is added first, because deleting a table that does not exist is an error.
+  printf 'add %s; delete %s; %s {\n' "$table" "$table" "$table"
+  if [[ -n $moves ]]; then
+    nft_chain output -110 "dnat to $NFT_FAMILY daddr map { $old_to_new }"
+    if peers_must_appear_old "$old" "$new"; then
+      nft_chain input 90 "snat to $NFT_FAMILY saddr map { $new_to_old }"
+    fi
+  fi
+  if [[ $old != "$new" ]]; then
+    if etcd_listens_on_old "$old" "$new"; then
+      nft_chain prerouting -110 \
+        "$NFT_FAMILY daddr $new tcp dport { $CLIENT_PORT,$PEER_PORT } dnat to $old"
+    fi
+    nft_chain postrouting 90 "oifname != lo $NFT_FAMILY saddr $old snat to $new"
+  fi
   printf '}\n'
 }
-by_iptables() { # the same rules, where nft or the kernel cannot
-  local add=("${IP}tables" -w -t nat -m comment --comment "$MARK")
-  remove_by_iptables
-  while read -r from to; do
-    [[ -z $from ]] || run "${add[@]}" -I OUTPUT -d "$from" -j DNAT --to-destination "$to"
-    [[ -z $from || -z $host ]] || takes_new || run "${add[@]}" -I INPUT -s "$to" -j SNAT --to-source "$from"
-  done <<<"$moved"
-  [[ $old == "$new" ]] || ! has_old_etcd || run "${add[@]}" -I PREROUTING -d "$new" -p tcp -m multiport --dports "$PORTS" -j DNAT --to-destination "$old"
-  [[ $old == "$new" ]] || run "${add[@]}" -I POSTROUTING ! -o lo -s "$old" -j SNAT --to-source "$new"
+
+# nft_chain HOOK PRIORITY RULE
+nft_chain() {
+  local hook=$1 priority=$2 rule=$3
+
+  printf ' chain %s { type nat hook %s priority %s; %s; }\n' "$hook" "$hook" "$priority" "$rule"
 }
-remove_by_iptables() { while read -ra rule; do run "${IP}tables" -w -t nat "${rule[@]}"; done < <("${IP}tables" -w -t nat -S 2>/dev/null | sed -n "/comment $MARK/s/^-A/-D/p"); }
+
+# A failed query is only a warning, because a host needs just one working back end.
+has_nft_table() {
+  local tables
+
+  if ! is_installed nft; then
+    return 1
+  fi
+  if ! tables=$(nft list tables 2>&1); then
+    warn not-checked "Could not list the nftables tables: $tables"
+    return 1
+  fi
+  [[ $tables$'\n' == *"table $NFT_FAMILY $NAT_NAME"$'\n'* ]]
+}
+
+# --- NAT with iptables ---
+
+# add_iptables_rules OLD NEW MOVES
+add_iptables_rules() {
+  local old=$1 new=$2 moves=$3
+  local -a insert=("$IPTABLES" -w -t nat -m comment --comment "$NAT_NAME" -I)
+  local move from to
+
+  remove_iptables_rules
+  for move in $moves; do
+    IFS='=' read -r from to <<<"$move"
+    run "${insert[@]}" OUTPUT -d "$from" -j DNAT --to-destination "$to"
+    if peers_must_appear_old "$old" "$new"; then
+      run "${insert[@]}" INPUT -s "$to" -j SNAT --to-source "$from"
+    fi
+  done
+
+  if [[ $old != "$new" ]]; then
+    if etcd_listens_on_old "$old" "$new"; then
+      run "${insert[@]}" PREROUTING -d "$new" -p tcp \
+        -m multiport --dports "$CLIENT_PORT,$PEER_PORT" -j DNAT --to-destination "$old"
+    fi
+    run "${insert[@]}" POSTROUTING ! -o lo -s "$old" -j SNAT --to-source "$new"
+  fi
+}
+
+remove_iptables_rules() {
+  local -a rule
+
+  while read -ra rule; do
+    run "$IPTABLES" -w -t nat -D "${rule[@]}"
+  done < <(list_iptables_rules)
+}
+
+# Prints each rule that "on" added, starting with the name of its chain. A failed query is only a
+# warning, because a host needs just one working back end.
+list_iptables_rules() {
+  local rules rule
+  # Example: -A OUTPUT -d 192.0.2.1/32 -m comment --comment etcd_renumber -j DNAT ...
+  local rule_pattern="^-A (.* --comment $NAT_NAME .*)"
+
+  if ! is_installed "$IPTABLES"; then
+    return 0
+  fi
+  if ! rules=$("$IPTABLES" -w -t nat -S 2>&1); then
+    warn not-checked "Could not list the $IPTABLES rules: $rules"
+    return 0
+  fi
+  # kube-proxy can create many thousands of rules, so grep selects the candidates.
+  while read -r rule; do
+    if [[ $rule =~ $rule_pattern ]]; then
+      printf '%s\n' "${BASH_REMATCH[1]}"
+    fi
+  done < <(grep -F "$NAT_NAME" <<<"$rules")
+}
+
+# --- The old address of this host ---
+# Some hosts have their own address on lo, for example with BGP, and "off" must not delete it.
+# IPv6 addresses have no labels, so "on" records the address that it adds as a marker route. The
+# marker is in a separate routing table that no rule refers to, so it affects no traffic.
+
+readonly MARKER_TABLE=148148
+
+# add_old_address OLD NEW
+# etcd cannot listen on its old address unless the host has that address.
+add_old_address() {
+  local old=$1 new=$2
+
+  if [[ $old == "$new" ]] || has_address "$old"; then
+    return 0
+  fi
+  # Another machine may have the old address by now, so this host must not use it in ARP.
+  if [[ $FAMILY == 4 ]]; then
+    run sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
+  fi
+  # The marker comes first, so that "off" can clean up after an interruption at any point.
+  run ip route replace "$old" dev lo table "$MARKER_TABLE" proto "$ROUTE_PROTOCOL"
+  run ip address add "$old/$PREFIX_LENGTH" dev lo
+}
+
+# remove_old_address OLD NEW
+remove_old_address() {
+  local old=$1 new=$2
+
+  if has_address_marker "$old"; then
+    # The phase "release" of runbook.sh may have deleted the address already.
+    if has_address "$old" dev lo; then
+      run ip address del "$old/$PREFIX_LENGTH" dev lo
+    fi
+    run ip route del "$old" table "$MARKER_TABLE" proto "$ROUTE_PROTOCOL"
+  elif [[ $old != "$new" ]] && has_address "$old" dev lo; then
+    warn address-kept "$old stays on lo, because there is no record that \"on\" added it." \
+      "If this host does not need it: ip address del $old/$PREFIX_LENGTH dev lo"
+  fi
+}
+
+# has_address_marker OLD
+has_address_marker() {
+  local old=$1
+  local marker
+
+  if [[ -z $old ]]; then
+    return 1
+  fi
+  # All tables are listed, because listing a table that does not exist is an error.
+  marker=$(query ip "-$FAMILY" route show "$old" dev lo table all proto "$ROUTE_PROTOCOL") || exit
+  [[ -n $marker ]]
+}
+
+# has_address ADDRESS [dev INTERFACE]
+has_address() {
+  local listing
+
+  listing=$(query ip -o address show to "$@") || exit
+  [[ -n $listing ]]
+}
+
+# --- Starting the control plane ---
+
+readonly WAIT_ATTEMPTS=25
+
+# kill_apiserver_without_etcd OLD NEW
+# Without etcd, kube-apiserver accepts connections and never replies. kubelet would wait for that
+# reply before it starts etcd.
+kill_apiserver_without_etcd() {
+  local old=$1 new=$2
+  local pids pid
+
+  if [[ $old == "$new" ]]; then
+    return 0
+  fi
+  pids=$(pids_of etcd) || return 0
+  if [[ -n $pids ]]; then
+    return 0
+  fi
+  pids=$(pids_of kube-apiserver) || return 0
+  for pid in $pids; do
+    run_optional kill -KILL "$pid"
+  done
+}
+
+# pids_of NAME
+# Searches only the host's network namespace, so an etcd in an ordinary pod is ignored. Prints a
+# warning and fails if the search itself fails.
+pids_of() {
+  local name=$1
+  local status=0
+
+  pgrep -x --ns 1 --nslist net "$name" || status=$?
+  # Status 1 means that no process matches.
+  if ((status > 1)); then
+    warn not-checked "Could not search for $name processes: pgrep exited with status $status."
+    return 1
+  fi
+}
+
+# Restarts a running kubelet, which resets its back-off for failed pods. Also starts each of these
+# services that is enabled but not running.
+restart_services() {
+  local service enabled active
+
+  for service in kubelet etcd k3s rke2-server k0scontroller; do
+    # These queries fail for a disabled or stopped service, but they still print its state.
+    enabled=$(systemctl is-enabled "$service" 2>/dev/null) || true
+    active=$(systemctl is-active "$service" 2>/dev/null) || true
+    if [[ $service == kubelet && $active == active ]]; then
+      run systemctl restart --no-block "$service"
+    elif [[ $enabled == enabled && $active != active ]]; then
+      run systemctl restart --no-block "$service"
+    elif [[ $service == kubelet && -z $active ]]; then
+      warn not-checked 'systemctl did not report the state of kubelet.' \
+        'If this host runs kubelet, restart it manually.'
+    fi
+  done
+}
+
+# wait_for_control_plane ADDRESS OTHERS
+# Two etcd members that start at the same time delay each other, so this one should be up before
+# the operator continues with the next host. A timeout is not an error.
+wait_for_control_plane() {
+  local address=$1 others=$2
+  local other_etcds
+
+  wait_for_port "$address" "$PEER_PORT" || return 0
+  if [[ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ]]; then
+    return 0
+  fi
+  # The API can reply only if a majority of the etcd members is running.
+  other_etcds=$(count_responses "$others" etcd)
+  if is_majority $((other_etcds + 1)); then
+    wait_for_port "$address" "$API_PORT" || true
+  fi
+}
+
+# wait_for_port ADDRESS PORT
+# Waits about 5 s for a closed port to open, or about 12 s for a waiting port to reply.
+wait_for_port() {
+  local address=$1 port=$2
+  local attempt state
+
+  for ((attempt = 0; attempt < WAIT_ATTEMPTS; attempt++)); do
+    state=$(probe_port "$address" "$port")
+    if [[ $state == open || $state == silent ]]; then
+      return 0
+    fi
+    sleep 0.2
+  done
+  return 1
+}
+
+# --- Running commands and reporting errors ---
+
+# run COMMAND...
+# Prints a command and runs it. Every failure exits with status 1, because the command's own
+# status could be mistaken for status 2 or 3 of this script.
+run() {
+  print_command "$@"
+  "$@" || fail 1 command-failed "Command failed with status $?: $*" \
+    'Fix the error above and run this script again.'
+}
+
+# run_optional COMMAND...
+# Prints a command and runs it. A failure is only a warning.
+run_optional() {
+  print_command "$@"
+  "$@" || warn optional-command-failed "Command failed with status $?: $*"
+}
+
+# print_command COMMAND...
+print_command() {
+  printf '# %s\n' "$*"
+}
+
+# query COMMAND...
+# Runs a read-only command whose result is required.
+query() {
+  "$@" || fail 1 query-failed "Query failed with status $?: $*" \
+    'Fix the error above and run this script again.'
+}
+
+# fail STATUS CODE MESSAGE [HINT...]
+fail() {
+  local status=$1
+
+  report "${@:2}"
+  exit "$status"
+}
+
+# warn CODE MESSAGE [HINT...]
+warn() {
+  local code=$1 message=$2
+
+  report "$code" "warning: $message" "${@:3}"
+}
+
+# report CODE MESSAGE [HINT...]
+report() {
+  local code=$1 message=$2
+  local hint
+
+  printf 'reconnect.sh: %s [%s]\n' "${message//$'\n'/ }" "$code" >&2
+  for hint in "${@:3}"; do
+    printf 'reconnect.sh: hint: %s\n' "$hint" >&2
+  done
+}
+
+# is_installed PROGRAM
+is_installed() {
+  command -v "$1" >/dev/null
+}
+
+# lines_of TEXT
+# Prints the text. Unlike a here-string, it prints no line at all for an empty text.
+lines_of() {
+  local text=$1
+
+  if [[ -n $text ]]; then
+    printf '%s\n' "$text"
+  fi
+}
+
 main "$@"

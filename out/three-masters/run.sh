@@ -14,21 +14,21 @@
 # Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
 #         255 a host was not reached.
 #         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 614f5f61462b. Do not edit: change the mapping and render again.
+# CHG-1042, digest a39ec8fff4f5. Do not edit: change the mapping and render again.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
 export LC_ALL=C
 
 # --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=614f5f61462b
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=a39ec8fff4f5
 readonly LAST_CHANGE=move ADDRESS_COMMAND=''
 # name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
 # address, and where ssh finds the host
 readonly -a HOSTS=(
-  'master1 hosts/master1 873ec98d06ecf34f8e0dcbeda37ada3d3c5ef1fdc5ff36899a2d1667700f8200 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 59f864307d84132bf1b8445a1d451e28d6a4d78d3211c914376aaff89dd1f5ac /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 0da0adc80143a09320be7aea6fef116b7f25f33a80132bd345389a1ea2df0248 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 d4204f705a3302723493d081903369b97fad01b37767b8b8e32bd5669a677cf8 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 4fdeb7eed8b8686d4ed3f7ca31654bfd9a7d40d669a431e47a41f5f51fbb4ba7 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 eb922850c4a00ac80d3515af81eaf1e9d74cbccf30710ea62b97dc5e89c6d28e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 readonly -a ORDER=(
   '1 master1 bash runbook.sh apply preflight'
@@ -40,18 +40,25 @@ readonly -a ORDER=(
   '7 master1 add 192.168.110.10'
   '8 master2 add 192.168.110.11'
   '9 master3 add 192.168.110.12'
-  '10 master1 bash runbook.sh apply move'
-  '11 master1 remove 192.168.100.10'
-  '12 master1 bash runbook.sh apply release'
-  '13 master2 bash runbook.sh apply move'
-  '14 master2 remove 192.168.100.11'
-  '15 master2 bash runbook.sh apply release'
-  '16 master3 bash runbook.sh apply move'
-  '17 master3 remove 192.168.100.12'
-  '18 master3 bash runbook.sh apply release'
-  '19 master1 bash runbook.sh apply finish'
-  '20 master2 bash runbook.sh apply finish'
-  '21 master3 bash runbook.sh apply finish'
+  '10 master1 bash runbook.sh apply check-balancers'
+  '11 master1 bash runbook.sh apply move'
+  '12 master1 bash runbook.sh apply check-references'
+  '13 master1 remove 192.168.100.10'
+  '14 master1 bash runbook.sh apply release'
+  '15 master1 bash runbook.sh apply check-network'
+  '16 master2 bash runbook.sh apply move'
+  '17 master2 bash runbook.sh apply check-references'
+  '18 master2 remove 192.168.100.11'
+  '19 master2 bash runbook.sh apply release'
+  '20 master2 bash runbook.sh apply check-network'
+  '21 master3 bash runbook.sh apply move'
+  '22 master3 bash runbook.sh apply check-references'
+  '23 master3 remove 192.168.100.12'
+  '24 master3 bash runbook.sh apply release'
+  '25 master3 bash runbook.sh apply check-network'
+  '26 master1 bash runbook.sh apply finish'
+  '27 master2 bash runbook.sh apply finish'
+  '28 master3 bash runbook.sh apply finish'
 )
 # --- end values ---
 

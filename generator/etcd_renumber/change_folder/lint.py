@@ -17,6 +17,7 @@ from functools import cache
 from importlib import metadata
 from pathlib import Path
 
+from etcd_renumber.change_folder.rendering.library import library_files
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import sha256
@@ -46,7 +47,7 @@ def lint(files: dict[str, str], seen: set[str] | None = None) -> list[Problem]:
     bodies: dict[str, tuple[str, str]] = {}
     scripts: dict[str, str] = {}  # text to the first path that has it
     for path, text in files.items():
-        if path.endswith(".sh"):
+        if path.endswith(".sh") and text not in library_files().values():
             scripts.setdefault(text, path)
     for text, path in scripts.items():
         blank, wrong = blanked(text, path)

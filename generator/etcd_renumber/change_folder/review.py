@@ -10,13 +10,12 @@ from typing import Any
 
 from etcd_renumber.change_folder.api_manifests import api_manifests
 from etcd_renumber.change_folder.founders import founders
-from etcd_renumber.change_folder.lint import BEGIN, COMMENT, END, lint
+from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering import render
 from etcd_renumber.change_folder.write import SUMS, sha256
 from etcd_renumber.manifests.renumber import prove, with_new_addresses
 from etcd_renumber.manifests.unit import prove_unit
 from etcd_renumber.manifests.unit_exchange import with_new_addresses_in_unit
-from etcd_renumber.methods.beside import APISERVERS, WORKERS
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import Problem
@@ -26,7 +25,7 @@ from etcd_renumber.planning.change_json import moves_of, read_change
 
 CHANGE = "change.json"
 NOT_RENDERED = ("evidence", "rehearsal", "signatures")
-BESIDE = {"workers": WORKERS, "apiservers": APISERVERS}  # folders beside hosts/, and whose script is in each
+BESIDE = ("workers", "apiservers")
 RENDER_AGAIN = "render the folder again; what is in it now is not what was reviewed"
 
 
@@ -40,7 +39,7 @@ def review(folder: Path) -> list[Problem]:
     problems += _listed(files)
     problems += lint(files)
     change, found = read_change(files.get("change.json", ""), "change.json")
-    problems += [*found, *_bodies(files)]
+    problems += found
     if change is not None:
         problems += [*_digests(files), *_hosts(files, change), *_manifests(files, change), *_again(files, change)]
         problems += api_manifests(files, change)
@@ -118,7 +117,7 @@ def _hosts(files: dict[str, str], change: dict[str, Any]) -> list[Problem]:
         if top + SUMS in files:
             problems += _listed(files, top)
     strangers = {n.split("/")[1] for n in files if n.startswith("hosts/") and n.count("/") > 1} - {*members}
-    for key in BESIDE.keys() - {*beside}:
+    for key in {*BESIDE} - {*beside}:
         strange = sorted(n for n in files if n.startswith(f"{key}/"))
         problems += [Problem(f"the mapping has no {key}", n, hint=RENDER_AGAIN) for n in strange]
     return problems + [Problem("no member has this name", f"hosts/{n}", hint=RENDER_AGAIN) for n in sorted(strangers)]
@@ -130,7 +129,7 @@ def _digests(files: dict[str, str]) -> list[Problem]:
     problems = []
     others = {name: files[name] for name in (f"{key}/runbook.sh" for key in BESIDE) if name in files}
     for name, text in {**_runbooks(files), **others, "run.sh": files.get("run.sh", "")}.items():
-        said = re.findall(r"^readonly (?:\S+ )*DIGEST=(\S*)$", text, re.MULTILINE)
+        said = re.findall(r"^(?:readonly (?:\S+ )*DIGEST=|this_change \S+ \S+ )(\S*)$", text, re.MULTILINE)
         if said != [digest]:
             fact = f"its digest is {' and '.join(said) or 'missing'}, change.json's is {digest}"
             problems.append(Problem(fact, name, hint=RENDER_AGAIN))
@@ -162,31 +161,6 @@ def _manifests(files: dict[str, str], change: dict[str, Any]) -> list[Problem]:
             ]
     strangers = sorted(n for n in files if "/manifests/" in n and n not in known)
     return problems + [Problem("this manifest is not in change.json", n, hint=RENDER_AGAIN) for n in strangers]
-
-
-def _bodies(files: dict[str, str]) -> list[Problem]:
-    """Below its values every runbook is the first one, byte for byte; above them only comments differ. So with check.sh."""
-    return [*_bodies_of(_runbooks(files)), *_bodies_of(_runbooks(files, "check"))]
-
-
-def _bodies_of(runbooks: dict[str, str]) -> list[Problem]:
-    first = next(iter(runbooks), "")
-    bodies = {name: _outside_values(text) for name, text in runbooks.items()}
-    problems = []
-    for name, body in bodies.items():
-        differing = [a for a, b in zip(body, bodies[first], strict=False) if a != b]
-        if body != bodies[first]:
-            line = runbooks[name].split("\n").index(differing[0]) + 1 if differing else 1
-            fact = f"outside of its values it differs from {first}"
-            problems.append(Problem(fact, f"{name}:{line}", hint=RENDER_AGAIN))
-    return problems
-
-
-def _outside_values(text: str) -> list[str]:
-    lines = text.split("\n")
-    begin = next((n for n, line in enumerate(lines) if BEGIN.fullmatch(line)), 0)
-    end = lines.index(END) if END in lines else 0
-    return [*(line for line in lines[:begin] if not COMMENT.fullmatch(line)), *lines[end:]]
 
 
 def _runbooks(files: dict[str, str], script: str = "runbook") -> dict[str, str]:

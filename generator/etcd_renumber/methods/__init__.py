@@ -1,4 +1,4 @@
-"""The methods, each one value in a file of its own: what a Kubernetes engineer reviews."""
+"""The methods. Each is a list of phases, which are declared in phases/."""
 
 from __future__ import annotations
 

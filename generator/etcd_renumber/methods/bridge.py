@@ -1,26 +1,43 @@
-"""bridge: the hosts have other addresses already and nobody leads. The old ones work again; from then on it is rolling."""
+"""The method `bridge`: the addresses have already changed. NAT makes the old ones work, then the members move."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from etcd_renumber.methods import rolling
-from etcd_renumber.methods.method import Phase
+from etcd_renumber.methods.phases import manual, workers
+from etcd_renumber.methods.phases.cluster import CLUSTER
+from etcd_renumber.methods.phases.finish import FINISH
+from etcd_renumber.methods.phases.move import MOVE
+from etcd_renumber.methods.phases.narrow import NARROW
+from etcd_renumber.methods.phases.preflight import PREFLIGHT
+from etcd_renumber.methods.phases.prepare import PREPARE
+from etcd_renumber.methods.phases.reconnect import RECONNECT
+from etcd_renumber.methods.phases.release import RELEASE_AFTER_RECONNECT
 from etcd_renumber.methods.quorum import tolerance
-from etcd_renumber.methods.rolling import ROLLING
 
 
 def meaning(size: int) -> str:
-    """The same, after what brings the cluster back."""
+    """Describe what is available during the change."""
     return f"etcd is down until `reconnect` is done on {tolerance(size)[0]} of {size} hosts. {rolling.meaning(size)}"
 
 
 BRIDGE = replace(
-    ROLLING,
+    rolling.ROLLING,
     name="bridge",
-    phases=(Phase("reconnect", stays=True), *ROLLING.phases),
-    order=("reconnect", "preflight", "prepare", ("move", "release"), "finish"),
-    parts=("plain/reconnect_phase.sh", *ROLLING.parts),
+    order=(
+        RECONNECT,
+        manual.CHECK_NODES,
+        PREFLIGHT,
+        workers.PREFLIGHT,
+        PREPARE,
+        manual.CHECK_BALANCERS,
+        (MOVE, workers.MOVE, CLUSTER, manual.CHECK_REFERENCES, RELEASE_AFTER_RECONNECT, manual.CHECK_NETWORK),
+        CLUSTER,
+        FINISH,
+        manual.CHECK_CLEANUP,
+        NARROW,
+    ),
     meaning=meaning,
     keys={"snapshots": "one"},
     begins_down=True,

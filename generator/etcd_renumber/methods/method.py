@@ -1,87 +1,89 @@
-"""What a method is: one value, from which plan, pages, runbook, run.sh and rehearsal take everything that they need of it."""
+"""Methods, and the phases and address changes of which they consist."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
+
+from etcd_renumber.methods.command import Command
+from etcd_renumber.methods.topology import Condition, Topology, always
+
+Hosts = Literal[
+    "all members",
+    "moving members",
+    "members that lose an address",
+    "first member",
+    "workers",
+    "api servers",
+    "first api server",
+]
 
 
 @dataclass(frozen=True)
 class Phase:
-    """What a person runs on one host in one go: a function of that name in templates/plain/, and `undo_NAME` where it has one.
+    """What `bash runbook.sh apply NAME` does on one host. Everything about a phase but its bash is declared here.
 
-    Members that keep their address carry it out where `stays`. `on_first`: on the mapping's first member only. `options` stand
-    behind it in its line.
+    The texts may contain the fields that `change_folder/rendering/step_text.py` fills in, such as `{new}`.
     """
 
     name: str
-    undo: bool = False
-    stays: bool = False
-    on_first: bool = False
-    options: str = ""
+    template: str  # the file below templates/runbook/ with the bash function, and that of the undo
+    hosts: Hosts
+    description: str  # for RUNBOOK.md, and for the comment in runbook.sh
+    rollback: str = "Nothing to undo."
+    commands: tuple[Command, ...] = ()  # what `report` allows
+    undo_commands: tuple[Command, ...] = ()
+    undo_swaps_addresses: bool = False  # in undo_commands, {old} and {new} have changed places
+    manual: bool = False  # the operator does the work, and the phase only checks it
+    arguments: str = ""
+    when: Condition = always
 
 
 @dataclass(frozen=True)
 class Action:
-    """What a person does to the addresses of a host: add, remove or replace. `text`, with {old} and {new}, is its line."""
+    """A change of a host's addresses, made by the operator or by the mapping's `address_command`."""
 
-    name: str
-    text: str
+    name: Literal["add", "remove", "replace"]
+    hosts: Hosts
+    summary: str  # for `plan` and change.json
+    command: str
+    description: str
+    rollback: str
+    when: Condition = always
 
 
-@dataclass(frozen=True)
-class Script:
-    """A runbook beside those of the members: the name of its folder, and its phases."""
-
-    name: str
-    phases: tuple[Phase, ...]
-
-    def phase(self, name: str) -> Phase:
-        """The phase of this name. Raises KeyError where there is none."""
-        return {p.name: p for p in self.phases}[name]
+Step = Phase | Action
 
 
 @dataclass(frozen=True)
 class Method:
-    """A way to give members new addresses.
+    """A way to give the members new addresses.
 
-    `order`: a name is a phase or an action on all hosts, one after another; a tuple of names is done on one host, then on the
-    next. A phase may stand in it twice. `parts` are the files of templates/ that its runbook is made of. `meaning` is what
-    `plan` says for a number of members.
+    Each entry of `order` runs on all of its hosts before the next entry begins. The steps of a tuple run on one member
+    before they run on the next.
     """
 
     name: str
-    phases: tuple[Phase, ...]
-    order: tuple[str | tuple[str, ...], ...]
-    parts: tuple[str, ...]
-    meaning: Callable[[int], str]
-    gated: tuple[str, ...]  # phases whose gate asks about every other member before anything is changed
-    workers_after: str  # the phase of a member after which the workers that call it follow
-    apiservers_before: tuple[
-        tuple[str, str], ...
-    ] = ()  # (a phase of the members, what apiservers on other hosts do first)
-    last_change: str = ""  # once its `verify` holds, nothing needs the old address
-    keys: Mapping[str, Any] = field(default_factory=dict)  # of the mapping, that only this method has; their defaults
-    keeps_quorum: bool = False  # etcd takes writes while members move
-    same_cluster: bool = True  # cluster id and member ids stay
-    has_both: bool = True  # a host may have its old and its new address at a time
-    begins_down: bool = False  # addresses have changed and nobody leads
-    page: str = "RUNBOOK"  # its template in templates/pages/
-    asked: frozenset[str] = frozenset()  # what this change has beyond the ordinary one: planning/method.py
+    order: tuple[Step | tuple[Step, ...], ...]
+    meaning: Callable[[int], str]  # what `plan` prints about availability, for a number of members
+    gated: tuple[str, ...]  # the phases that check the health of every other member before their first change
+    last_change: str = ""  # the phase whose `verify` must pass before an old address is removed
+    keys: Mapping[str, Any] = field(default_factory=dict)  # mapping keys that only this method has, with their defaults
+    keeps_quorum: bool = False  # etcd accepts writes while members move
+    same_cluster: bool = True  # the cluster ID and the member IDs stay
+    has_both: bool = True  # a host may have its old and its new address at the same time
+    begins_down: bool = False  # the addresses have already changed, and etcd has no leader
+    page: str = "rolling"  # its part of RUNBOOK.md, in templates/pages/runbook/
 
     @property
     def needs_quorum(self) -> bool:
-        """It is for a cluster that has a leader when the change begins."""
+        """Whether the cluster must have a leader when the change begins."""
         return self.keeps_quorum and not self.begins_down
 
-    def phase(self, name: str) -> Phase:
-        """The phase of this name. Raises KeyError where there is none."""
-        return {p.name: p for p in self.phases}[name]
-
-
-ACTIONS = {
-    "add": Action("add", "add {new}; keep {old}"),
-    "remove": Action("remove", "when `bash runbook.sh verify move` ends with exit 0: remove {old}"),
-    "replace": Action("replace", "change the address from {old} to {new}"),
-}
+    def steps(self, topology: Topology) -> Iterator[Step]:
+        """Yield the phases and actions that this topology needs, in order. One may appear twice."""
+        for entry in self.order:
+            for step in entry if isinstance(entry, tuple) else (entry,):
+                if step.when(topology):
+                    yield step

@@ -1,37 +1,48 @@
-"""restore: one database becomes the data of every member. Its phases are functions of templates/plain/restore.sh."""
+"""The method `restore`: one database becomes the data of every member."""
 
 from __future__ import annotations
 
-from etcd_renumber.methods.method import Method, Phase
-from etcd_renumber.methods.rolling import PARTS
+from dataclasses import replace
+
+from etcd_renumber.methods.method import Method
+from etcd_renumber.methods.phases import addresses, manual, restore, workers
+from etcd_renumber.methods.phases.cluster import CLUSTER
+from etcd_renumber.methods.phases.narrow import NARROW
+from etcd_renumber.methods.phases.preflight import PREFLIGHT
+from etcd_renumber.methods.phases.prepare import PREPARE
 
 
 def meaning(size: int) -> str:
-    """What `plan` says first."""
-    there = "its data is" if size == 1 else f"the data of {size // 2 + 1} of {size} hosts is"
+    """Describe what is available during the change."""
     return (
-        f"restore makes a new cluster out of one database, and the API is down meanwhile. Where {there} there, another method "
-        "loses nothing: rolling, or, after addresses have changed, bash reconnect.sh on. restore is for data that is lost, and for "
-        "a snapshot file of yours. Before this cluster gets etcd 3.6: first 3.5.26 or later on every member."
+        "restore creates a new cluster from one database, and the API is down meanwhile. Use it if data is lost, or to "
+        f"return to a snapshot. If {size // 2 + 1} of {size} hosts still have their data, another method loses nothing: "
+        "rolling, or bridge if the addresses have already changed. "
+        "Before you upgrade this cluster to etcd 3.6, upgrade every member to 3.5.26 or later."
     )
 
 
 RESTORE = Method(
     name="restore",
-    phases=(
-        Phase("preflight", stays=True),
-        Phase("prepare", undo=True, stays=True),
-        Phase("quiesce", undo=True, stays=True),
-        Phase("restore", undo=True, stays=True, options=" SHA256"),
-        Phase("reopen", stays=True),
+    order=(
+        PREFLIGHT,
+        workers.PREFLIGHT,
+        replace(PREPARE, hosts="all members"),
+        restore.QUIESCE,
+        addresses.REPLACE_WHILE_STOPPED,
+        restore.RESTORE,
+        manual.CHECK_BALANCERS,
+        restore.REOPEN,
+        workers.MOVE,
+        CLUSTER,
+        manual.CHECK_REFERENCES,
+        manual.CHECK_NETWORK,
+        NARROW,
     ),
-    order=("preflight", "prepare", "quiesce", "replace", "restore", "reopen"),
-    parts=("plain/restore.sh", *PARTS),
     meaning=meaning,
     gated=(),
-    workers_after="reopen",
     keys={"accept_loss": False, "bump_revision": 1_000_000_000},
     same_cluster=False,
     has_both=False,
-    page="RESTORE",
+    page="restore",
 )

@@ -1,51 +1,65 @@
-"""rolling: the cluster has quorum and stays up, hosts change their addresses one after another.
-
-The phases are functions of templates/plain/phases.sh by these names.
-"""
+"""The method `rolling`: one member moves at a time, and the cluster stays up."""
 
 from __future__ import annotations
 
-from dataclasses import replace
-
-from etcd_renumber.methods.method import Method, Phase
+from etcd_renumber.methods.method import Method
+from etcd_renumber.methods.phases import addresses, api_servers, manual, workers
+from etcd_renumber.methods.phases.cluster import CLUSTER
+from etcd_renumber.methods.phases.finish import FINISH
+from etcd_renumber.methods.phases.move import LEAVE, MOVE, MOVE_AFTER_LEAVE
+from etcd_renumber.methods.phases.narrow import NARROW
+from etcd_renumber.methods.phases.preflight import PREFLIGHT
+from etcd_renumber.methods.phases.prepare import PREPARE
+from etcd_renumber.methods.phases.release import RELEASE
 from etcd_renumber.methods.quorum import tolerance
 
-# Without quorum while one of one or two members restarts, with etcd's own election timeout: see quorum.silence.
+# How long one of one or two members needs to restart, and how long writes stop, with the default election timeout.
 RESTART, NO_WRITES = "3 to 5 s", "4 to 5 s"
-PARTS = tuple(f"plain/{name}.sh" for name in ("phases", "main", "host", "certificates", "ask", "members", "kubernetes"))
 
 
 def meaning(size: int) -> str:
-    """What the tolerance means while the change runs."""
+    """Describe what is available during the change."""
     failures = tolerance(size)[1]
     if failures == 0:
-        return f"Every restart costs quorum: no writes for {NO_WRITES} in each `move`. Nothing else may fail meanwhile."
-    others = "no other one may be down" if failures == 1 else f"{failures - 1} more may be down"
-    return f"The member being moved is down for some seconds: meanwhile {others}. etcd continues to take writes."
+        return (
+            f"Each restart loses quorum: writes stop for {NO_WRITES} in each `move`. Nothing else may fail meanwhile."
+        )
+    others = "no other member may be down" if failures == 1 else f"{failures - 1} more may be down"
+    return f"etcd continues to accept writes. The member that moves is down for some seconds; meanwhile {others}."
 
 
-PHASES = (
-    Phase("preflight", stays=True),
-    Phase("prepare", undo=True),
-    Phase("move", undo=True),
-    Phase("release"),
-    Phase("finish", stays=True),
-)
 ROLLING = Method(
     name="rolling",
-    phases=PHASES,
-    order=("preflight", "prepare", "add", ("move", "remove", "release"), "finish"),
-    parts=PARTS,
+    order=(
+        PREFLIGHT,
+        workers.PREFLIGHT,
+        api_servers.PREFLIGHT,
+        PREPARE,
+        addresses.ADD,
+        manual.CHECK_BALANCERS,
+        api_servers.WIDEN,
+        (
+            LEAVE,
+            addresses.REPLACE,
+            MOVE_AFTER_LEAVE,
+            MOVE,
+            workers.MOVE,
+            CLUSTER,
+            manual.CHECK_REFERENCES,
+            addresses.REMOVE,
+            RELEASE,
+            manual.CHECK_NETWORK,
+        ),
+        api_servers.SWITCH,
+        api_servers.CLUSTER,
+        api_servers.CHECK_REFERENCES,
+        CLUSTER,
+        FINISH,
+        NARROW,
+    ),
     meaning=meaning,
     gated=("leave", "move"),
-    workers_after="move",
     last_change="move",
     keys={"addresses": "both", "snapshots": "one"},
     keeps_quorum=True,
-)
-# A host never has both addresses: `leave` ends where etcd has stopped, and `move` goes on once the address has changed.
-NEVER_BOTH = replace(
-    ROLLING,
-    phases=(*PHASES[:2], Phase("leave", undo=True), *PHASES[2:]),
-    order=("preflight", "prepare", ("leave", "replace", "move", "release"), "finish"),
 )

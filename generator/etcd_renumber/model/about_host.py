@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timezone
@@ -9,6 +10,16 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.etcd_on_host import Address
+
+INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
+
+
+@dataclass(frozen=True)
+class Link:
+    """The prefix length and the interface with which `ip address` adds or deletes an address."""
+
+    prefix: int
+    interface: str
 
 
 @dataclass(frozen=True)
@@ -32,6 +43,7 @@ class AboutHost:
     members: tuple[tuple[str, str], ...] = ()
     callers: tuple[Address, ...] = ()
     virtual: tuple[tuple[str, str], ...] = ()
+    interfaces: tuple[tuple[IPv4Interface | IPv6Interface, str], ...] = ()  # each address, with its interface's name
 
 
 def about_host(text: str) -> AboutHost:
@@ -52,6 +64,12 @@ def about_host(text: str) -> AboutHost:
         reached=said.get("reached", [""])[0],
         servers=_pairs(lines, "server"),
         virtual=_pairs(lines, "virtual"),
+        interfaces=tuple(
+            (address, name)
+            for text, name in _pairs(lines, "address")
+            for address, _ in _addresses([[text]])
+            if INTERFACE_NAME.fullmatch(name)
+        ),
         members=_pairs(lines, "member"),
         callers=tuple(address for words in lines if words[0] == "caller" for address, _ in addresses_in(words[-1])),
     )

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from etcd_renumber.methods.beside import APISERVERS, WORKERS
-from etcd_renumber.methods.method import Method, Phase, Script
-from etcd_renumber.model.about_host import AboutHost
+from etcd_renumber.methods.method import Action, Method, Phase
+from etcd_renumber.methods.topology import Topology
+from etcd_renumber.model.about_host import AboutHost, Link
 from etcd_renumber.model.etcd_on_host import Address as Address
 from etcd_renumber.model.etcd_on_host import Etcd
 
@@ -134,17 +134,31 @@ class Facts:
 
 
 @dataclass(frozen=True)
+class HostNetwork:
+    """The links of a member's two addresses, if known. `connects_directly`: its kubeconfigs use no name or load balancer."""
+
+    old_link: Link | None = None
+    new_link: Link | None = None
+    connects_directly: bool = False
+
+
+@dataclass(frozen=True)
 class Cluster:
     """The mapping with the facts of its hosts, by member name. A host without facts is missing from `facts`.
 
     `apiservers` are the manifests of kube-apiserver on the hosts of that name.
-    `ca_fingerprint` is known beforehand where the cluster comes out of a change.json; else the facts have the CA.
+    `ca_fingerprint` and `networks` are given if the cluster was read from a change.json. Otherwise `plan` derives them.
     """
 
     mapping: Mapping
     facts: Dict[str, Facts]
     ca_fingerprint: str = ""
     apiservers: Dict[str, str] = field(default_factory=dict)
+    networks: Dict[str, HostNetwork] = field(default_factory=dict)
+
+    def network(self, member: str) -> HostNetwork:
+        """Return what is known about this member's network."""
+        return self.networks.get(member, HostNetwork())
 
     @property
     def election_timeouts(self) -> list[str]:
@@ -180,7 +194,7 @@ class ApiManifests:
 
 @dataclass(frozen=True)
 class Line:
-    """One numbered line of RUNBOOK.md. `kind` phase: `phase` is run on `host`; kind address: a person does `action`."""
+    """One numbered step of RUNBOOK.md: a `phase` that runs on `host`, or an `action` on its addresses."""
 
     line: int
     host: str
@@ -188,7 +202,8 @@ class Line:
     phase: str = ""
     action: str = ""
     text: str = ""
-    command: str = ""  # literally what is run in that host's folder; empty where a person changes an address
+    command: str = ""  # what is run in that host's folder; empty for an action
+    manual: bool = False  # the operator does the work, and the phase only checks it
 
 
 @dataclass(frozen=True)
@@ -200,20 +215,42 @@ class Change:
 
     cluster: Cluster
     method: Method
+    topology: Topology
     order: tuple[Line, ...]
     manifests: Dict[str, tuple[Manifest, ...]]
     json: str
     digest: str
     apiservers: Dict[str, ApiManifests] = field(default_factory=dict)
 
-    def script(self, host: str) -> Method | Script:
-        """Whose phases are run there: the method's, or those of the workers or of the apiservers."""
+    @property
+    def state_directory(self) -> str:
+        """The directory in which this change keeps its files on every host."""
         mapping = self.cluster.mapping
-        return WORKERS if mapping.is_worker(host) else APISERVERS if mapping.is_apiserver(host) else self.method
+        return f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{self.digest}"
 
-    def phase(self, line: Line) -> Phase:
-        """What is run in that line. Raises KeyError for a line of kind address."""
-        return self.script(line.host).phase(line.phase)
+    def folder_of(self, host: str) -> str:
+        """Return the part of the change folder that is copied to this host."""
+        mapping = self.cluster.mapping
+        if mapping.is_worker(host):
+            return "workers"
+        return "apiservers" if mapping.is_apiserver(host) else f"hosts/{host}"
+
+    def phases_of(self, host: str) -> list[Phase]:
+        """Return the phases that a host of this kind can have in this change, in order."""
+        kinds = {"workers": "workers", "api servers": "apiservers", "first api server": "apiservers"}
+        own_kind = self.folder_of(host).partition("/")[0]
+        phases = (step for step in self.method.steps(self.topology) if isinstance(step, Phase))
+        return list({phase.name: phase for phase in phases if kinds.get(phase.hosts, "hosts") == own_kind}.values())
+
+    def phase_named(self, host: str, name: str) -> Phase | None:
+        """Return this phase of a host. A folder of an older release may have one that no longer exists."""
+        return next((phase for phase in self.phases_of(host) if phase.name == name), None)
+
+    def step(self, line: Line) -> Phase | Action:
+        """Return the declaration behind a step of this release's plan."""
+        if phase := self.phase_named(line.host, line.phase):
+            return phase
+        return next(step for step in self.method.steps(self.topology) if step.name == line.action)
 
     def order_with(self, *beside: str) -> tuple[Line, ...]:
         """The lines of the order, but for those on other workers and apiservers than these."""

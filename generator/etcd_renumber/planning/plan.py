@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import asdict, replace
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,8 @@ from etcd_renumber import __version__
 from etcd_renumber.manifests import apiserver, renumber
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.unit import etcd_of_unit, is_unit_file
+from etcd_renumber.methods import METHODS
+from etcd_renumber.model.about_host import INTERFACE_NAME, Link
 from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import (
     ApiManifests,
@@ -18,6 +21,7 @@ from etcd_renumber.model.change import (
     Change,
     Cluster,
     Facts,
+    HostNetwork,
     Manifest,
     Mapping,
     Member,
@@ -25,8 +29,9 @@ from etcd_renumber.model.change import (
 )
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint, sha256
-from etcd_renumber.planning.method import method_of
+from etcd_renumber.planning.host_network import host_network
 from etcd_renumber.planning.order import order_of
+from etcd_renumber.planning.topology import topology_of
 
 FORMAT = 1
 
@@ -36,9 +41,12 @@ def plan(cluster: Cluster) -> Change:
     mapping = cluster.mapping
     moves = mapping.moves()
     manifests = {m.name: renumber.manifests_of(cluster.facts[m.name], m, moves) for m in mapping.members}
-    method = method_of(cluster)
+    if not cluster.networks:
+        networks = {m.name: host_network(cluster.facts[m.name].about, m, mapping) for m in mapping.members}
+        cluster = replace(cluster, networks=networks)
+    method, topology = METHODS[mapping.method], topology_of(cluster)
     apis = {name: apiserver.manifests(text, moves) for name, text in cluster.apiservers.items()}
-    order = order_of(mapping, method)
+    order = order_of(mapping, method, topology)
     data = {
         "format": FORMAT,
         "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
@@ -50,6 +58,7 @@ def plan(cluster: Cluster) -> Change:
                 "old": str(m.old),
                 "new": str(m.new),
                 "facts": _facts(cluster.facts[m.name]),
+                "network": asdict(cluster.network(m.name)),
                 "manifests": {f.file: _manifest(f) for f in manifests[m.name]},
             }
             for m in mapping.members
@@ -58,7 +67,7 @@ def plan(cluster: Cluster) -> Change:
         "order": [vars(line) for line in order],
     }
     text = json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
-    return Change(cluster, method, order, manifests, text, sha256(text)[:12], apis)
+    return Change(cluster, method, topology, order, manifests, text, sha256(text)[:12], apis)
 
 
 def from_json(text: str) -> Change:
@@ -99,7 +108,22 @@ def from_json(text: str) -> Change:
     apiservers = None if apis is None else tuple(_apiserver(a) for a in apis)
     mapping = Mapping(members=members, workers=workers, apiservers=apiservers, facts=Path("facts"), **given)
     texts = {name: m["old"] for name, m in data.get("apiservers", {}).items()}
-    return plan(Cluster(mapping, facts, data["ca_fingerprint"], texts))
+    networks = {member["name"]: _network(member.get("network", {})) for member in data["members"]}
+    return plan(Cluster(mapping, facts, data["ca_fingerprint"], texts, networks))
+
+
+def _network(data: dict[str, Any]) -> HostNetwork:
+    """Read a member's network. Folders of release 0.3.0 and earlier have none."""
+    given = dict(data)
+    return HostNetwork(_link(given.get("old_link")), _link(given.get("new_link")), bool(given.get("connects_directly")))
+
+
+def _link(data: dict[str, Any] | None) -> Link | None:
+    if data is None:
+        return None
+    if not INTERFACE_NAME.fullmatch(data["interface"]):
+        raise ValueError(f"{data['interface']!r} is not the name of an interface")
+    return Link(int(data["prefix"]), data["interface"])
 
 
 def _apiserver(data: dict[str, Any]) -> Apiserver:

@@ -24,21 +24,21 @@ def of_pods(text: str) -> list[tuple[str, Network]]:
     return found
 
 
-def ranges_left(cluster: Cluster) -> str:
-    """For grep -E, as in `192.0.2.0/(24|25)|192.0.2.8/(29|30)`: every range that holds an old address and not its new one.
+def ranges_left(cluster: Cluster) -> tuple[str, ...]:
+    """Return every network that contains an old address but not its new one, such as `192.0.2.0/24`.
 
-    Those of pods and services are not among them: nobody must change these.
+    The networks of pods and Services are left out, because they must not change.
     """
     texts = [*cluster.apiservers.values(), *(t for facts in cluster.facts.values() for t in facts.manifests.values())]
     return _left(tuple(cluster.mapping.moves().items()), frozenset(n for text in texts for _, n in of_pods(text)))
 
 
 @lru_cache(maxsize=1)  # asked for each host
-def _left(moves: tuple[tuple[Address, Address], ...], but: frozenset[Network]) -> str:
+def _left(moves: tuple[tuple[Address, Address], ...], but: frozenset[Network]) -> tuple[str, ...]:
     lengths: dict[Address, set[int]] = {}
     for old, new in moves:
         for bits in reversed(range(1, (int(old) ^ int(new)).bit_length())):
             lengths.setdefault(type(old)(int(old) >> bits << bits), set()).add(old.max_prefixlen - bits)
     for network in but:
         lengths.get(network.network_address, set()).discard(network.prefixlen)
-    return "|".join(f"{first}/({'|'.join(map(str, sorted(its)))})" for first, its in lengths.items() if its)
+    return tuple(f"{first}/{length}" for first, its in lengths.items() for length in sorted(its))

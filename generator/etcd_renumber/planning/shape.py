@@ -13,6 +13,7 @@ from etcd_renumber.model.addresses import url_of
 from etcd_renumber.model.change import Facts
 from etcd_renumber.model.etcd_on_host import Etcd
 
+MANIFESTS = "/etc/kubernetes/manifests"
 # Where etcd answers its own host on loopback: the address itself, or every address.
 HERE = {4: ("127.0.0.1", "0.0.0.0", "::"), 6: ("::1", "::")}
 

@@ -18,17 +18,17 @@ from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.plan import plan
 from etcd_renumber_rehearsal.open_change import opened
 
-VALUES = re.compile(r"(?ms)^# --- values:.*?^# --- end values ---$")
+# Matches the first word of an indented line of bash: the function that a phase calls, such as stop_etcd.
+CALL = re.compile(r"(?m)^ +([a-z]+_[a-z_]+)(?: |$)")
 
 
 def refuse_other_templates(change: Change, folder: Path) -> None:
     """A folder of another release has other runbooks than this one would render. Raises Refused."""
     said = json.loads((folder / "change.json").read_text(encoding="utf-8"))["tool"].get("templates_sha256")
     if said != templates_sha256():
-        fact = (
-            "the folder was rendered by another release: this release cannot render the same runbooks for the replica"
-        )
-        raise Refused(Problem(fact, str(folder), hint="render the folder again, or rehearse it with that release"))
+        fact = "the folder was rendered by another release, so this release cannot render the same runbooks for the lab"
+        hint = "render the folder again, or rehearse it with that release"
+        raise Refused(Problem(fact, str(folder), hint=hint, code="other-release"))
 
 
 def rendered_again(change: Change, facts: Path, out: Path) -> tuple[Change, Path]:
@@ -47,7 +47,7 @@ def rendered_again(change: Change, facts: Path, out: Path) -> tuple[Change, Path
     return opened(folder), folder
 
 
-def same_but_for_values(one: Path, other: Path, digests: tuple[str, str]) -> bool:
-    """Whether two runbooks are one and the same outside of their values block and their plan's digest."""
-    texts = [path.read_text(encoding="utf-8").replace(d, "") for path, d in zip((one, other), digests, strict=True)]
-    return VALUES.sub("", texts[0]) == VALUES.sub("", texts[1])
+def same_but_for_values(one: Path, other: Path) -> bool:
+    """Return whether the phases of two runbooks call the same functions."""
+    first, second = (set(CALL.findall(path.read_text(encoding="utf-8"))) for path in (one, other))
+    return first == second

@@ -8,9 +8,9 @@ import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 
-from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
 from etcd_renumber.manifests.etcd import container_of
 from etcd_renumber.model.change import Change
+from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, manifest_of
 from etcd_renumber_rehearsal.kubeadm import acceptance
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster

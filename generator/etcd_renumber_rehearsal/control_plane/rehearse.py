@@ -108,7 +108,7 @@ def _furnished(cluster: Cluster, want: Wanted, change: Change, folder: Path, scr
     if why_not:
         cluster.facts(scratch / "facts")
         ours, there = rendered_again(change, scratch / "facts", scratch / "again")
-        _refuse_other_bodies(change, folder, ours, there)
+        _refuse_other_bodies(change, folder, there)
     beside = [*(w.name for w in want.spec.workers), *(a.name for a in change.cluster.mapping.apiservers or ())]
     replica = ClusterReplica(ours, there, cluster, beside)
     replica.copy_folders()
@@ -123,15 +123,11 @@ def _furnished(cluster: Cluster, want: Wanted, change: Change, folder: Path, scr
     return Furnished(replica, not why_not, why_not)
 
 
-def _refuse_other_bodies(change: Change, folder: Path, ours: Change, there: Path) -> None:
-    mapping = change.cluster.mapping
-    runbooks = {m.name: f"hosts/{m.name}" for m in mapping.members}
-    beside = [*(w.name for w in mapping.workers), *(a.name for a in mapping.apiservers or ())]
-    runbooks |= {name: change.script(name).name for name in beside}
-    for host, where in runbooks.items():
-        one, other = (top / where / "runbook.sh" for top in (folder, there))
-        if not same_but_for_values(one, other, (change.digest, ours.digest)):
-            fact = f"the runbook of {host} differs from what this release renders, so it cannot be rendered for the lab"
+def _refuse_other_bodies(change: Change, folder: Path, there: Path) -> None:
+    for host in dict.fromkeys(line.host for line in change.order):
+        one, other = (top / change.folder_of(host) / "runbook.sh" for top in (folder, there))
+        if not same_but_for_values(one, other):
+            fact = f"the runbook of {host} calls other functions than the one that is rendered for the lab"
             raise Refused(Problem(fact, str(one), hint="render the folder again", code="runbook-not-reproducible"))
 
 

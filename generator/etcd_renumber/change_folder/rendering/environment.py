@@ -6,7 +6,7 @@ from functools import cache
 
 import jinja2
 
-from etcd_renumber.model.assets import folder, template
+from etcd_renumber.model.assets import folder
 
 
 @cache
@@ -21,24 +21,3 @@ def environment(html: bool = False) -> jinja2.Environment:
         autoescape=html,
         auto_reload=False,
     )
-
-
-@cache
-def inlined(names: tuple[str, ...], asked: frozenset[str] = frozenset()) -> tuple[str, ...]:
-    """The texts of these files of templates/. A line below `#: KEY` is for those who have asked for that alone, one below
-    `#: !KEY` for all others; with `{` behind KEY every line up to `#: }`."""
-    return tuple(_of(template(name), asked).rstrip("\n") for name in names)
-
-
-def _of(text: str, asked: frozenset[str]) -> str:
-    """Without the lines that nobody has asked for."""
-    lines, all_wanted, next_wanted = [], True, True
-    for line in text.splitlines():
-        if line.lstrip().startswith("#: "):
-            key = line.split()[1]
-            wanted = key == "}" or (key[1:] not in asked if key[0] == "!" else key in asked)
-            all_wanted, next_wanted = (wanted, True) if line[-1] in "{}" else (all_wanted, wanted)
-        else:
-            lines += [line] if all_wanted and next_wanted else []
-            next_wanted = True
-    return "\n".join(lines) + "\n"

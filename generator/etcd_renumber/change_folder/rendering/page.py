@@ -1,135 +1,131 @@
-"""RUNBOOK.md: one page to sign, and to go by with a pen."""
+"""RUNBOOK.md: the page that a change board signs and an operator follows."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
-from etcd_renumber.change_folder.rendering.contacts import contacts
 from etcd_renumber.change_folder.rendering.environment import environment
-from etcd_renumber.change_folder.rendering.page_parts import before_next_minor, cells, founders, hashes
-from etcd_renumber.change_folder.rendering.scripts import takes_snapshot
+from etcd_renumber.change_folder.rendering.library import release_checksum
+from etcd_renumber.change_folder.rendering.markdown import cells, literal
+from etcd_renumber.change_folder.rendering.page_steps import step_rows
+from etcd_renumber.change_folder.rendering.runbooks import PHASES_BEGIN, PHASES_END, path_of
 from etcd_renumber.manifests.kept import kept_texts, where
-from etcd_renumber.methods import beside, commands
-from etcd_renumber.methods.command import CAPITALS, Command, Values, shown
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import RESTART
-from etcd_renumber.methods.words import EXIT_CODES, MEASURED, PLUGIN, SNAPSHOT, TYPED, WORDS
-from etcd_renumber.model.change import Change, Line, Member
-from etcd_renumber.planning.method import asked_for
+from etcd_renumber.model.change import Change, Mapping, Member
+from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.shape import shape_of
+
+# Seconds on a slow machine; see docs/figures.md.
+DURATIONS = {"member": 45, "worker": 15, "api_server": 40, "undo": 24, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
 
 
 def page(change: Change, files: dict[str, str]) -> str:
-    """The Markdown of one change. `files` are the rendered files of the hosts, for their hashes."""
+    """Return the Markdown. `files` are the other rendered files, for their checksums and their phases."""
     mapping = change.cluster.mapping
-    size, moving = len(mapping.members), [m for m in mapping.members if not m.stays]
-    shown_host = (moving or mapping.members)[0]
-    shape = shape_of(change.cluster.facts[shown_host.name])
-    values = values_of(change, shown_host)
-    on_page = {**values, "state": "STATE"}
-    phases = [(p.name, _block(commands.of(p.name, values), on_page)) for p in change.method.phases]
-    undo = [
-        (p.name, _block(commands.of(p.name, values, "undo"), on_page))
-        for p in change.method.phases
-        if p.name not in ("move", "leave")
-    ]
-    words = set(re.findall("[A-Z]+", " ".join(line for _, lines in (*phases, *undo) for line in lines)))
+    moving = [member for member in mapping.members if not member.stays]
+    example = (moving or mapping.members)[0]
+    shape = shape_of(change.cluster.facts[example.name])
+    steps: dict[str, list[int]] = {}
+    for line in change.order:
+        steps.setdefault(line.phase or line.action, []).append(line.line)
     return (
         environment()
-        .get_template(f"pages/{change.method.page}.md.j2")
+        .get_template(f"pages/runbook/{change.method.page}.md.j2")
         .render(
             change=change,
             mapping=mapping,
+            topology=change.topology,
             moving=moving,
-            shown_host=shown_host.name,
-            size=size,
-            failures=tolerance(size)[1],
+            example=example,
+            example_host=f"[{example.old}]" if example.old.version == 6 else example.old,
+            example_new_host=f"[{example.new}]" if example.new.version == 6 else example.new,
+            size=len(mapping.members),
+            failures=tolerance(len(mapping.members))[1],
             shape=shape,
-            asked=values["asked"].split(),
-            contacts=cells([*contacts(mapping), *before_next_minor(change)]),
-            measured=MEASURED,
-            seconds=round(MEASURED.change * len(moving) / 3),
-            silence=silence(RESTART, change.cluster.election_timeouts),
-            order=cells(_row(change, line) for line in change.order),
-            first={
-                name: _first(change, name)
-                for name in ("reconnect", "add", "leave", "move", "remove", "replace", "release", "cluster", "narrow")
-            },
-            phases=[(name, lines) for name, lines in phases if lines],
-            undo=[(name, lines) for name, lines in undo if lines],
-            capitals=cells(
-                (f"`{name}`", text.format_map(on_page))
-                for name, (text, _) in (CAPITALS | {"STATE": (f"`{values['state']}`", "")}).items()
-                if name in {*words, "STATE"}
-            ),
-            values=values,
-            codes=cells(EXIT_CODES),
-            founders=founders(change),
+            manifests=sorted({literal(path_of(m)) for each in change.manifests.values() for m in each if m.changes}),
+            certificates=sorted({literal(one.certificate) for one in shape.signed}),
+            contacts=dict(cells(_contacts(mapping))),
+            durations=DURATIONS,
+            minutes=_minutes(mapping, len(moving)),
+            write_pause=silence(RESTART, change.cluster.election_timeouts),
+            rows=cells(step_rows(change)),
+            steps=steps,
+            knows_links=all(change.cluster.network(member.name).old_link for member in moving),
+            has_reconnect="reconnect.sh" in files,
+            needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),
+            listings=_listings(change, files),
+            bootstrap_members=_bootstrap_members(change),
             kept=cells(
-                (f"`{n} {v}`", where(at), f"{why[0].upper()}{why[1:]}")
-                for (n, v, why), at in kept_texts(change.cluster).items()
+                (literal(f"{name} {value}"), literal(where(places)), literal(f"{reason[0].upper()}{reason[1:]}"))
+                for (name, value, reason), places in kept_texts(change.cluster).items()
             ),
-            hashes=cells(hashes(change, files)),
+            library_sha256=release_checksum(),
+            checksums=_checksums(files),
         )
     )
 
 
-def values_of(change: Change, member: Member) -> Values:
-    """What the lines of commands.py have of this host."""
-    mapping, facts = change.cluster.mapping, change.cluster.facts[member.name]
-    shape = shape_of(facts)
-    old, new = (f"[{a}]" if a.version == 6 else str(a) for a in (member.old, member.new))
-    return {
-        "host": member.name,
-        "old": str(member.old),
-        "new": str(member.new),
-        "at_old": old,
-        "at_new": new,
-        "peer_port": str(shape.peer_port),
-        "pki": shape.pki,
-        "data": shape.data,
-        "aside": f"{shape.data}/.etcd-renumber-{change.digest}",
-        "tools": mapping.tools or "/proc",
-        "unit": facts.etcd.unit.name if facts.etcd and facts.etcd.unit else "",
-        **dict(zip(("cert", "key", "ca"), shape.peer if shape.is_kubeadms else shape.client, strict=True)),
-        "asked": " ".join(sorted(asked_for(change.cluster, member))),
-        "state": f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{change.digest}",
+def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
+    given = {
+        "window": mapping.window,
+        "contacts.decides": mapping.contacts.get("decides", ""),
+        "contacts.on_call": mapping.contacts.get("on_call", ""),
     }
+    for key, text in given.items():
+        yield key.rpartition(".")[2], literal(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
 
 
-def words(change: Change, line: Line) -> tuple[str, str, str]:
-    """What a line of the order does, what one sees, how to go back."""
-    name = line.phase or line.action
-    if change.cluster.mapping.is_beside(line.host):
-        does, seen, back = beside.WORDS[change.script(line.host).name, line.phase]
-        return does, seen.format(host=line.host), back
-    kinds = (change.method.name, *sorted(change.method.asked))
-    known = next((WORDS[f"{kind} {name}"] for kind in kinds if f"{kind} {name}" in WORDS), WORDS[name])
-    does, seen, back = (text.format_map(_known(change, line)) for text in known)
-    does += PLUGIN * (name == "release" and "apiservers" not in change.method.asked)
-    return does + SNAPSHOT * (name == "prepare" and takes_snapshot(change, line.host)), seen, back
+def _minutes(mapping: Mapping, moving: int) -> int:
+    hosts = {"member": moving, "worker": len(mapping.workers), "api_server": len(mapping.apiservers or ())}
+    return max(1, round(sum(DURATIONS[kind] * count for kind, count in hosts.items()) / 60 + 0.49))
 
 
-def _known(change: Change, line: Line) -> dict[str, object]:
-    member = next(m for m in change.cluster.mapping.members if m.name == line.host)
-    return {"host": member.name, "old": member.old, "new": member.new}
+def _needs_etcd_upgrade_note(change: Change) -> bool:
+    """Return whether a member may run etcd 3.5.1 to 3.5.19, whose `member update` does not reach the store of 3.6."""
+    unaffected = re.compile(r":v?3\.(?!5\.([1-9]|1[0-9])\b)[0-9]+\.")
+    images = [facts.etcd.image.partition("@")[0] for facts in change.cluster.facts.values() if facts.etcd]
+    return not change.method.same_cluster or not all(unaffected.search(image) for image in images)
 
 
-def _row(change: Change, line: Line) -> list[object]:
-    """Number, host, what to type, its words, and room for a pen."""
-    typed = line.command or TYPED[line.action].format_map(_known(change, line))
-    return [line.line, line.host, f"`{typed}`", *words(change, line), "", ""]
+def _bootstrap_members(change: Change) -> list[str]:
+    """Return the members whose etcd would bootstrap a new cluster if its data directory were empty."""
+    etcds = ((member.name, change.cluster.facts[member.name].etcd) for member in change.cluster.mapping.members)
+    return [name for name, etcd in etcds if etcd and etcd.flags.get("initial-cluster-state", "new") == "new"]
 
 
-def _first(change: Change, name: str) -> int:
-    """The first line of the order that has this phase or action; 0 for none."""
-    return next((line.line for line in change.order if name in (line.phase, line.action)), 0)
+def _listings(change: Change, files: dict[str, str]) -> list[tuple[str, list[str], list[str]]]:
+    """Return each distinct set of phases: its folder, the other members that have it too, and its lines."""
+    distinct: list[tuple[str, list[str], list[str]]] = []
+    seen: list[set[str]] = []
+    for member in change.cluster.mapping.members:
+        folder = change.folder_of(member.name)
+        text = _phases_in(files[f"{folder}/runbook.sh"])
+        functions = _functions(text, member)
+        same = next((number for number, known in enumerate(seen) if functions == known), None)
+        if same is None:
+            seen.append(functions)
+            distinct.append((folder, [], text.splitlines()))
+        else:
+            distinct[same][1].append(member.name)
+    shared = (folder for folder in ("workers", "apiservers") if f"{folder}/runbook.sh" in files)
+    return distinct + [(folder, [], _phases_in(files[f"{folder}/runbook.sh"]).splitlines()) for folder in shared]
 
 
-def _block(known: tuple[Command, ...], values: Values) -> list[str]:
-    """The lines of one phase as a shell would have them, each reason above."""
-    lines: list[str] = []
-    for command in known:
-        lines += [f"# {command.why.format_map(values)}"] if command.why else []
-        lines.append(shown(command, values))
-    return lines
+def _phases_in(runbook: str) -> str:
+    return runbook.partition(PHASES_BEGIN)[2].partition(PHASES_END)[0].strip("\n")
+
+
+def _functions(text: str, member: Member) -> set[str]:
+    """Return the bash functions without comments, and with placeholders for the member's own two addresses."""
+    placeholders = {str(member.old): "OLD", str(member.new): "NEW"}
+    lines = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith("#"))
+    code = "\n".join(" ".join(placeholders.get(word.rstrip(";"), word) for word in line.split()) for line in lines)
+    return {function.strip() for function in code.split("\n}")}
+
+
+def _checksums(files: dict[str, str]) -> list[tuple[str, str]]:
+    """Return those of the plan, of run.sh, and of each runbook and the list that covers the rest of its folder."""
+    names = ["change.json", "run.sh", *(name for name in files if name.endswith(("/runbook.sh", "/SHA256SUMS")))]
+    return [(name, sha256(files[name])) for name in names]

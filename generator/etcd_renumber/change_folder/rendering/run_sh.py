@@ -5,11 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from etcd_renumber.change_folder.rendering.environment import environment, inlined
-from etcd_renumber.change_folder.rendering.scripts import MANIFESTS
+from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.model.addresses import ssh_targets
+from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Change, Line, Member
 from etcd_renumber.model.hashes import sha256
+from etcd_renumber.planning.shape import MANIFESTS
 
 # In the order in which a reviewer meets it: the verbs and the order, a line, the way to a host, what is sent there.
 PARTS = tuple(f"run_sh/{name}.sh" for name in ("order", "line", "folder", "ssh", "there"))
@@ -21,7 +22,7 @@ def run_script(change: Change, files: dict[str, str]) -> str:
     # What only some changes need: hosts without an etcd; phases with words that are known when the change runs.
     only_here = {
         "workers": mapping.workers or mapping.apiservers,
-        "restore": any(p.options for p in change.method.phases),
+        "restore": not change.method.same_cluster,
     }
     parts = (*PARTS, *(f"run_sh/{name}.sh" for name, is_needed in only_here.items() if is_needed))
     return (
@@ -33,7 +34,7 @@ def run_script(change: Change, files: dict[str, str]) -> str:
             method=mapping.method,
             digest=change.digest,
             values="\n".join(_values(change, files)),
-            parts=inlined(parts),
+            parts=[template(part).rstrip() for part in parts],
         )
     )
 

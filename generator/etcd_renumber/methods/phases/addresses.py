@@ -1,0 +1,40 @@
+"""The steps in which a host's addresses change."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcd_renumber.methods.method import Action
+from etcd_renumber.methods.topology import always
+
+ADD = Action(
+    "add",
+    hosts="moving members",
+    summary="add {new}; keep {old}",
+    command="ip address add {new_cidr}",
+    description="Add {new} beside {old}. Also write it into the network configuration, without applying that.",
+    rollback="`ip address del {new_cidr}`",
+    when=lambda topology: not topology.one_address_at_a_time,
+)
+
+REMOVE = Action(
+    "remove",
+    hosts="members that lose an address",
+    summary="if `bash runbook.sh verify move` exits with status 0, remove {old}",
+    command="bash runbook.sh verify move && ip address del {old_cidr}",
+    description="Remove {old}, also from the network configuration. Your ssh session must not use it.",
+    rollback="`ip address add {old_cidr}`",
+    when=lambda topology: not topology.one_address_at_a_time,
+)
+
+REPLACE = Action(
+    "replace",
+    hosts="moving members",
+    summary="change the address from {old} to {new}",
+    command="ip address del {old_cidr}; ip address add {new_cidr}",
+    description="Replace {old} with {new}, also in the network configuration. This cuts an ssh session to {old}.",
+    rollback="Change the address back.",
+    when=lambda topology: topology.one_address_at_a_time,
+)
+
+REPLACE_WHILE_STOPPED = replace(REPLACE, when=always)

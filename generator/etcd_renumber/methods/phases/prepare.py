@@ -1,0 +1,34 @@
+"""Backups and certificates."""
+
+from __future__ import annotations
+
+from etcd_renumber.methods.command import Command
+from etcd_renumber.methods.method import Phase
+from etcd_renumber.methods.phases.shared_commands import REISSUE_CERTIFICATES, REMOVE_ROUTE, stage_and_install
+
+PREPARE = Phase(
+    "prepare",
+    template="member/prepare",
+    hosts="moving members",
+    description="Backs up files and adds {new} to the certificates. Nothing restarts.",
+    rollback="`bash runbook.sh undo prepare`",
+    commands=(
+        Command("cp FOLDER/etcdctl {state}/.etcdctl"),
+        Command("install FOLDER/etcdutl {state}/.etcdutl"),
+        Command("install FOLDER/etcdutl {state}/etcdutl"),  # in folders of release 0.3.0
+        Command("mv {state}/.TOOL {state}/TOOL"),
+        Command("rm -rf {state}/backup.part"),
+        Command("install -d -m 0700 {state}/backup.part/manifests"),
+        Command("cp -aL FILES {state}/backup.part/manifests/"),
+        Command("cp -aL FILES {state}/backup.part/"),
+        Command("sync FILES"),
+        Command("mv {state}/backup.part {state}/backup", required=True),
+        Command("ETCDCTL snapshot save {state}/before.db"),
+        *REISSUE_CERTIFICATES,
+    ),
+    undo_commands=(
+        *stage_and_install("cat {state}/backup/FILE"),
+        REMOVE_ROUTE,
+        Command("mv {state}/backup {state}/backup.NUMBER"),
+    ),
+)

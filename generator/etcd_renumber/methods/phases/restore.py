@@ -1,0 +1,79 @@
+"""The three phases of the method `restore` during which the API is down."""
+
+from __future__ import annotations
+
+from etcd_renumber.methods.command import Command
+from etcd_renumber.methods.method import Phase
+from etcd_renumber.methods.phases.shared_commands import REWRITE_ADDRESS, stage_and_install
+
+MANIFESTS = "/etc/kubernetes/manifests"
+STOP_STATIC_PODS = (
+    Command("systemctl stop kubelet"),
+    Command("kill -TERM PIDS"),
+    Command("kill -KILL PIDS"),
+    Command(f"install -d {MANIFESTS}.stopped"),
+    Command(f"mv {MANIFESTS}/POD.yaml {MANIFESTS}.stopped/"),
+    Command(f"sync {MANIFESTS}"),
+    Command("systemctl start kubelet"),
+)
+START_STATIC_PODS = (
+    Command("systemctl stop kubelet"),
+    Command(f"mv {MANIFESTS}.stopped/POD.yaml {MANIFESTS}/", required=True),
+    Command("systemctl daemon-reload"),
+    Command("systemctl start kubelet"),
+)
+
+QUIESCE = Phase(
+    "quiesce",
+    template="member/quiesce",
+    hosts="all members",
+    description=(
+        "Stops the API server and etcd. They stay stopped after a reboot. "
+        "Keep the line that it prints: snapshot {host} revision=..."
+    ),
+    rollback="`bash runbook.sh undo quiesce`",
+    commands=STOP_STATIC_PODS,
+    undo_commands=(*stage_and_install(*REWRITE_ADDRESS), *START_STATIC_PODS),
+    undo_swaps_addresses=True,
+)
+
+RESTORE = Phase(
+    "restore",
+    template="member/restore",
+    hosts="all members",
+    description=(
+        "Restores the chosen snapshot, which must be on this host, and starts etcd on {new}. The old data is kept."
+    ),
+    rollback="`bash runbook.sh undo restore`",
+    arguments=" SHA256",
+    commands=(
+        Command("rm -rf {aside}/part"),
+        Command("install -d -m 0700 {aside}"),
+        Command("{state}/TOOL snapshot restore SNAPSHOT --name={host} --data-dir={aside}/part FLAGS"),
+        Command("chown -R --reference={data} {aside}/part/member"),
+        Command("mv -T {aside}/part/member {aside}/new-HEX"),
+        *stage_and_install(*REWRITE_ADDRESS),
+        Command("install -d -m 0700 {aside}/old-HEX"),
+        Command("mv -T {data}/member {aside}/old-HEX"),
+        Command("mv -T {aside}/new-HEX {data}/member", required=True),
+        *START_STATIC_PODS,
+    ),
+    undo_commands=(
+        *STOP_STATIC_PODS,
+        Command("mv -T {data}/member {aside}/new-HEX"),
+        Command("mv -T {aside}/old-HEX {data}/member"),
+    ),
+)
+
+REOPEN = Phase(
+    "reopen",
+    template="member/reopen",
+    hosts="all members",
+    description="Starts the API server on {new}. After the first reopen, there is no rollback.",
+    rollback="None: clients write again.",
+    commands=(
+        Command("ETCDCTL del /registry/masterleases/ADDRESS"),
+        *START_STATIC_PODS,
+        Command("systemctl restart kubelet"),
+    ),
+)

@@ -1,0 +1,26 @@
+"""What the plan uses of a host's host.txt: its interfaces, and whether its kubeconfigs use a load balancer."""
+
+from __future__ import annotations
+
+from etcd_renumber.model.about_host import AboutHost, Link
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Address, HostNetwork, Mapping, Member
+
+
+def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> HostNetwork:
+    """Return what is known. A new address outside the host's subnets gets the prefix and interface of the old one."""
+    if about is None:
+        return HostNetwork()
+    old, new = _link_for(about, member.old), _link_for(about, member.new)
+    addresses = {address for one in mapping.members for address in (one.old, one.new)}
+    servers = [url_of(server).address for _, server in about.servers]
+    return HostNetwork(old or new, new or old, bool(servers) and all(server in addresses for server in servers))
+
+
+def _link_for(about: AboutHost, address: Address) -> Link | None:
+    """Return the link that has this address, or else the most specific one in whose subnet it is."""
+    candidates = [(own, name) for own, name in about.interfaces if address in own.network]
+    if not candidates:
+        return None
+    own, name = max(candidates, key=lambda pair: (pair[0].ip == address, pair[0].network.prefixlen))
+    return Link(own.network.prefixlen, name)

@@ -1,0 +1,173 @@
+# shellcheck shell=bash
+# kubelet: its service, its files and its Node.
+
+kubelet_is_active() {
+  if [[ $(systemctl is-active kubelet) != active ]]; then
+    problem kubelet-down 'kubelet is not running'
+    hint 'See its log: journalctl -u kubelet.'
+    return 1
+  fi
+}
+
+# A kubelet with a bad flag is "active" for a moment after each start, but never opens a port.
+kubelet_is_listening() {
+  kubelet_is_active || return 1
+  if [[ $(ss -Hltnp) != *'"kubelet"'* ]]; then
+    problem kubelet-down 'kubelet does not listen on any port'
+    hint 'See its log: journalctl -u kubelet.'
+    return 1
+  fi
+}
+
+# Only kubelet can start the static pods again, so a kubelet that cannot start must be found while
+# etcd still runs. If etcd is already down, there is nothing left to protect.
+test_kubelet_restart() {
+  if is_running etcd; then
+    heading 'Restart kubelet, to prove that it can start'
+    run systemctl restart kubelet
+    wait_for_stable 30 'kubelet is running' kubelet_is_listening
+  fi
+}
+
+# A running kubelet replaces static pods through its API server, whose etcd is about to stop. It
+# would hang for minutes. A kubelet that has just started needs no API server. Pods keep running.
+stop_kubelet() {
+  heading 'Stop kubelet. Pods keep running.'
+  outage="kubelet is stopped on $HOST, and its control plane may be down."
+  run systemctl stop kubelet
+}
+
+start_kubelet() {
+  run systemctl start kubelet
+  outage=''
+}
+
+# stage_kubelet_files FROM TO FILE...
+# Replaces the address in --node-ip, --address, "address:" and "healthzBindAddress:". It covers
+# the given files, and any other file that kubelet's service reads, as with Kubespray or KubeKey.
+stage_kubelet_files() {
+  local from=$1 to=$2
+  local file
+  # Groups 1 to 3 match the name of the setting.
+  local setting='(--(node-ip|address)[= ]|^(address|healthzBindAddress): *)'
+  # Groups 4 and 5 match an opening quote, and earlier addresses as in --node-ip="fd00::1,FROM".
+  local before="([\"']?([^ \"']*,)?)"
+  # Group 6 matches what ends the address, so that 192.0.2.1 is not found in 192.0.2.10.
+  local after="([ ,\"']|\$)"
+  local script="s#${setting}${before}${from//./\\.}${after}#\\1\\4${to}\\6#gI"
+
+  # If the service was edited, load it now, so that the edit is first tried while etcd still runs.
+  if [[ $VERB != verify && $(systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
+    run systemctl daemon-reload
+  fi
+  for file in "${@:3}" $(kubelet_files); do
+    stage_output "$file" sed -E "$script" "$file"
+  done
+}
+
+# Prints kubelet's unit file, its drop-ins, their environment files and the file of --config.
+kubelet_files() {
+  local -a files
+
+  mapfile -t files < <(
+    systemctl show kubelet -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
+  )
+  if ((${#files[@]} == 0)); then
+    return 0
+  fi
+  mapfile -t -O "${#files[@]}" files < <(
+    sed -nE 's/^EnvironmentFile=-?//p' "${files[@]}" 2>/dev/null
+  )
+  {
+    printf '%s\n' "${files[@]}"
+    grep -ohsE -- "--config[= ][^ \"']+" "${files[@]}" | sed 's/^--config.//' || true
+  } | sort -u
+}
+
+# kubelet_flag NAME
+# Prints the value of a flag of the running kubelet. If it is given twice, the last one applies.
+kubelet_flag() {
+  local name=$1
+  local pid
+
+  read -r pid _ <<<"$(pids_of kubelet)"
+  if [[ -n $pid ]]; then
+    tr '\0' '\n' <"/proc/$pid/cmdline" |
+      sed -nE "s/^--$name=//p; /^--$name\$/ { n; p; }" |
+      tail -n 1
+  fi
+}
+
+# With 0.0.0.0 or ::, kubelet chooses an address itself, as it does without the flag.
+kubelet_has_node_ip() {
+  ! contains_word "$(kubelet_flag node-ip)" '' 0.0.0.0 ::
+}
+
+# If the old address stays on the host, a kubelet that chooses for itself would keep it.
+require_node_ip_flag() {
+  if [[ -e $KUBERNETES/kubelet.conf ]] && is_running kubelet && ! kubelet_has_node_ip; then
+    problem node-ip-missing "kubelet has no address in --node-ip, so its Node would keep $OLD"
+    hint "Add --node-ip=$OLD to /var/lib/kubelet/kubeadm-flags.env and restart kubelet." \
+      'The phase move then updates it.'
+    refuse 3
+  fi
+}
+
+# Prints the directory from which kubelet reads its static pods.
+static_pod_directory() {
+  local config directory
+  # Matches: staticPodPath: "/etc/kubernetes/manifests"
+  local setting="^staticPodPath: *[\"']?([^\"' ]+).*"
+
+  directory=$(kubelet_flag pod-manifest-path)
+  config=$(kubelet_flag config)
+  config=${config:-/var/lib/kubelet/config.yaml}
+  if [[ -z $directory && -r $config ]]; then
+    directory=$(sed -nE "s/$setting/\\1/p" "$config")
+  fi
+  readlink -m "${directory:-$MANIFESTS}"
+}
+
+# Otherwise `move` would stop etcd for a manifest that kubelet never reads.
+require_standard_static_pod_directory() {
+  local directory
+
+  directory=$(static_pod_directory)
+  if [[ $directory != "$(readlink -m "$MANIFESTS")" ]]; then
+    problem static-pod-path "kubelet reads static pods from $directory, not from $MANIFESTS"
+    hint "Move the manifests to $MANIFESTS, and set staticPodPath accordingly."
+    refuse 4
+  fi
+}
+
+# kubelet_credential client-certificate|client-key
+# kubelet.conf either names a file or contains the data.
+kubelet_credential() {
+  # Matches "client-key: /var/lib/kubelet/pki/a.pem" and "client-key-data: LS0t".
+  local entry="^ *$1(-data)?: *[\"']?([^\"' ]*).*"
+  local value
+
+  value=$(sed -nE "s/$entry/\\2/p" "$KUBERNETES/kubelet.conf" 2>/dev/null)
+  if [[ -f $value ]]; then
+    cat "$value"
+  else
+    base64 -d <<<"$value" 2>/dev/null
+  fi
+}
+
+# Prints the name of this host's Node as kubelet's certificate has it, or nothing.
+certified_node_name() {
+  kubelet_credential client-certificate |
+    openssl x509 -noout -subject -nameopt RFC2253 2>/dev/null |
+    sed -nE 's/.*CN=system:node:([^,]*).*/\1/p' || true
+}
+
+# kubeadm names a member after its Node. Installers that run etcd as a service do not.
+node_name() {
+  local name=''
+
+  if [[ -n $SYSTEMD_SERVICE ]]; then
+    name=$(certified_node_name)
+  fi
+  printf '%s\n' "${name:-$HOST}"
+}

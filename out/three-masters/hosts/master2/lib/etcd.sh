@@ -1,0 +1,241 @@
+# shellcheck shell=bash
+# etcd on this host, and its tools.
+
+ETCDCTL=''
+
+# Sets ETCDCTL. A kubeadm host has no etcdctl of its own, so it is taken from etcd's container.
+find_etcdctl() {
+  local pid program
+
+  ETCDCTL=$STATE/etcdctl
+  if [[ ! -x $ETCDCTL ]]; then
+    ETCDCTL=''
+    for pid in $(pids_of etcd); do
+      program=$(readlink "/proc/$pid/exe") || continue
+      ETCDCTL=/proc/$pid/root${program%/*}/etcdctl
+    done
+  fi
+  if [[ ! -x $ETCDCTL && -n $SYSTEMD_SERVICE ]]; then
+    ETCDCTL=$(type -P etcdctl) || true
+  fi
+  if [[ ! -x $ETCDCTL && -n $TOOLS_DIR ]]; then
+    ETCDCTL=$TOOLS_DIR/etcdctl
+  fi
+
+  # etcdctl 3.3 uses the v2 API by default. From 3.6 on, this variable causes a warning.
+  if [[ -x $ETCDCTL ]] && ! "$ETCDCTL" version >/dev/null 2>&1; then
+    export ETCDCTL_API=3
+  fi
+}
+
+require_etcdctl() {
+  if [[ -x $ETCDCTL ]]; then
+    return 0
+  fi
+  problem etcdctl-missing 'etcd is not running on this host, and there is no etcdctl'
+  if has_own_phase restore; then
+    hint "Start etcd: ip address add $OLD dev lo; systemctl restart kubelet. If its data is" \
+      'lost, see "Hosts on which etcd cannot run" in RUNBOOK.md.'
+  elif ! has_address "$OLD"; then
+    hint_to_reconnect "$HOST"
+  else
+    hint "Copy it from a host on which prepare has run: scp root@HOST:$STATE/etcdctl $STATE/"
+  fi
+  refuse 3
+}
+
+# Later phases need etcdctl while etcd's container is not running.
+save_etcdctl() {
+  if [[ -x $STATE/etcdctl ]]; then
+    return 0
+  fi
+  heading "Copy etcdctl to $STATE"
+  run cp "$ETCDCTL" "$STATE/.etcdctl"
+  # A power failure could leave an empty file, and an empty program exits with status 0.
+  run sync "$STATE/.etcdctl"
+  run mv "$STATE/.etcdctl" "$STATE/etcdctl"
+}
+
+# Prints the URL on which this host's etcd accepts clients.
+local_endpoint() {
+  local listener
+
+  if [[ $LISTENS_ON_LOOPBACK == no ]]; then
+    listener=$(ss -Hltn "sport = :$CLIENT_PORT" | awk '$4 !~ /^127|^.::1/ { print $4 }')
+    printf 'https://%s\n' "${listener%%$'\n'*}"
+  elif [[ $FAMILY == 6 ]]; then
+    printf 'https://[::1]:%s\n' "$CLIENT_PORT"
+  else
+    printf 'https://127.0.0.1:%s\n' "$CLIENT_PORT"
+  fi
+}
+
+# query_etcd ENDPOINTS WORDS...
+# Runs an etcdctl command that changes nothing.
+query_etcd() {
+  timeout 15 "$ETCDCTL" --endpoints="$1" \
+    --cacert="${CLIENT_TLS[2]}" --cert="${CLIENT_TLS[0]}" --key="${CLIENT_TLS[1]}" "${@:2}" 9>&-
+}
+
+# run_etcdctl SECONDS ENDPOINTS WORDS...
+run_etcdctl() {
+  run timeout "$1" "$ETCDCTL" --endpoints="$2" \
+    --cacert="${CLIENT_TLS[2]}" --cert="${CLIENT_TLS[0]}" --key="${CLIENT_TLS[1]}" "${@:3}"
+}
+
+# With a manifest but no data, etcd would bootstrap a new, empty cluster.
+require_etcd_data() {
+  local pids log_file
+
+  pids=$(pids_of etcd)
+  log_file=$(find -H "$WAL_DIR" -name '*.wal' -print -quit 2>/dev/null) || true
+  if [[ ! -s $DATA_DIR/member/snap/db || -z $log_file ]]; then
+    problem etcd-data-missing "$DATA_DIR/member has no database or no write-ahead log"
+    hint 'Do not start this etcd: it would bootstrap a new, empty cluster.'
+    refuse 4
+  elif [[ $pids == *' '* ]]; then
+    problem second-etcd "more than one etcd is running on this host: processes $pids"
+    hint 'The runbook would stop all of them. A second etcd on a host is not supported.'
+    refuse 4
+  fi
+}
+
+# Replacing a file that systemd does not read would change nothing.
+require_service_reads_reviewed_files() {
+  local file
+
+  for file in $(files_ignored_by_service); do
+    problem file-not-read "systemd does not read $file for $SYSTEMD_SERVICE"
+    hint "Compare with: systemctl cat $SYSTEMD_SERVICE. Then collect and render again."
+    refuse 4
+  done
+}
+
+files_ignored_by_service() {
+  local file known
+
+  known=$(systemctl show "$SYSTEMD_SERVICE" -p FragmentPath -p EnvironmentFiles)
+  while read -r _ file; do
+    # /lib is a link to /usr/lib on most hosts, and systemd may report either path.
+    if [[ $file != "$MANIFESTS"/* && $known != *"${file#/usr}"* ]]; then
+      printf '%s\n' "$file"
+    fi
+  done < <(reviewed_files)
+}
+
+# require_space_for_backups [SNAPSHOT_HOST...]
+require_space_for_backups() {
+  local needed=100
+
+  if is_first_active_of "$@"; then
+    needed=$((needed + 2 * $(size_in_mib "$DATA_DIR/member/snap/db")))
+  fi
+  require_free_space "$STATE" "$needed"
+}
+
+# save_snapshot_on_first_of HOST...
+# The first of these hosts that --without has not left out takes the snapshot.
+save_snapshot_on_first_of() {
+  if ! is_first_active_of "$@"; then
+    return 0
+  fi
+  # A snapshot from the last 24 hours is kept.
+  if [[ -n $(find "$STATE/before.db" -size +0 -mmin -1440 2>/dev/null) ]]; then
+    return 0
+  fi
+  heading 'Take an etcd snapshot. It contains every Secret: delete it when the change is closed.'
+  run_etcdctl 600 "$(local_endpoint)" snapshot save "$STATE/before.db"
+}
+
+# Saves the member list for the change ticket.
+save_member_list() {
+  if ! is_changing || grep -qs '^member' "$STATE/before.txt"; then
+    return 0
+  fi
+  if ! print_member_list >"$STATE/before.txt"; then
+    note 'WARNING: the member list could not be saved for the change ticket. [not-checked]'
+  fi
+}
+
+print_member_list() {
+  local endpoint id
+  # Matches: 8e9e05c52164694d, started, master1, https://192.0.2.1:2380, ...
+  local member_line='^([0-9a-f]+), started, ([^,]+), ([^,]+),.*'
+
+  endpoint=$(local_endpoint)
+  id=$(query_etcd "$endpoint" member list -w fields | field_value ClusterID) || return 1
+  printf 'cluster %x\n' "$id"
+  query_etcd "$endpoint" member list | sed -nE "s/$member_line/member \\1 \\2 \\3/p"
+}
+
+# field_value NAME
+# Reads the output of "etcdctl -w fields", and prints the number in a line such as "Leader" : 42.
+field_value() {
+  sed -nE "s/^\"$1\" : ([0-9]+)\$/\\1/p"
+}
+
+# etcd_answers_on ADDRESS
+# This queries the peer port. On 127.0.0.1, etcd answers whichever address it uses.
+etcd_answers_on() {
+  [[ -n $(members_at "$1") ]]
+}
+
+# etcd_runs_on ADDRESS
+# Succeeds if this host's member answers on the address, and kubelet is running.
+etcd_runs_on() {
+  local address=$1
+
+  if [[ $(members_at "$address")$'\n' != *" $HOST"$'\n'* ]] || ! has_address "$address"; then
+    problem etcd-not-answering "etcd on this host does not answer on $address"
+    if [[ -n $SYSTEMD_SERVICE ]]; then
+      hint "See its log: journalctl -u $SYSTEMD_SERVICE."
+    else
+      hint 'See its log: crictl ps -a; crictl logs ID.'
+    fi
+    return 1
+  fi
+  if [[ $HAS_KUBELET == yes ]]; then
+    kubelet_is_active
+  fi
+}
+
+# etcd_has_left ADDRESS
+# Succeeds if etcd has no peer connection with this local address.
+etcd_has_left() {
+  local address=$1
+  local found
+
+  if ! found=$(connections "$(peer_connection_filter "$address")"); then
+    ss_has_failed
+    return 1
+  fi
+  if [[ -n $found ]]; then
+    problem old-connection "etcd still has connections that use $address"
+    return 1
+  fi
+}
+
+peer_connection_filter() {
+  printf 'src %s and ( sport = :%s or dport = :%s )\n' "$(url_host "$1")" "$PEER_PORT" "$PEER_PORT"
+}
+
+require_etcd_on() {
+  if ! with_retries etcd_runs_on "$1"; then
+    hint 'First run: bash runbook.sh apply move'
+    refuse 3
+  fi
+}
+
+wait_for_etcd() {
+  # kubelet 1.20 needs 11 s from its start to its first pod.
+  wait_for_stable 60 "etcd answers on $1" etcd_runs_on "$1"
+}
+
+# wait_for_external_etcd ADDRESS FORMER_ADDRESS
+wait_for_external_etcd() {
+  wait_for_stable 90 "all members are healthy, and etcd no longer uses $2" external_etcd_works "$@"
+}
+
+external_etcd_works() {
+  members_are_healthy all && etcd_runs_on "$1" && etcd_has_left "$2"
+}

@@ -1,0 +1,397 @@
+# shellcheck shell=bash
+# The method "restore": one database becomes the data of every member.
+#
+# An etcd that shuts down cleanly has written everything that it has acknowledged. So once every
+# etcd has stopped, the database with the highest revision contains every acknowledged write.
+#
+# Data that is not in use is kept in DATA_DIR/.etcd-renumber-DIGEST, on the same file system:
+#   old-SUM   the data from before the restore
+#   new-SUM   restored data that is not in use: not yet, or not since an undo
+# SUM is the first 12 digits of the snapshot's checksum.
+
+readonly -a STATIC_PODS=(
+  kube-controller-manager.yaml kube-scheduler.yaml kube-apiserver.yaml etcd.yaml
+)
+
+# The arguments of "apply restore", and SUM.
+snapshot_checksum='' snapshot_may_be_older=no snapshot_id=''
+
+set_aside_directory() {
+  printf '%s/.etcd-renumber-%s\n' "$DATA_DIR" "$DIGEST"
+}
+
+# Prints the directory with the data from before the restore, or nothing before the restore.
+old_data_directory() {
+  compgen -G "$(set_aside_directory)/old-*" || true
+}
+
+is_restored() {
+  [[ -n $(old_data_directory) ]]
+}
+
+# ------------------------------------------------------------------------------------------- tools
+
+# From etcd 3.6 on, only etcdutl can restore. Older releases may have only etcdctl.
+restore_tool() {
+  if [[ -x $STATE/etcdutl ]]; then
+    printf '%s\n' "$STATE/etcdutl"
+  elif [[ -x ${ETCDCTL%ctl}utl ]]; then
+    printf '%s\n' "${ETCDCTL%ctl}utl"
+  else
+    printf '%s\n' "$ETCDCTL"
+  fi
+}
+
+# restore_tool_has_option OPTION
+restore_tool_has_option() {
+  [[ $("$(restore_tool)" snapshot restore --help 2>&1) == *"$1"* ]]
+}
+
+require_restore_tool() {
+  if ! restore_tool_has_option --data-dir; then
+    problem etcdutl-missing "etcdutl is missing, and $ETCDCTL cannot restore a snapshot"
+    hint "Copy etcdutl from the image of etcd 3.6.5 or later to $STATE." \
+      'See "Hosts on which etcd cannot run" in RUNBOOK.md.'
+    refuse 3
+  fi
+}
+
+save_etcdutl() {
+  if [[ -x ${ETCDCTL%ctl}utl && ! -x $STATE/etcdutl ]]; then
+    run install "${ETCDCTL%ctl}utl" "$STATE/.etcdutl"
+    run sync "$STATE/.etcdutl"
+    run mv "$STATE/.etcdutl" "$STATE/etcdutl"
+  fi
+}
+
+# revision_of DATABASE
+# Prints nothing if the file is missing or cannot be read as a database.
+revision_of() {
+  "$(restore_tool)" snapshot status "$1" -w fields 2>/dev/null | field_value Revision || true
+}
+
+# ------------------------------------------------------------------------------------------ checks
+
+require_quorum() {
+  require 4 cluster_answers_reads
+}
+
+# This host may have lost its data while the others still have quorum.
+cluster_answers_reads() {
+  local address
+  local others=''
+
+  for address in $(addresses_of_other_members); do
+    others+=${others:+,}https://$(url_host "$address"):$CLIENT_PORT
+  done
+  if query_etcd "$(local_endpoint)" get x &>/dev/null; then
+    return 0
+  fi
+  if [[ -n $others ]] && query_etcd "$others" get x &>/dev/null; then
+    return 0
+  fi
+  problem no-quorum 'etcd has no quorum, so a restore could lose the last acknowledged writes'
+  hint 'If a majority of the hosts still has its data, "bash reconnect.sh on" on every host' \
+    'loses nothing. Otherwise set "accept_loss: true" in the mapping and render again.'
+  return 1
+}
+
+# There must be room for the snapshot, the restored database and a new write-ahead log.
+require_space_for_restore() {
+  local needed
+
+  needed=$((300 + 3 * $(size_in_mib "$DATA_DIR/member/snap/db" "$STATE/snapshot.db")))
+  require_free_space "$DATA_DIR" "$needed"
+  require_free_space "$STATE" "$needed"
+}
+
+# An etcd that was killed has writes in its log that are not yet in its database.
+require_complete_database() {
+  require 3 database_is_complete
+}
+
+database_is_complete() {
+  # If kubelet is stopped, an earlier run of this phase has passed this check and was killed.
+  if ! kubelet_is_active || is_running etcd; then
+    return 0
+  fi
+  if [[ ! -e $DATA_DIR/member/snap/db || -e $STOPPED_MANIFESTS/etcd.yaml ]]; then
+    return 0
+  fi
+  problem database-incomplete 'etcd is not running, so its database may lack writes in its log'
+  hint "Let it run for a moment: ip address add $OLD dev lo; systemctl restart kubelet." \
+    'If it cannot run and another host has all data:' \
+    "mkdir -p $STOPPED_MANIFESTS; mv $MANIFESTS/etcd.yaml $STOPPED_MANIFESTS/"
+  return 1
+}
+
+require_quiesced() {
+  if is_restored; then
+    return 0
+  fi
+  if is_running etcd kube-apiserver || [[ ! -e $STOPPED_MANIFESTS/etcd.yaml ]]; then
+    problem not-stopped 'etcd or kube-apiserver is not stopped on this host'
+    hint 'First run: bash runbook.sh apply quiesce'
+    refuse 3
+  fi
+}
+
+require_not_restored() {
+  if is_restored; then
+    problem later-phase-applied "this host is restored. Its old data is in $(old_data_directory)"
+    hint 'First run on every host: bash runbook.sh undo restore'
+    refuse 4
+  fi
+}
+
+# Once any API server runs, clients write to the restored cluster. An undo would lose that.
+require_api_closed() {
+  local address
+  local evidence=''
+
+  if [[ -e $MANIFESTS/kube-apiserver.yaml ]]; then
+    evidence='kube-apiserver is started on this host'
+  elif [[ -z $API_PORT && $(latest_phase) == reopen ]]; then
+    evidence='reopen has run on this host'
+  elif [[ -n $API_PORT ]]; then
+    for address in "$NEW" $(addresses_of_other_members); do
+      if api_is_ready "$address"; then
+        evidence="kube-apiserver answers on $address"
+      fi
+    done
+  fi
+  if [[ -n $evidence ]]; then
+    problem api-reopened "$evidence, so an undo would lose what clients have written"
+    hint 'Continue with the remaining steps instead.'
+    refuse 4
+  fi
+}
+
+# ------------------------------------------------------------------------------------- static pods
+
+# Moves the manifests out of kubelet's directory, so that a reboot does not start them either.
+stop_static_pods() {
+  local name
+
+  if ! is_running etcd kube-apiserver kube-controller kube-scheduler &&
+    [[ ! -e $MANIFESTS/etcd.yaml ]] && kubelet_is_active; then
+    return 0
+  fi
+
+  stop_kubelet
+  stop_processes 5 kube-controller kube-scheduler
+  stop_processes 3 kube-apiserver
+  stop_processes 60 etcd
+
+  if [[ ! -d $STOPPED_MANIFESTS ]]; then
+    run install -d "$STOPPED_MANIFESTS"
+  fi
+  for name in "${STATIC_PODS[@]}"; do
+    if [[ -e $MANIFESTS/$name ]]; then
+      run mv "$MANIFESTS/$name" "$STOPPED_MANIFESTS/"
+    fi
+  done
+  run sync "$MANIFESTS"
+  start_kubelet
+}
+
+# start_static_pods FILE...
+start_static_pods() {
+  local name
+  local -a waiting=()
+
+  for name in "$@"; do
+    if [[ -e $STOPPED_MANIFESTS/$name ]]; then
+      waiting+=("$STOPPED_MANIFESTS/$name")
+    fi
+  done
+
+  # kubelet may still be stopped from a run that was killed.
+  if ((${#waiting[@]} > 0)); then
+    stop_kubelet
+    for name in "${waiting[@]}"; do
+      run mv "$name" "$MANIFESTS/"
+    done
+  elif kubelet_is_active; then
+    return 0
+  fi
+  run systemctl daemon-reload
+  start_kubelet
+}
+
+# -------------------------------------------------------------------------------------------- data
+
+# Prints the line from which the operator, or run.sh, chooses the best database.
+print_database_line() {
+  local directory database revision
+
+  if ! is_changing; then
+    return 0
+  fi
+  directory=$(old_data_directory)
+  database=${directory:-$DATA_DIR/member}/snap/db
+  revision=$(revision_of "$database")
+  if [[ -n $revision ]]; then
+    print_line "snapshot $HOST revision=$revision sha256=$(checksum_of "$database") file=$database"
+    return 0
+  fi
+  if [[ -e $database ]]; then
+    note "WARNING: $database exists, but its revision cannot be read. [not-checked]"
+  fi
+  print_line "snapshot $HOST none"
+}
+
+# select_snapshot [SHA256 [older]]
+# Without arguments, as in verify, it is the snapshot from which this host was restored.
+select_snapshot() {
+  local old_data
+
+  snapshot_checksum=${1-}
+  if [[ ${2-} == older ]]; then
+    snapshot_may_be_older=yes
+  fi
+
+  old_data=$(old_data_directory)
+  snapshot_id=${snapshot_checksum:0:12}
+  snapshot_id=${snapshot_id:-${old_data##*-}}
+  if [[ -n $old_data && $old_data != *"/old-$snapshot_id" ]]; then
+    problem other-snapshot "this host was restored from another snapshot: ${old_data##*-}"
+    hint 'First run: bash runbook.sh undo restore'
+    refuse 4
+  fi
+}
+
+# unpack_snapshot REVISION_BUMP
+# Restores the snapshot beside the data that is in use, unless that has been done before.
+unpack_snapshot() {
+  local bump=$1
+  local aside file
+  local -a options=()
+
+  aside=$(set_aside_directory)
+  if is_restored || [[ -e $aside/new-$snapshot_id ]]; then
+    return 0
+  fi
+
+  file=$(snapshot_file)
+  require_snapshot_file "$file"
+  require_space_for_restore
+
+  # A higher revision makes clients that watch start afresh. Old tools cannot raise it.
+  if [[ $bump != 0 ]] && restore_tool_has_option --bump-revision; then
+    options+=("--bump-revision=$bump" --mark-compacted)
+  fi
+  # A copy of a database, unlike a saved snapshot, has no checksum at its end.
+  if [[ -f $file ]] && (($(stat -Lc %s "$file") % 512 == 0)); then
+    options+=(--skip-hash-check)
+  fi
+
+  heading 'Restore the snapshot beside the current data'
+  run rm -rf "$aside/part"
+  run install -d -m 0700 "$aside"
+  # The checksum in the token keeps out a host that was restored from another file.
+  run "$(restore_tool)" snapshot restore "$file" --name="$HOST" --data-dir="$aside/part" \
+    --initial-cluster-token="$CHANGE-$DIGEST-$snapshot_id" \
+    --initial-advertise-peer-urls="$(peer_url "$NEW")" \
+    --initial-cluster="$(new_initial_cluster)" \
+    ${options[@]+"${options[@]}"}
+  run chown -R --reference="$DATA_DIR" "$aside/part/member"
+  run mv -T "$aside/part/member" "$aside/new-$snapshot_id"
+}
+
+# The host with the best database needs no copy of it.
+snapshot_file() {
+  local database=$DATA_DIR/member/snap/db
+
+  if [[ -n $snapshot_checksum && $(checksum_of "$database") == "$snapshot_checksum" ]]; then
+    printf '%s\n' "$database"
+  else
+    printf '%s\n' "$STATE/snapshot.db"
+  fi
+}
+
+require_snapshot_file() {
+  local file=$1
+  local offered current
+
+  if [[ ! -s $file || $(checksum_of "$file") != "$snapshot_checksum" ]]; then
+    problem snapshot-missing "$file is missing, or its SHA-256 is not '$snapshot_checksum'"
+    hint 'Copy the database with the highest revision there, and run:' \
+      'bash runbook.sh apply restore SHA256'
+    refuse 3
+    return 0
+  fi
+
+  offered=$(revision_of "$file")
+  current=$(revision_of "$DATA_DIR/member/snap/db")
+  if [[ -z $offered ]]; then
+    problem snapshot-unreadable "$file cannot be read as an etcd database"
+    hint 'Use another snapshot.'
+    refuse 4
+  elif [[ $snapshot_may_be_older == no ]] && ((offered < ${current:-0})); then
+    problem snapshot-older "$file has revision $offered, but this host has revision $current"
+    hint 'Use the database with the highest revision. To go back to an older state on purpose,' \
+      'run: bash runbook.sh apply restore SHA256 older'
+    refuse 4
+  fi
+}
+
+new_initial_cluster() {
+  local name
+
+  for name in "${active_members[@]}"; do
+    printf '%s=%s\n' "$name" "$(peer_url "${NEW_ADDRESS[$name]}")"
+  done | paste -sd ,
+}
+
+switch_to_restored_data() {
+  local aside
+
+  aside=$(set_aside_directory)
+  swap_data "$aside/new-$snapshot_id" "$aside/old-$snapshot_id"
+}
+
+# The restored data is kept for the next `restore`. A member that came back with less than it has
+# acknowledged to the others would crash.
+switch_to_old_data() {
+  local old_data
+
+  old_data=$(old_data_directory)
+  if [[ -n $old_data ]]; then
+    swap_data "$old_data" "$(set_aside_directory)/new-${old_data##*-}"
+  fi
+}
+
+# swap_data INCOMING OUTGOING
+# Renames the data in use to OUTGOING, and INCOMING to its place. DATA_DIR itself may be a mount
+# point, so only "member" inside it is renamed. After a kill, the same call continues.
+swap_data() {
+  local incoming=$1 outgoing=$2
+
+  if [[ ! -e $incoming ]]; then
+    return 0
+  fi
+  if [[ ! -e $outgoing && -e $DATA_DIR/member ]]; then
+    run mv -T "$DATA_DIR/member" "$outgoing"
+  elif [[ ! -e $outgoing ]]; then
+    # This host has lost its data. The empty directory records that it is restored.
+    run install -d -m 0700 "$outgoing"
+  fi
+  run mv -T "$incoming" "$DATA_DIR/member"
+}
+
+# remove_api_endpoints ADDRESS...
+# In a snapshot, these keys have lost their lease. Pods would be sent to the old addresses forever.
+remove_api_endpoints() {
+  local address key found
+
+  for address in "$@"; do
+    key=/registry/masterleases/$address
+    if ! found=$(query_etcd "$(local_endpoint)" get --keys-only "$key" 2>&1); then
+      problem not-checked "etcdctl cannot read $key: ${found##*$'\n'}"
+      refuse 1
+    elif [[ $found == *"$key"* ]]; then
+      run_etcdctl 10 "$(local_endpoint)" del "$key"
+    fi
+  done
+}

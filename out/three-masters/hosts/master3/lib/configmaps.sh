@@ -1,0 +1,174 @@
+# shellcheck shell=bash
+# kubeadm's ConfigMaps. kube-proxy on every node connects to the server in its ConfigMap, and
+# "kubeadm join" and "kubeadm upgrade" read the other two.
+
+readonly -a ADMIN_OPTIONS=(--kubeconfig=/etc/kubernetes/admin.conf --request-timeout=20s)
+
+# What read_configmaps has found: the text of each ConfigMap, and whether kube-proxy is deployed.
+declare -A configmap_text=()
+has_kube_proxy=no
+
+# update_configmaps NAMESPACE/NAME...
+# Replaces the old address of each member that is registered on its new one.
+update_configmaps() {
+  local name
+  local -a pairs=()
+
+  for name in "${active_members[@]}"; do
+    if [[ $ROLE == apiserver ]] || is_registered "$name" "${NEW_ADDRESS[$name]}"; then
+      pairs+=("${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}")
+    fi
+  done
+  rewrite_configmaps "$(configmap_script ${pairs[@]+"${pairs[@]}"})" "$@"
+}
+
+# revert_configmaps NAMESPACE/NAME...
+# Replaces the addresses in the current texts, so that later edits by others are kept.
+revert_configmaps() {
+  local name
+  local -a pairs=()
+
+  if [[ ! -d $STATE/configmaps ]]; then
+    return 0
+  fi
+  for name in "${active_members[@]}"; do
+    # kube-proxy must not be sent to an address that is gone. It never connects to external etcd.
+    if [[ $ROLE == member ]] && ! with_retries api_is_ready "${OLD_ADDRESS[$name]}"; then
+      hint "First add that address to $name again. After narrow, also run there:" \
+        'bash runbook.sh undo narrow'
+      refuse 3
+    fi
+    pairs+=("${NEW_ADDRESS[$name]}" "${OLD_ADDRESS[$name]}")
+  done
+  rewrite_configmaps "$(configmap_script "${pairs[@]}")" "$@"
+  run rm -r "$STATE/configmaps"
+}
+
+require_configmaps_reverted() {
+  if [[ -d $STATE/configmaps ]]; then
+    problem later-phase-applied "kubeadm's ConfigMaps contain the new addresses"
+    hint 'First run: bash runbook.sh undo cluster'
+    refuse 3
+  fi
+}
+
+# require_readable_configmaps NAMESPACE/NAME...
+require_readable_configmaps() {
+  require 3 read_configmaps "$@"
+}
+
+# configmap_script [FROM TO]...
+# Prints a sed script that replaces whole addresses in the output of read_configmaps.
+configmap_script() {
+  # In these settings an address is a name that tokens, images or certificates carry.
+  local identities='imageRepository|service-account-|api-audiences|oidc-|-allowed-'
+  identities+='|initial-cluster-token|hostname-override'
+  local longer
+
+  printf '%s\n' '/^    "metadata"/,/^}/b'
+  # kubeadm's v1beta4 has "- name: FLAG" in one line and its value in the next.
+  printf '%s\n' "/$identities/ {" '/- name: /n' 'b' '}'
+
+  while (($# > 0)); do
+    # Characters that would make it part of a longer address or name, as in ip-192.0.2.1.nip.io.
+    # A colon counts only for IPv6. A single slash before it would make it part of a path.
+    longer="${1//[^:]/}0-9a-z_.%-"
+    printf 's#(^|//|[^/%s])%s([^%s]|$)#\\1%s\\2#gI\n' "$longer" "${1//./[.]}" "$longer" "$2"
+    shift 2
+  done
+}
+
+# read_configmaps NAMESPACE/NAME...
+read_configmaps() {
+  local name json daemonset
+
+  for name in "$@"; do
+    if ! json=$(kubectl_get configmap "$name" --output=json); then
+      kubectl_has_failed configmap "$name"
+      return 1
+    fi
+    configmap_text[$name]=$(split_json_strings <<<"$json")
+  done
+  if ! daemonset=$(kubectl_get daemonset kube-system/kube-proxy --output=name); then
+    kubectl_has_failed daemonset kube-system/kube-proxy
+    return 1
+  fi
+  if [[ -n $daemonset ]]; then
+    has_kube_proxy=yes
+  fi
+}
+
+# kubectl_get KIND NAMESPACE/NAME OPTION
+kubectl_get() {
+  local kind=$1 name=$2 option=$3
+
+  kubectl "${ADMIN_OPTIONS[@]}" get "$kind" "${name#*/}" --namespace="${name%/*}" \
+    --ignore-not-found "$option" 2>/dev/null 9>&-
+}
+
+# kubectl_has_failed KIND NAMESPACE/NAME
+kubectl_has_failed() {
+  local kind=$1 name=$2
+
+  problem kubectl-failed "kubectl cannot read the $kind $name"
+  hint "To see why, run: kubectl ${ADMIN_OPTIONS[*]} get $kind ${name#*/} --namespace=${name%/*}"
+}
+
+# In JSON, a whole file is one string. This gives each of its lines a line of its own, for sed and
+# diff. Byte 2 marks such a line break, and byte 3 replaces an escaped backslash.
+split_json_strings() {
+  sed 's/\\\\/\x03/g; s/\\n/\x02\n/g'
+}
+
+join_json_strings() {
+  sed -z 's/\x02\n/\\n/g; s/\x03/\\\\/g'
+}
+
+# rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
+rewrite_configmaps() {
+  local script=$1
+  local marker=$STATE/configmaps/kube-proxy.json.new
+  local restart=no
+  local name old_text new_text
+
+  require_readable_configmaps "${@:2}"
+  for name in "${@:2}"; do
+    old_text=${configmap_text[$name]-}
+    new_text=$(sed -E "$script" <<<"$old_text")
+    if [[ $new_text != "$old_text" ]]; then
+      replace_configmap "$name" "$old_text" "$new_text"
+      if [[ $name == kube-system/kube-proxy ]]; then
+        restart=yes
+      fi
+    fi
+  done
+
+  # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
+  if [[ $has_kube_proxy == yes && ($restart == yes || -e $marker) ]]; then
+    run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
+    run rm "$marker"
+  fi
+}
+
+# replace_configmap NAMESPACE/NAME OLD_TEXT NEW_TEXT
+# The text has the resourceVersion that was read, so the API rejects it after a concurrent edit.
+replace_configmap() {
+  local name=$1 old_text=$2 new_text=$3
+  local file=$STATE/configmaps/${name#*/}.json
+  local line
+
+  heading "Change these lines in the ConfigMap $name"
+  while IFS= read -r line; do
+    note "${line%$'\002'}"
+  done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]')
+
+  run install -d -m 0700 "$STATE/configmaps"
+  if is_changing; then
+    if [[ ! -e $file ]]; then
+      join_json_strings <<<"$old_text" >"$file"
+    fi
+    join_json_strings <<<"$new_text" >"$file.new"
+  fi
+  # With validation, kubectl would first download the schema of the whole API.
+  run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
+}

@@ -1,0 +1,264 @@
+# shellcheck shell=bash
+# Printing, running and checking. The verbs share the code of each phase, and differ only here:
+#
+#                  run                  require               wait_for
+#   apply, undo    runs the command     stops the phase       waits, or stops the phase
+#   plan           prints it            prints a failure      does nothing
+#   verify         counts a failure     counts a failure      waits briefly, or counts a failure
+
+PROGRAM=runbook.sh
+
+# The latest problem that a check has found.
+problem_code='' problem_text='' problem_hint=''
+
+# The status with which the script has decided to exit.
+exit_status=''
+
+# What this run has stopped and not yet started again, as a sentence for the operator.
+outage=''
+
+commands_run=0
+failed_checks=0
+
+# Succeeds if this run may change the host.
+is_changing() {
+  [[ $VERB == apply || $VERB == undo ]]
+}
+
+# ------------------------------------------------------------------------------------------ output
+
+# print_line TEXT
+# Control characters are replaced, because text from another host could clear the screen.
+# A full disk or a closed terminal must not stop a phase halfway, so errors are ignored.
+print_line() {
+  printf '%s\n' "${1//[^[:print:]]/?}" || true
+}
+
+print_error() {
+  print_line "$PROGRAM: $1" >&2
+}
+
+heading() {
+  print_line ''
+  print_line "==> $*"
+}
+
+note() {
+  print_line "    $*"
+}
+
+# ---------------------------------------------------------------------------------------- problems
+
+# problem CODE WORDS...
+# Records what a check has found. The code is stable across releases; the words are not.
+problem() {
+  problem_code=$1
+  problem_text=${*:2}
+  problem_hint='Fix the cause, then run the same command again.'
+}
+
+# hint WORDS...
+# Records what the operator should do about the latest problem.
+hint() {
+  problem_hint=$*
+}
+
+# fail STATUS
+# Prints the latest problem and exits.
+fail() {
+  exit_status=$1
+
+  print_line '' >&2
+  print_error "$problem_text [$problem_code]"
+  print_error "hint: $problem_hint"
+  exit "$exit_status"
+}
+
+# refuse STATUS
+# Like fail, but plan and verify only report the problem and continue.
+refuse() {
+  if is_changing; then
+    fail "$1"
+  fi
+  note "NO: $problem_text [$problem_code]. $problem_hint"
+  failed_checks=$((failed_checks + 1))
+}
+
+# ---------------------------------------------------------------------------------------- commands
+
+# run COMMAND...
+# Every change to the host goes through one of these three functions.
+run() {
+  execute /dev/stdout "$@" || fail 1
+}
+
+# run_to_file FILE COMMAND...
+run_to_file() {
+  execute "$@" || fail 1
+}
+
+# run_and_ignore_failure COMMAND...
+run_and_ignore_failure() {
+  execute /dev/stdout "$@" || true
+}
+
+# execute OUTPUT_FILE COMMAND...
+# Prints the command so that it can be pasted, runs it, and journals its exit status.
+execute() {
+  local output_file=$1
+  local line messages
+  local status=0
+  shift
+
+  line=$(quote_words "$@")
+  if [[ $output_file != /dev/stdout ]]; then
+    line+=" >$output_file"
+  fi
+
+  if [[ $VERB == plan ]]; then
+    note "would run: $line"
+    return 0
+  fi
+  if [[ $VERB == verify ]]; then
+    problem command-pending "this command has not run yet: $line"
+    hint "Run: bash runbook.sh apply $PHASE"
+    refuse 1
+    return 0
+  fi
+
+  note "# $line"
+  commands_run=$((commands_run + 1))
+  journal_pending_command "$line"
+  # File descriptor 9 is the lock. A process that outlives this run must not keep it.
+  messages=$("$@" </dev/null 2>&1 >"$output_file" 9>&-) || status=$?
+  journal_command "$line" "$status"
+
+  if ((status != 0)); then
+    problem command-failed "exit status $status from: $line: ${messages##*$'\n'}"
+    return 1
+  fi
+}
+
+# quote_words WORD...
+# Prints the words as one would type them.
+quote_words() {
+  # Matches a word that needs no quotes, such as --name=master1.
+  local plain_word='^[A-Za-z0-9_@%+=:,./-]+$'
+  local quote="'" escaped_quote="'\\''"
+  local word
+  local -a quoted=()
+
+  for word in "$@"; do
+    if [[ ! $word =~ $plain_word ]]; then
+      word=$quote${word//$quote/$escaped_quote}$quote
+    fi
+    quoted+=("$word")
+  done
+  printf '%s\n' "${quoted[*]}"
+}
+
+# ------------------------------------------------------------------------------------------ checks
+
+# require STATUS CHECK...
+# Refuses the phase unless the check passes. Status 3: not ready. Status 4: not as reviewed.
+require() {
+  local status=$1
+
+  if ! with_retries "${@:2}"; then
+    refuse "$status"
+  fi
+}
+
+# with_retries CHECK...
+# Tries up to three times, because a member that has just started may miss one query.
+with_retries() {
+  for _ in 1 2; do
+    if "$@"; then
+      return 0
+    fi
+    sleep 1
+  done
+  "$@"
+}
+
+# passes_steadily CHECK...
+# Succeeds if the check passes three times in a row before it has failed three times.
+passes_steadily() {
+  local passes=0 failures=0
+
+  while ((failures < 3)); do
+    if "$@"; then
+      passes=$((passes + 1))
+    else
+      passes=0
+      failures=$((failures + 1))
+    fi
+    if ((passes == 3)); then
+      return 0
+    fi
+    sleep 0.5
+  done
+  return 1
+}
+
+# wait_for SECONDS DESCRIPTION CHECK...
+wait_for() {
+  wait_for_passes 1 "$@"
+}
+
+# wait_for_stable SECONDS DESCRIPTION CHECK...
+# After a change, the check must pass twice in a row. A process in a crash loop can pass once.
+wait_for_stable() {
+  if ((commands_run > 0)); then
+    wait_for_passes 2 "$@"
+  else
+    wait_for_passes 1 "$@"
+  fi
+}
+
+# wait_for_passes COUNT SECONDS DESCRIPTION CHECK...
+wait_for_passes() {
+  local needed=$1 seconds=$2 description=$3
+  local passes=0 reported=''
+  local deadline
+
+  if [[ $VERB == plan ]]; then
+    return 0
+  fi
+  # verify waits only long enough to see a Lease renewed.
+  if [[ $VERB == verify ]]; then
+    seconds=20
+  fi
+  deadline=$(($(uptime_seconds) + seconds))
+
+  while true; do
+    if "${@:4}"; then
+      passes=$((passes + 1))
+      if ((passes == needed)); then
+        note "ok: $description"
+        return 0
+      fi
+    elif (($(uptime_seconds) >= deadline)); then
+      problem_text="timed out after $seconds s waiting until $description: $problem_text"
+      problem_hint+=' To roll back instead, see "Rollback" in RUNBOOK.md.'
+      refuse 5
+      return 0
+    else
+      passes=0
+      if [[ $problem_text != "$reported" ]]; then
+        reported=$problem_text
+        note "waiting: $problem_text"
+      fi
+    fi
+    # Faster polling would take processor time from an API server that is starting.
+    sleep 0.7
+  done
+}
+
+# The clock can jump when NTP corrects it. The uptime cannot.
+uptime_seconds() {
+  local uptime
+
+  read -r uptime _ </proc/uptime
+  printf '%s\n' "${uptime%.*}"
+}

@@ -1,0 +1,131 @@
+# shellcheck shell=bash
+# Workers. Their kubelet connects to a member by its old address, and must follow that member.
+
+WORKERS=()
+declare -A MEMBER_OF=()
+
+# worker_node NAME MEMBER
+worker_node() {
+  ROLE=worker
+  WORKERS+=("$1")
+  MEMBER_OF[$1]=$2
+}
+
+# Sets HOST from kubelet's certificate, and OLD and NEW to the addresses of this worker's member.
+identify_worker() {
+  HOST=$(certified_node_name)
+  if ! contains_word "$HOST" "${WORKERS[@]}"; then
+    problem wrong-host "the Node of this host is '$HOST', which is not a worker in this change"
+    hint 'RUNBOOK.md lists the workers.'
+    fail 4
+  fi
+  OLD=${OLD_ADDRESS[${MEMBER_OF[$HOST]}]}
+  NEW=${NEW_ADDRESS[${MEMBER_OF[$HOST]}]}
+}
+
+kubelet_server() {
+  kubeconfig_servers "$KUBERNETES/kubelet.conf" | paste -sd ' '
+}
+
+# kubelet_server_is ADDRESS...
+kubelet_server_is() {
+  local server
+
+  for server in $(kubeconfig_hosts "$KUBERNETES/kubelet.conf"); do
+    if contains_word "$server" "$@"; then
+      return 0
+    fi
+  done
+  return 1
+}
+
+require_reviewed_worker() {
+  local address
+
+  require_intact_folder
+  for address in $(moving_old_addresses); do
+    if [[ $address != "$OLD" ]] && kubelet_server_is "$address"; then
+      problem wrong-member "kubelet connects to $address, but the mapping says that it connects" \
+        "to ${MEMBER_OF[$HOST]}"
+      hint "Correct the key \"calls\" of $HOST in the mapping, and render again."
+      refuse 4
+    fi
+  done
+}
+
+describe_worker() {
+  note "kubelet connects to $(kubelet_server)."
+  note "It follows ${MEMBER_OF[$HOST]}, which moves from $OLD to $NEW."
+}
+
+note_indirect_server() {
+  note "Nothing to do: kubelet connects to $(kubelet_server)," \
+    "which is not an address of ${MEMBER_OF[$HOST]}."
+}
+
+# kubelet_api_get ADDRESS PATH
+kubelet_api_get() {
+  https_get "$1" "$API_PORT" "$2" \
+    <(kubelet_credential client-certificate) <(kubelet_credential client-key) "$API_CA"
+}
+
+require_api_answers_kubelet() {
+  require 3 api_answers_kubelet "$1"
+}
+
+api_answers_kubelet() {
+  local address=$1
+
+  if [[ $(kubelet_api_get "$address" /readyz) != ok ]]; then
+    problem api-not-ready "kube-apiserver does not answer this worker on $address, port $API_PORT"
+    hint "Complete the steps of ${MEMBER_OF[$HOST]} first, and check the firewalls."
+    return 1
+  fi
+}
+
+# restart_kubelet_unless_connected ADDRESS FORMER_ADDRESS
+# kubelet reads kubelet.conf only when it starts, and somebody may have edited the file by hand.
+restart_kubelet_unless_connected() {
+  if [[ $VERB != verify ]] && ! with_retries kubelet_is_connected "$@"; then
+    heading 'Restart kubelet. Pods keep running.'
+    run systemctl restart kubelet
+  fi
+}
+
+# kubelet_is_connected ADDRESS FORMER_ADDRESS
+kubelet_is_connected() {
+  local wanted former found
+
+  kubelet_is_active || return 1
+  wanted=" $(url_host "$1"):$API_PORT "
+  former=" $(url_host "$2"):$API_PORT "
+  found=$(connections_with_processes | grep '"kubelet"')
+  if [[ $found != *"$wanted"* || $found == *"$former"* ]]; then
+    problem old-connection "kubelet has no connection to $1, or still has one to $2"
+    hint 'See its log: journalctl -u kubelet.'
+    return 1
+  fi
+}
+
+# wait_for_worker ADDRESS FORMER_ADDRESS
+wait_for_worker() {
+  wait_for_stable 60 "kubelet connects to $1 and renews its Lease" worker_renews_lease "$@"
+}
+
+# The first renewal time that this sees becomes the baseline.
+worker_renews_lease() {
+  local address=$1
+  local time
+
+  kubelet_is_connected "$@" || return 1
+  time=$(kubelet_api_get "$address" "$LEASES/kube-node-lease/leases/$HOST" | renew_time)
+  if [[ -z $time ]]; then
+    problem lease-not-renewed "the Lease of Node $HOST cannot be read"
+    return 1
+  fi
+  lease_baseline=${lease_baseline:-$time}
+  if [[ $time == "$lease_baseline" ]]; then
+    problem lease-not-renewed "the Lease of Node $HOST has not been renewed since $time"
+    return 1
+  fi
+}
