@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import re
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -18,6 +20,7 @@ from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
 from etcd_renumber_rehearsal.kubeadm.workstation import ADDRESS_COMMAND
+from etcd_renumber_rehearsal.open_change import opened
 from etcd_renumber_rehearsal.replica import FOLDER
 from etcd_renumber_rehearsal.testbed.process import Ran
 from tests.kills import killed_at_every_command
@@ -63,6 +66,34 @@ def collect_and_render(cluster: Cluster, directory: Path) -> Path:
     mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {ADDRESS_COMMAND}\n")
     on_workstation(cluster, directory, "etcd-renumber", "render", "prod")
     return directory / "out/prod"
+
+
+@contextmanager
+def operator_at_work(cluster: Cluster, folder: Path) -> Iterator[None]:
+    """While run.sh runs in this folder, perform each manual step when its log shows that the step has begun."""
+    finished = threading.Event()
+
+    def wait_for_step(number: int) -> bool:
+        while not any(f'"line":{number},' in log.read_text() for log in folder.glob("evidence/*/run.jsonl")):
+            if finished.wait(0.2):
+                return False
+        return True
+
+    def work() -> None:
+        if not wait_for_step(1):
+            return
+        replica = ClusterReplica(opened(folder), folder, cluster)
+        for line in replica.change.order:
+            if line.manual and wait_for_step(line.line):
+                replica.do_manual_step(line.host, line.phase)
+
+    with ThreadPoolExecutor(1) as pool:
+        operator = pool.submit(work)
+        try:
+            yield
+        finally:
+            finished.set()
+            operator.result()
 
 
 def named(spec: Spec) -> str:

@@ -12,14 +12,13 @@ import pytest
 from etcd_renumber.inputs.collect import flags_of_etcd, unpacked
 from etcd_renumber.model.about_host import about_host
 from etcd_renumber.model.assets import template
-from etcd_renumber_rehearsal.kubeadm import manual_steps
 from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from etcd_renumber_rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from tests import real_state as state
 from tests import unit_shapes
-from tests.real import lab_cluster, on_workstation
+from tests.real import lab_cluster, on_workstation, operator_at_work
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, rendered, scenario
 from tests.ssh import ADMIN, AS_ROOT, JUMP, at_desk, serve, ssh_config
@@ -75,7 +74,7 @@ def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp:
     assert "warning" not in operator("etcd-renumber", "render", "prod")
     for command in commands:
         operator("etcd-renumber", command, "out/prod")
-    operator("bash", "out/prod/run.sh", "apply", "--yes", "--wait", "120")
+    operator("bash", "out/prod/run.sh", "apply", "--yes", "--wait", "120", "--confirm", "check-balancers")
     operator("etcd-renumber", "report", "out/prod")
 
 
@@ -100,15 +99,13 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
 @pytest.mark.real
 def test_a_real_control_plane_from_collect_to_the_report(tmp_path: Path) -> None:
     with lab_cluster(Spec(NOW)) as cluster:
-        with Load(cluster) as load:
+        with Load(cluster) as load, operator_at_work(cluster, tmp_path / "out/prod"):
             operator = partial(on_workstation, cluster, tmp_path)
             as_readme_says(cluster, operator, ADDRESS_COMMAND, tmp_path, "review", "rehearse")
             load.wait_for(100)
         print(load.summary())
         assert load.lost() == []
         state.nodes_have(cluster, "new")
-        for node in cluster.spec.nodes:
-            manual_steps.restart_flannel(cluster, node.name)
         state.its_owner_works(cluster)
         accept(cluster)
 

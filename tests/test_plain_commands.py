@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 import pytest
+from etcd_renumber.methods.commands import COMMANDS, UNDO, exchanged, matches, of
 
 from etcd_renumber.methods.command import CAPITALS, shown
-from etcd_renumber.methods.commands import COMMANDS, UNDO, exchanged, matches, of
 from etcd_renumber.model.assets import folder
 
 STATE = "/var/lib/etcd-renumber/prod/CHG-1-0123456789ab"

@@ -8,9 +8,9 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from etcd_renumber.methods.commands import of
 
 from etcd_renumber.change_folder.rendering.page import values_of
-from etcd_renumber.methods.commands import of
 from tests.paper import NAMES, START, Paper, add, report, serious, stamp
 from tests.scenario import hosts, scenario
 

@@ -7,42 +7,48 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber_rehearsal.control_plane.cluster_replica import ClusterReplica
-from etcd_renumber_rehearsal.kubeadm import acceptance, manual_steps
+from etcd_renumber_rehearsal.kubeadm import acceptance
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.probes import Probes
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual, worker
 from etcd_renumber_rehearsal.open_change import opened
 from tests import real_state as state
-from tests.real import COMPLETE, collect_and_render, lab_cluster, on_workstation
+from tests.real import COMPLETE, collect_and_render, lab_cluster, on_workstation, operator_at_work
 from tests.versions import NOW
 
 
 @pytest.mark.sample
-def test_control_plane_moves_over_ssh_and_is_accepted_once_flannel_is_restarted(tmp_path: Path) -> None:
+def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path) -> None:
     with lab_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, tmp_path)
-        with Probes(cluster) as probes, Load(cluster, pause=0.1) as load:
+        with Probes(cluster) as probes, Load(cluster, pause=0.1) as load, operator_at_work(cluster, folder):
             output = on_workstation(cluster, tmp_path, "bash", folder / "run.sh", "apply", "--yes", "--wait", "120")
             load.wait_for(50)
-            broken = probes.wait_until_working(5)
+            broken = probes.wait_until_working(60)
         print(output, probes.summary(), load.summary(), sep="\n")
         assert load.lost() == []
+        assert not broken
         assert probes.traffic().restarted == ()
         assert "Broken pipe" not in output
         on_workstation(cluster, tmp_path, "etcd-renumber", "report", folder)
 
-        # run.sh leaves flannel to the operator. Until it is restarted, only the workers' pods reach each other.
-        working = {(r.source, r.target) for r in probes.routes() if r.kind == "pod" and r not in broken}
-        assert working == {("worker1", "worker2"), ("worker2", "worker1")}
-        with pytest.raises(acceptance.NotAccepted) as failure:
-            acceptance.accept(cluster, seconds=15)
-        assert (failure.value.check, failure.value.after_reboot) == ("paths", False)
-
-        for node in cluster.spec.nodes:
-            manual_steps.restart_flannel(cluster, node.name)
         state.the_change_is_whole(cluster, ClusterReplica(opened(folder), folder, cluster))
         state.kubeadm_works(cluster, "master2")
         acceptance.accept(cluster)
+
+
+@pytest.mark.real
+def test_run_sh_stops_while_flannel_is_not_restarted_and_the_cluster_is_not_accepted(tmp_path: Path) -> None:
+    with lab_cluster(COMPLETE) as cluster:
+        folder = collect_and_render(cluster, tmp_path)
+        step = next(line.line for line in opened(folder).order if line.phase == "check-network")
+        apply = ("bash", folder / "run.sh", "apply", "--yes")
+        on_workstation(cluster, tmp_path, *apply, "--to", step - 1)
+        stopped = cluster.workstation.run([*apply, "--wait", "10"])
+        assert stopped.exit == 3 and "[plugin-not-restarted]" in stopped.text, stopped.text
+        with pytest.raises(acceptance.NotAccepted) as failure:
+            acceptance.accept(cluster, seconds=15)
+        assert (failure.value.check, failure.value.after_reboot) == ("paths", False)
 
 
 @pytest.mark.real

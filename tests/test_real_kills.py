@@ -40,7 +40,7 @@ def killed_then(real: Real, verb: str, after: int, then: str) -> bool:
         if then != verb:
             real.say(HOST, then, "move")
         return False
-    assert "next: " in real.status(HOST)
+    assert "Next on " in real.status(HOST)
     real.say(HOST, then, "move")
     is_where(real, then)
     return True

@@ -19,8 +19,8 @@ MANIFESTS = "/etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml"
 
 
 def blocks(page: str) -> list[list[str]]:
-    """The commands below *A host that is lost for good*: those of a host that is well, then those of the lost one."""
-    section = page.partition("### A host that is lost for good")[2].partition("\n### ")[0]
+    """The commands below *Replace a lost host*: those of a host that is well, then those of the lost one."""
+    section = page.partition("### Replace a lost host")[2].partition("\n### ")[0]
     return [found.split("\n    ") for found in re.findall(r"(?m)^    (.*(?:\n    .*)*)", section)]
 
 
@@ -39,15 +39,15 @@ def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path
             accepts = ["--accept-outage"] * (line.phase == "move")
             if line.phase == "preflight":
                 cluster.wait_ready(left)
-            real.say(line.host, "apply", line.phase, *without, *accepts)
+            real.say(line.host, *real.words_of(line.phase, line.host), *without, *accepts)
         load.wait_for(100)
     assert load.lost() == []
     well, lost = blocks((real.folder / "RUNBOOK.md").read_text())
-    ctl = cluster["master1"].etcdctl("member", "list").out
-    assert [line.split()[:3] for line in well[:2]] == [["ETCDCTL", "member", "list"], ["ETCDCTL", "member", "remove"]]
+    define_etcdctl, list_members, remove_member = well[:3]
+    ctl = cluster["master1"].must(["bash", "-c", f"{define_etcdctl}\n{list_members}"])
     for name in gone:  # all of them first
         member = next(row.split(",")[0] for row in ctl.splitlines() if f" {name}," in row)
-        assert cluster["master1"].etcdctl("member", "remove", member).exit == 0
+        cluster["master1"].must(["bash", "-c", f"{define_etcdctl}\n{remove_member.replace('ID', member)}"])
     for name in gone:
         joins(real, name, well, lost)
     cluster.wait_ready(names)
@@ -58,7 +58,7 @@ def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path
 
 def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
     new = {m.name: str(m.new) for m in real.roster}
-    typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[2:]]).replace("NAME", host)
+    typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[3:]]).replace("NAME", host)
     typed = typed.replace(
         "kubectl delete", "until kubectl get nodes; do sleep 1; done\nkubectl delete"
     )  # its API comes and goes
@@ -66,6 +66,10 @@ def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
     join = next(line for line in said.splitlines() if line.startswith("kubeadm join"))
     assert "--control-plane" in join
     for command in lost:
+        if command == "reboot":
+            real[host].must(["sync"])
+            real.cluster.reboot(host)
+            continue
         typed = command.replace("kubeadm reset", "kubeadm reset -f").replace("ITS-NEW-ADDRESS", new[host])
         typed = typed.replace("kubeadm join ... --control-plane ...", f"{join} --ignore-preflight-errors=all")
         ran = real[host].run(["bash", "-c", typed], timeout=300)

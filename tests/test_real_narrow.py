@@ -55,7 +55,7 @@ def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: Cluster,
         assert commands(real.say(member.name, "apply", "narrow")) == []
         assert commands(real.say(member.name, "apply", "prepare")) == []
         said = real.undo(member.name, "move", expect=3)
-        assert "first: bash runbook.sh undo " in said.text and commands(said) == []
+        assert "bash runbook.sh undo " in said.text and commands(said) == []
     state.the_change_is_whole(cluster, real)
     state.its_owner_works(cluster)  # renews all certificates of master1, which keeps the SANs that are there
     for name in ("apiserver", "etcd/server", "etcd/peer"):

@@ -25,8 +25,8 @@ def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
     ran = real.killed(host, "apply", "move", before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in commands(ran) and START not in commands(ran), ran.text
     said = real.status(host)
-    assert "kubelet here: does not run" in said
-    assert said.rstrip().endswith(f"on {host}: bash runbook.sh apply move")
+    assert "kubelet: not running" in said
+    assert said.rstrip().endswith(": bash runbook.sh apply move")
     real.apply(host, "move")
 
 

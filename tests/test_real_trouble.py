@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -39,7 +40,7 @@ def goes_back(real: Real) -> None:
 def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
     """Up again on the old files: the member answers on its old address, and the same line goes on."""
     assert real.killed(HOST, "apply", "move", before="kill -TERM").exit == 137
-    assert "kubelet here: does not run" in real.status(HOST)
+    assert "kubelet: not running" in real.status(HOST)
     real.cluster.reboot(HOST)
     real.cluster.wait_healthy(120)
     real.cluster.wait_ready([HOST])
@@ -76,7 +77,7 @@ def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> Non
     machine.write_text(FLAGS, before.replace('="', '="--no-such-flag=yes '))
     try:
         ran = real.apply(HOST, "move", expect=5)
-        assert "not so in time: kubelet runs and listens" in ran.text
+        assert "[kubelet-down]" in ran.text
         assert real.members(HOST)[HOST][1].startswith("https://192.168.100.")
     finally:
         now = machine.read_text(FLAGS)
@@ -90,7 +91,7 @@ def test_so_is_one_whose_unit_was_broken_since_systemd_read_it(real: Real) -> No
     pid = machine.etcd_pid()
     machine.write_text(drop_in, "[Service]\nEnvironment=KUBELET_CONFIG_ARGS=--no-such-flag=yes\n")
     try:
-        assert "not so in time: kubelet runs and listens" in real.apply(HOST, "move", expect=5).text
+        assert "[kubelet-down]" in real.apply(HOST, "move", expect=5).text
         assert machine.etcd_pid() == pid
     finally:
         machine.path(drop_in).unlink()
@@ -105,9 +106,9 @@ def test_an_apiserver_that_cannot_start_leaves_the_way_back(real: Real) -> None:
     machine.write_text(ca, "broken\n")
     try:
         ran = real.apply(HOST, "move", expect=5)
-        assert "kube-apiserver is not ready on 192.168.110.11" in ran.text and "how to go back" in ran.text
+        assert "[api-not-ready]" in ran.text and "Rollback" in ran.text
         refused = real.apply("master3", "move", expect=3)
-        assert "not ready, as seen from here, on port 6443: 192.168.110.11" in refused.text and commands(refused) == []
+        assert re.search(r"192.168.110.11.*\[api-not-ready\]", refused.text) and commands(refused) == []
     finally:
         machine.write_text(ca, good)
     goes_back(real)

@@ -75,7 +75,7 @@ def test_with_an_endpoint_there_is_nothing_to_do(cluster: Cluster, tmp_path: Pat
     conf = cluster[WORKER].read_text(CONF)
     real.follow_the_order()
     said = [ran.text for words, _, ran in real.told if words == f"{WORKER} apply move"]
-    assert len(said) == 1 and "nothing to do: kubelet calls https://api.cluster.test:6443" in said[0]
+    assert len(said) == 1 and "api.cluster.test:6443" in said[0] and " 0 commands run" in said[0]
     assert cluster[WORKER].read_text(CONF) == conf
     accept(cluster)
 
@@ -110,7 +110,7 @@ def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Clust
     with Load(cluster) as load:
         real.follow_the_order(until=f"{WORKER} move")
         refused = real.say(WORKER, "apply", "move", expect=3).text
-        assert f"/etc/haproxy/haproxy.cfg leads to {master.old}, and not to {master.new}" in refused
+        assert "/etc/haproxy/haproxy.cfg" in refused and "[endpoint-not-updated]" in refused
         balance(master.old, master.new)
         real.follow_the_order(start=f"{WORKER} move")
         load.wait_for(100)

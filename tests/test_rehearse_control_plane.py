@@ -59,7 +59,7 @@ def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_
 
 @pytest.mark.real
 def test_an_etcd_on_hosts_of_its_own_has_both_kinds_of_hosts_there(tmp_path: Path) -> None:
-    """Members and apiservers are different hosts; only the members move, and their certificates and kubeadm-config name OLD."""
+    """Members and apiservers are different hosts; only the members move, and only their certificates keep OLD."""
     folder = external(tmp_path).folder
     words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
     argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)
@@ -74,4 +74,4 @@ def test_an_etcd_on_hosts_of_its_own_has_both_kinds_of_hosts_there(tmp_path: Pat
     assert all(bool(h.etcd) == ("etcd" in h.runs) and bool(h.api) == ("api" in h.runs) for h in run.control_plane.hosts)
     assert {d.host for d in run.lines if d.what in ("widen", "switch")} == {"master1", "master2"}
     left = [text for text in run.control_plane.left if ": certificate " not in text]
-    assert left == ["ConfigMap kube-system/kubeadm-config"]
+    assert left == []

@@ -32,15 +32,22 @@ class ClusterReplica(Replica):
         member = self.member(host)
         manual_steps.change_address(self.cluster, host, action, str(member.old), str(member.new))
 
-    def person(self, host: str, action: str) -> None:
-        """Change an address. While the cluster is up, kube-proxy leaves an old address before it is removed."""
-        if action == "remove":
-            self._repoint_kube_proxy([self.member(host)])
-        super().person(host, action)
+    def do_manual_step(self, host: str, phase: str) -> None:
+        """Update DNS, the ConfigMaps or flannel, as the step asks."""
+        if phase == "check-balancers":
+            manual_steps.update_endpoint_name(self.cluster)
+        elif phase == "check-references":
+            # With external etcd, this step runs on an API server, and covers all members.
+            for member in [member for member in self.roster if member.name == host] or self.roster:
+                self._update_configmaps(member)
+        elif phase == "check-network":
+            manual_steps.restart_flannel(self.cluster, host, str(self.member(host).old))
 
     def heard(self, host: str, phase: str, ran: Ran) -> None:
-        """After a phase has succeeded, restart kube-proxy and flannel if RUNBOOK.md says so."""
+        """A folder of an older release has no manual steps. Perform them when the old address has been released."""
         super().heard(host, phase, ran)
+        if any(line.manual for line in self.change.order):
+            return
         last_reopen = [line.host for line in self.change.order if line.phase == "reopen"][-1:]
         if phase == "release":
             self._follow([self.member(host)])
@@ -49,11 +56,11 @@ class ClusterReplica(Replica):
 
     def _follow(self, members: Iterable[Member]) -> None:
         nodes = {node.name for node in self.cluster.spec.nodes}
-        moved = [member for member in members if member.name in nodes and not member.stays]
-        self._repoint_kube_proxy(moved)
-        for member in moved:
-            manual_steps.restart_flannel(self.cluster, member.name)
-
-    def _repoint_kube_proxy(self, members: Iterable[Member]) -> None:
         for member in members:
-            manual_steps.repoint_kube_proxy(self.cluster, str(member.old), str(member.new))
+            if member.name in nodes and not member.stays:
+                self._update_configmaps(member)
+                self.do_manual_step(member.name, "check-network")
+
+    def _update_configmaps(self, member: Member) -> None:
+        if not member.stays:
+            manual_steps.update_configmaps(self.cluster, str(member.old), str(member.new))

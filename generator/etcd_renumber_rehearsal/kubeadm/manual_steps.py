@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 from ipaddress import ip_address
 
 from etcd_renumber_rehearsal.kubeadm import endpoint
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.subnets import bits
 from etcd_renumber_rehearsal.testbed.host_spec import bare, url_host
+
+CONFIGMAPS = (("kube-system", "kubeadm-config"), ("kube-public", "cluster-info"), ("kube-system", "kube-proxy"))
 
 
 def change_address(cluster: Cluster, host: str, action: str, old: str, new: str) -> None:
@@ -22,20 +25,44 @@ def change_address(cluster: Cluster, host: str, action: str, old: str, new: str)
         _update_backends(cluster)
 
 
-def repoint_kube_proxy(cluster: Cluster, old: str, new: str) -> None:
-    """Replace an old address in kube-proxy's ConfigMap and restart kube-proxy, if it connects to that address."""
-    kubeconfig = cluster.get("configmap", "kube-proxy", "--namespace=kube-system")["data"]["kubeconfig.conf"]
-    replaced = kubeconfig.replace(f"//{url_host(old)}:", f"//{url_host(new)}:")
-    if replaced != kubeconfig:
-        patch = json.dumps({"data": {"kubeconfig.conf": replaced}})
-        cluster.must_kubectl("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
-        cluster.must_kubectl("rollout", "restart", "daemonset/kube-proxy", "--namespace=kube-system")
+def update_endpoint_name(cluster: Cluster) -> None:
+    """If the endpoint is a DNS name for the first node, make it resolve to that node's new address."""
+    spec = cluster.spec
+    if spec.endpoint == "dns":
+        cluster.rename({spec.endpoint_name: str(spec.nodes[0].new)})
 
 
-def restart_flannel(cluster: Cluster, host: str) -> None:
-    """Delete flannel's pod on a node, so that the next one uses the node's current address."""
+def update_configmaps(cluster: Cluster, old: str, new: str) -> None:
+    """Replace an old address in kubeadm's ConfigMaps, and restart kube-proxy if it connects to that address."""
+    address = re.compile(
+        rf"(?<![\w.]){re.escape(url_host(old))}(?=:[0-9])|(?<=advertiseAddress: ){re.escape(old)}$", re.M
+    )
+    for namespace, name in CONFIGMAPS:
+        data = cluster.get("configmap", name, f"--namespace={namespace}")["data"]
+        changed = {
+            key: address.sub(lambda found: new if found[0] == old else url_host(new), text)
+            for key, text in data.items()
+            if address.search(text)
+        }
+        if not changed:
+            continue
+        patch = json.dumps({"data": changed})
+        cluster.must_kubectl("patch", "configmap", name, f"--namespace={namespace}", f"--patch={patch}")
+        if name == "kube-proxy":
+            cluster.must_kubectl("rollout", "restart", "daemonset/kube-proxy", "--namespace=kube-system")
+
+
+def restart_flannel(cluster: Cluster, host: str, old: str) -> None:
+    """If flannel on a node still uses the old address, delete its pod and wait until the next one has taken over."""
+
+    def has_left() -> bool:
+        return old not in cluster.get("node", host)["metadata"]["annotations"].values()
+
+    if has_left():
+        return
     selectors = ("--selector=app=flannel", f"--field-selector=spec.nodeName={host}")
     cluster.must_kubectl("delete", "pod", "--all-namespaces", *selectors, "--wait=false")
+    cluster[host].wait_for(has_left, 180, "flannel has published the node's new address")
 
 
 def _interface(address: str) -> str:
