@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from etcd_renumber.change_folder.write import sha256
 from etcd_renumber_rehearsal.replica import KILLER
 from etcd_renumber_rehearsal.testbed.process import Ran
 from tests import run_lines
@@ -16,10 +18,19 @@ from tests.scenario import Scenario
 
 # The members and their records are tested elsewhere; this host is none of a cluster.
 AROUND = r"""
-need_reviewed_host() { :; }
-members_are_well() { list=$RECORDED; }
-api() { [[ " $SILENT " == *" $1 "* ]] || echo ok; }
+require_root() { :; }
+require_reviewed_host() { :; }
+find_etcdctl() { :; }
+read_member_list() { member_list=$RECORDED; }
+members_are_healthy() { read_member_list; }
+api_get() { [[ " $SILENT " == *" $1 "* ]] || echo ok; }
 """
+
+
+def library_checksum(folder: Path) -> str:
+    """Return the checksum of lib/ as runbook.sh computes it."""
+    files = sorted((folder / "lib").glob("*.sh"))
+    return sha256("".join(f"{sha256(file.read_bytes())}  lib/{file.name}\n" for file in files).encode())
 
 
 @dataclass
@@ -53,13 +64,16 @@ class Member:
         (programs / "kubectl").symlink_to(self.api.programs / "kubectl")
         self.kubernetes.mkdir(parents=True, exist_ok=True)
         (self.kubernetes / "admin.conf").write_text(self.api.kubeconfig.read_text())
-        text = (self.made.host_folder("master1") / "runbook.sh").read_text()
-        text = text.replace("/var/lib/etcd-renumber", str(self.folder / "var/lib/etcd-renumber"))
-        text = text.replace("/etc/kubernetes", str(self.kubernetes)).replace("$EUID == 0", "0 == 0")
-        text = text.replace("PATH=/usr/local/sbin:", f"PATH={programs}:")
+        source = self.made.host_folder("master1")
+        shutil.copytree(source / "lib", self.folder / "lib", dirs_exist_ok=True)
+        for file in (self.folder / "lib").iterdir():
+            text = file.read_text().replace("/var/lib/etcd-renumber", str(self.folder / "var/lib/etcd-renumber"))
+            text = text.replace("/etc/kubernetes", str(self.kubernetes))
+            file.write_text(text.replace("PATH=/usr/local/sbin:", f"PATH={programs}:"))
+        text = (source / "runbook.sh").read_text()
+        text = text.replace(library_checksum(source), library_checksum(self.folder))
         members = zip(self.made.members, self.recorded.split(), strict=True)
-        line = '{"id":1,"peerURLs":["https://%s:2380"],"name":"%s"}'
-        recorded = "\n".join(line % (getattr(m, which), m.name) for m, which in members)
+        recorded = "\n".join(f"1 https://{getattr(m, which)}:2380 {m.name}" for m, which in members)
         values = f"RECORDED='{recorded}' SILENT='{self.silent}'"
         assert text.endswith('main "$@"\n')
         text = "\n".join([text.removesuffix('main "$@"\n'), values, AROUND, *self.before, 'main "$@"\n'])
@@ -69,8 +83,7 @@ class Member:
 
     def runbook(self, *words: str, expect: int = 0) -> str:
         """What it says on both streams."""
-        path = self.script()
-        done = run_lines.bash(self.folder, path.read_text(), str(path), *words, seconds=120)
+        done = run_lines.bash(self.folder, self.script(), *words, seconds=120)
         text = done.stdout + done.stderr
         assert done.returncode == expect, f"{' '.join(words)}: exit {done.returncode}, not {expect}\n{text}"
         assert "unbound variable" not in text and "command not found" not in text, text

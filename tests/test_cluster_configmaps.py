@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import socket
 from pathlib import Path
 
 from tests.api_server import Api
@@ -24,7 +25,7 @@ from tests.kubeadm_objects import (  # noqa: F401 -- the fixtures
     texts,
 )
 
-DONE, NOTHING = "apply cluster on master1: done", "done, 0 commands carried out"
+DONE, NOTHING = "apply cluster on master1: done", "done, 0 commands run"
 OTHERS = V1BETA4.replace("10.244.0.0/16", "10.9.0.0/16")
 
 
@@ -39,7 +40,7 @@ def test_every_text_gets_the_new_addresses_and_nothing_else_changes(tmp_path: Pa
     assert texts(api) == BEFORE and not host.saved.exists(), "plan changes nothing"
     assert f"    <     server: https://{OLD[0]}:6443\n" in said and f"    >     server: https://{NEW[0]}:6443\n" in said
     assert said.count("would run: kubectl ") == 4 and said.count("rollout restart daemonset/kube-proxy") == 1
-    assert "6 conditions do not hold" not in host.runbook("verify", "cluster", expect=1)
+    assert "[command-pending]" in host.runbook("verify", "cluster", expect=1)
     assert DONE in host.runbook("apply", "cluster")
     assert texts(api) == AFTER and restarts(api) == 1
     mine = {"ClusterConfiguration", "ClusterStatus", "kubeconfig", "kubeconfig.conf", "config.conf"}
@@ -89,7 +90,7 @@ def test_undo_sends_nobody_to_an_address_that_is_gone(tmp_path: Path, api: Api) 
     host.runbook("apply", "cluster")
     host.silent = OLD[1]
     said = host.runbook("undo", "cluster", expect=3)
-    assert f"no API answers on {OLD[1]}, port 6443" in said and "add it to master2 again first" in said
+    assert "[api-not-ready]" in said and OLD[1] in said and "master2" in said
     assert texts(api) == AFTER
     host.silent = ""
     api.put(*CONFIG, {"ClusterConfiguration": moved(OTHERS), "ClusterStatus": AFTER[1]})
@@ -103,9 +104,9 @@ def test_a_change_of_somebody_else_between_read_and_replace_is_refused_by_the_ap
     rival = tmp_path / "rival.json"
     rival.write_text(json.dumps({"data": {"ClusterConfiguration": OTHERS}}))
     at = f"kubectl --kubeconfig={api.kubeconfig} -n kube-system patch configmap kubeadm-config --type=merge --patch-file={rival}"
-    host.before.append(f'eval "$(declare -f as_json)"\ndiff() {{ {at} >/dev/null; unset -f diff; }}')
+    host.before.append(f"diff() {{ {at} >/dev/null; }}")
     said = host.runbook("apply", "cluster", expect=1)
-    assert "the object has been modified" in said and "rerun the same command" in said
+    assert "the object has been modified" in said and "[command-failed]" in said
     assert texts(api) == [OTHERS, *BEFORE[1:]]
     host.before.clear()
     host.runbook("apply", "cluster")
@@ -125,8 +126,12 @@ def test_killed_after_any_command_and_run_again_it_ends_as_if_it_was_not(tmp_pat
 
 
 def test_without_an_answer_of_the_api_nothing_is_changed(tmp_path: Path, api: Api) -> None:
-    host = member(tmp_path, api, before=['kubectl() { command kubectl --server=https://127.0.0.1:1 "$@"; }'])
-    said = host.runbook("apply", "cluster", expect=3)
-    assert "no answer to: kubectl --kubeconfig=" in said and "run it by hand: it says why" in said
-    assert "NO: no answer to: " in host.runbook("plan", "cluster")
+    with socket.socket() as closed:
+        # It is bound but does not listen, so every connection is refused.
+        closed.bind(("127.0.0.1", 0))
+        server = f"--server=https://127.0.0.1:{closed.getsockname()[1]}"
+        host = member(tmp_path, api, before=[f'kubectl() {{ command kubectl {server} "$@"; }}'])
+        said = host.runbook("apply", "cluster", expect=3)
+        assert "[kubectl-failed]" in said and "kubectl --kubeconfig=" in said
+        assert "[kubectl-failed]" in host.runbook("plan", "cluster")
     assert texts(api) == BEFORE and not host.saved.exists()

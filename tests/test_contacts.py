@@ -61,10 +61,10 @@ def test_without_them_the_page_says_which_key_to_add_and_has_nothing_to_fill_in(
     tmp_path: Path, keys: dict[str, str]
 ) -> None:
     made = scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
-    assert "add <code>window: ...</code> to mapping.yaml" in said(made, "When")
-    assert "add <code>contacts: {decides: ...}</code> to mapping.yaml" in said(made, "Decides on a rollback")
+    assert "<code>window</code>" in said(made, "When")
+    assert "<code>contacts.decides</code>" in said(made, "Decides on a rollback")
     assert said(made, "On call") == "Ben"
-    assert "fill in" not in (made.folder / "RUNBOOK.md").read_text(encoding="utf-8").replace("*done at*", "")
+    assert "fill in" not in (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
 
 
 def test_change_json_has_the_keys_only_where_the_mapping_has_them(tmp_path: Path) -> None:

@@ -31,7 +31,8 @@ def servers(rig: Rig, host: str) -> set[str]:
 
 
 def test_its_old_address_goes_after_everybody_has_moved(tmp_path: Path) -> None:
-    order = [f"{n.host} {n.phase or n.action}" for n in scenario(tmp_path, hosts(3), endpoint="master1").change.order]
+    steps = scenario(tmp_path, hosts(3), endpoint="master1").change.order
+    order = [f"{n.host} {n.phase or n.action}" for n in steps if not n.phase.startswith("check-")]
     assert order[order.index("master1 move") :][:11] == [
         "master1 move", "master2 move", "master2 remove", "master2 release", "master3 move", "master3 remove",
         "master3 release", "master1 remove", "master1 release", "master1 finish", "master2 finish",
@@ -63,7 +64,7 @@ def test_rolling_takes_the_kubeconfigs_of_all_along(tmp_path: Path) -> None:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
         rig.add_old("master3")
         refused = rig.undo("master3", "move", expect=3)
-        assert f"no API answers on {OLD}, port 6443, which kubelet would call" in refused.text
+        assert "[api-not-ready]" in refused.err and OLD in refused.err
         assert commands(refused) == []
 
 
@@ -80,7 +81,7 @@ def test_without_the_key_preflight_says_which_one_it_is(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
     with Rig(made, "3.5", endpoint=f"{OLD}:6443") as rig:
         said = rig.apply("master2", "preflight", expect=4).text
-        assert "another member's old address is called: /etc/kubernetes/" in said and "endpoint: NAME" in said
+        assert all(value in said for value in ("[foreign-kubeconfig]", FILES[0], "endpoint: NAME")), said
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,18 @@ MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 DRAFTS = ["find", "/etc/kubernetes", "-name", ".*.etcd-renumber"]
 OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
 NEWS = [f"https://192.168.110.{n}:2379" for n in (10, 11, 12)]
+# Waits 6 s instead of 180 s for the API servers to connect, and updates the checksums of the folder.
+SHORTEN_THE_WAIT = r"""
+set -o errexit
+export LC_ALL=C
+cd /root/change
+grep -q 'wait_for_stable 180' lib/external_api.sh
+sed -i 's/wait_for_stable 180/wait_for_stable 6/' lib/external_api.sh
+checksum=$(sha256sum lib/*.sh | sha256sum | cut -d ' ' -f 1)
+sed -i "s/^readonly LIBRARY_SHA256=.*/readonly LIBRARY_SHA256=$checksum/" runbook.sh
+checksums=$(cut -c 67- SHA256SUMS | xargs sha256sum)
+echo "$checksums" >SHA256SUMS
+"""
 
 
 def called(rig: Rig, host: str) -> list[str]:
@@ -30,9 +42,8 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
         with rig.writer() as writer:
             rig.follow_the_order(until="etcd1 move")
             assert called(rig, "master1") == called(rig, "master2") == OLDS + NEWS
-            assert "its manifest is the widened one" in rig.status("master1")
-            rig.follow_the_order(start="etcd1 move", until="etcd1 remove")
-            rig.follow_the_order(start="etcd1 remove")
+            assert "widened" in rig.status("master1")
+            rig.follow_the_order(start="etcd1 move")
         assert writer.lost() == []
         assert called(rig, "master1") == called(rig, "master2") == NEWS
         assert rig["master1"].read_text(MANIFEST) == before.replace(",".join(OLDS), ",".join(NEWS))
@@ -42,25 +53,19 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
             rig.verify(host, phase)
         for host in ("master1", "master2"):
             assert rig[host].must(DRAFTS) == ""
-            rig.undo(host, "widen", expect=3)
+            assert "[member-unreachable]" in rig.undo(host, "widen", expect=3).err
 
 
 @pytest.mark.chaos
 def test_without_widen_a_move_ends_with_5_and_can_be_taken_back(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
-        rig["etcd1"].must(["sed", "-i", "s/wait_for 180/wait_for 6/", "/root/change/runbook.sh"])
-        rig["etcd1"].must(
-            [
-                "bash",
-                "-c",
-                'cd /root/change && sum=$(sha256sum runbook.sh) && sed -i "s/.* runbook.sh/$sum/" SHA256SUMS',
-            ]
-        )
+        rig["etcd1"].must(["bash", "-c", SHORTEN_THE_WAIT])
         ran = rig.apply("etcd1", "move", expect=5)
-        assert "kube-apiserver of master1 does not call etcd on 192.168.110.10" in ran.text
+        assert all(value in ran.err for value in ("[api-not-connected]", "master1", "192.168.110.10")), ran.err
         rig.undo("etcd1", "move")
-        assert "ok: every kube-apiserver calls etcd on 192.168.100.10" in rig.undo("etcd1", "move").text
+        assert commands(rig.undo("etcd1", "move")) == []
+        assert "192.168.100.30" in rig["etcd1"].must(["ss", "-Htn", "state", "established", "src 192.168.100.10:2379"])
         rig.apply("master1", "widen")
         rig.apply("etcd1", "move")
         rig.verify("etcd1", "move")
@@ -102,7 +107,7 @@ def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tm
         ran = rig.start_killed("master2", "apply", "switch", before="systemctl start").wait(300)
         assert ran.exit == 137
         ran = rig.apply("master1", "switch", expect=3)
-        assert "kube-apiserver is not ready on 192.168.100.31" in ran.text
+        assert "[api-not-ready]" in ran.err and "192.168.100.31" in ran.err
         assert servers_of(rig["master1"].read_text(MANIFEST)) == [OLDS[0], NEWS[0]]
         rig.undo("master2", "switch")
         assert called(rig, "master2") == [OLDS[0], NEWS[0]]
@@ -119,11 +124,8 @@ def test_what_is_not_as_it_was_reviewed_is_refused(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.apply("master1", "preflight")
         ran = rig.apply("master1", "switch", expect=3)
-        assert "etcd of etcd1 does not answer this host on its new address" in ran.text
+        assert "[member-unreachable]" in ran.err and "192.168.110.10" in ran.err
         host = rig["master1"]
         host.write_text(MANIFEST, host.read_text(MANIFEST) + "# by hand\n", 0o600)
-        assert (
-            "is neither as it was reviewed nor what this change makes of it"
-            in rig.apply("master1", "widen", expect=4).text
-        )
-        assert "its manifest is unknown" in rig.status("master1")
+        assert "[file-changed]" in rig.apply("master1", "widen", expect=4).err
+        assert "unknown" in rig.status("master1")

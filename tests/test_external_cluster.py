@@ -84,7 +84,7 @@ def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_
         assert commands(rig.apply("master1", "cluster")) == []
         rig.verify("master1", "cluster")
         rig.undo("master1", "switch")
-        assert "first: bash runbook.sh undo cluster" in rig.undo("master1", "widen", expect=3).text
+        assert "[later-phase-applied]" in rig.undo("master1", "widen", expect=3).err
         rig.undo("master1", "cluster")
         assert text(rig) == TEXT and commands(rig.undo("master1", "cluster")) == []
         rig.follow_the_order(start="master1 switch")
@@ -93,7 +93,7 @@ def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_
 
 def test_what_somebody_else_has_changed_since_is_kept(tmp_path: Path) -> None:
     with switched(tmp_path, "kubeadm") as rig:
-        assert "cluster is done once for all, on master1" in rig.apply("master2", "cluster", expect=3).text
+        assert "[wrong-host]" in rig.apply("master2", "cluster", expect=3).err
         rig.apply("master1", "cluster")
         put(rig, NEW + "clusterName: other\n", 99)
         rig.undo("master1", "cluster")
@@ -108,11 +108,11 @@ def test_without_the_phase_it_is_listed(kubectl: bool, tmp_path: Path) -> None:
             put(rig, TEXT, 7)
         said = rig.apply("master1", "preflight").text
         assert ("configmap kube-system/kubeadm-config: 192.168.100.10" in said.lower()) == kubectl
-        assert ("NOT LOOKED AT: policies, webhooks and other objects" in said) != kubectl
+        assert ("NOT CHECKED" in said) != kubectl
 
 
 def test_where_it_is_to_be_replaced_preflight_asks_for_an_administrator(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide=True) as rig:
         rig["master1"].write_text(KUBECTL, "#!/usr/bin/env bash\nexit 1\n", 0o755)
-        assert "the phase cluster needs kubectl and admin.conf here" in rig.apply("master1", "preflight", expect=3).text
+        assert "[kubectl-failed]" in rig.apply("master1", "preflight", expect=3).err
         rig.apply("master2", "preflight")

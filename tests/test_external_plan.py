@@ -23,21 +23,23 @@ from tests.external import apis, external, members
 
 OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
 NEWS = [f"https://192.168.110.{n}:2379" for n in (10, 11, 12)]
+MEMBERS, APIS = ("etcd1", "etcd2", "etcd3"), ("master1", "master2")
 ORDER = [
-    "1 etcd1 preflight", "2 etcd2 preflight", "3 etcd3 preflight", "4 master1 preflight", "5 master2 preflight",
-    "6 etcd1 prepare", "7 etcd2 prepare", "8 etcd3 prepare", "9 etcd1 add", "10 etcd2 add", "11 etcd3 add",
-    "12 master1 widen", "13 master2 widen",
-    "14 etcd1 move", "15 etcd1 remove", "16 etcd1 release", "17 etcd2 move", "18 etcd2 remove", "19 etcd2 release",
-    "20 etcd3 move", "21 etcd3 remove", "22 etcd3 release", "23 master1 switch", "24 master2 switch",
-    "25 etcd1 finish", "26 etcd2 finish", "27 etcd3 finish",
-]  # fmt: skip
+    *(f"{host} preflight" for host in (*MEMBERS, *APIS)),
+    *(f"{host} {step}" for step in ("prepare", "add") for host in MEMBERS),
+    *(f"{host} widen" for host in APIS),
+    *(f"{host} {step}" for host in MEMBERS for step in ("move", "check-references", "remove", "release")),
+    *(f"{host} switch" for host in APIS),
+    "master1 check-references",
+    *(f"{host} finish" for host in MEMBERS),
+]
 Change = Callable[[dict[str, object]], None]
 
 
 def test_apiservers_widen_before_the_first_member_moves_and_switch_after_the_last(tmp_path: Path) -> None:
     made = external(tmp_path)
-    assert [f"{n.line} {n.host} {n.phase or n.action}" for n in made.change.order] == ORDER
-    assert "  12  master1  bash runbook.sh apply widen" in order(made.change)
+    assert [f"{n.host} {n.phase or n.action}" for n in made.change.order] == ORDER
+    assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in order(made.change)
 
 
 def test_where_an_address_is_replaced_they_widen_before_the_first_leave(tmp_path: Path) -> None:
@@ -94,29 +96,29 @@ def test_review_sees_another_address_in_a_manifest_of_theirs(tmp_path: Path) -> 
 def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
     made = external(tmp_path)
     page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
-    for words in ("The 2 kube-apiservers on other hosts follow", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |",
-                  "one kube-apiserver at a time"):  # fmt: skip
+    for words in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |"):
         assert words in page
-    assert "its API for" not in page
     assert re.findall(r"^  '(\S+) apiservers \S+ - - - - (.*)'$", run_sh, re.M) == [
         ("master1", "192.168.100.30"),
         ("master2", "192.168.100.31"),
     ]
     member = (made.host_folder("etcd1") / "runbook.sh").read_text()
-    assert "readonly -a CALLED=(\n  'master1 192.168.100.30'\n  'master2 192.168.100.31'\n)" in member
+    assert "\napi_client master1 192.168.100.30\napi_client master2 192.168.100.31\n" in member
+    assert "\nfirst_api_server_phases check-references\n" in (made.folder / "apiservers/runbook.sh").read_text()
 
 
 def test_an_apiserver_may_call_from_further_addresses(tmp_path: Path) -> None:
     lines = [{"name": "master1", "address": "192.168.100.30", "calls_from": ["192.168.110.30"]}]
     made = external(tmp_path, masters=1, apiservers=lines)
     assert from_json(made.change.json).digest == made.change.digest
-    assert "'master1 192.168.100.30 192.168.110.30'" in (made.host_folder("etcd1") / "runbook.sh").read_text()
+    runbook = (made.host_folder("etcd1") / "runbook.sh").read_text()
+    assert "\napi_client master1 192.168.100.30 192.168.110.30\n" in runbook
 
 
 def test_none_at_all_is_an_answer_too(tmp_path: Path) -> None:
     made = external(tmp_path, masters=0)
     assert made.change.cluster.mapping.apiservers == () and not (made.folder / "apiservers").exists()
-    assert "CALLED=" not in (made.host_folder("etcd1") / "runbook.sh").read_text()
+    assert "api_client" not in (made.host_folder("etcd1") / "runbook.sh").read_text()
     assert [p for p in review(made.folder) if p.severity != "note"] == []
 
 
@@ -173,10 +175,12 @@ def test_a_mapping_that_cannot_be_meant_is_refused(case: str, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
-def test_no_page_expects_the_words_of_an_api_that_is_not_there(method: str, tmp_path: Path) -> None:
+def test_no_phase_waits_for_an_api_server_on_an_etcd_host(method: str, tmp_path: Path) -> None:
     made = external(tmp_path, masters=0, method=method, certificates="narrow")
     page = (made.folder / "RUNBOOK.md").read_text()
-    assert "the API answers" not in page and "| `apply narrow on etcd1: done` |" in page
+    assert "`bash runbook.sh apply narrow`" in page
+    for kubernetes_only in ("wait_for_kubernetes", "require_other_api_servers_ready", "stage_kubeconfigs"):
+        assert kubernetes_only not in page
 
 
 ASKED = Expected("apiservers-not-declared", hint="--etcd-servers", severity="warning")

@@ -59,7 +59,7 @@ def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
     change = plan(cluster)
     new = next(m.new for m in change.manifests["master1"] if m.file == "keepalived.yaml")
     assert f'"{BOTH}"' in new and '{name: OWN, value: "192.168.110.10"}' in new
-    assert f"| `list {BOTH}` | keepalived.yaml of master1 |" in render(change)["RUNBOOK.md"]
+    assert re.search(rf"{BOTH}`? \| keepalived.yaml of master1 \|", render(change)["RUNBOOK.md"])
 
 
 def test_a_new_address_alone_is_still_somebody_elses(tmp_path: Path) -> None:
@@ -136,8 +136,9 @@ def test_the_key_of_a_ca_pem_is_looked_for_as_cfssl_names_it(tmp_path: Path) -> 
         path.write_text(path.read_text().replace("etcd/ca.crt", "etcd/ca.pem"))
     runbook = render(plan(load(tmp_path / "e/mapping.yaml")))["hosts/master1/runbook.sh"]
     pki = "/etc/kubernetes/pki"
-    assert f"'{pki}/etcd/peer.crt {pki}/etcd/peer.key {pki}/etcd/ca.pem {pki}/etcd/ca-key.pem'" in runbook
-    assert f"'{pki}/apiserver.crt {pki}/apiserver.key {pki}/ca.crt {pki}/ca.key'" in runbook
+    declared = [line.split()[1:] for line in runbook.replace("\\\n", "").splitlines() if line.startswith("host_cert")]
+    assert [f"{pki}/etcd/{name}" for name in ("peer.crt", "peer.key", "ca.pem", "ca-key.pem")] in declared
+    assert [f"{pki}/{name}" for name in ("apiserver.crt", "apiserver.key", "ca.crt", "ca.key")] in declared
 
 
 def test_a_slow_election_is_said(tmp_path: Path) -> None:
@@ -152,10 +153,7 @@ def test_a_slow_election_is_said(tmp_path: Path) -> None:
     assert Expected("no-fault-tolerance", "10 to 20 s", severity="warning") in check(load(mapping))
     words = "some seconds and an election of 10 to 20 s (--election-timeout=10000)"
     page, said = render(plan(load(mapping)))["RUNBOOK.md"], CliRunner().invoke(app, ["plan", str(mapping)]).output
-    assert (
-        f"**all writes to etcd for {words}, and the API with them, in each `move`**" in page
-        and f"no writes for {words} in each `move`" in said
-    )
+    assert words in page and words in said
     assert not re.search("[34] to 5 s", page + said)
     for value in ("9" * 5000, "\u00b2", "\u0664"):  # etcd refuses each of them
         etcd.write_text(re.sub("--election-timeout=.*", f"--election-timeout={value}", etcd.read_text()))

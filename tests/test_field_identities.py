@@ -93,9 +93,9 @@ def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
     assert image == Expected("kept-image-name", f"{OLD}:5000/", hint="old_stays: true", severity="warning")
     change = plan(cluster)
     page = render(change)["RUNBOOK.md"]
-    assert (
-        f"| `--service-account-issuer https://{OLD}:6443` | kube-apiserver.yaml of master1, master2, master3 |" in page
-    )
+    kept = page.partition("### Values that keep an old address")[2]
+    row = next(row for row in kept.splitlines() if "service-account-issuer" in row)
+    assert f"https://{OLD}:6443" in row and "kube-apiserver.yaml of master1, master2, master3" in row
     unchanged = {m.file for m in change.manifests["master1"] if not m.changes}
     assert unchanged == {"kube-controller-manager.yaml", "kube-scheduler.yaml"}
     assert from_json(change.json).json == change.json
@@ -109,10 +109,10 @@ def test_a_folder_in_which_something_stays_passes_its_review(tmp_path: Path) -> 
     edited.write_text(
         edited.read_text().replace(f"--advertise-client-urls=https://{NEW}", f"--advertise-client-urls=https://{OLD}")
     )
-    assert [p.fact for p in review(tmp_path / "out") if "old address" in p.fact] == [
-        f"it still contains the old address {OLD}"
-    ]
+    found = [p for p in review(tmp_path / "out") if "hosts/master1/manifests/etcd.yaml:" in p.place]
+    assert Expected("rewrite-mismatch") in found
+    assert len([p for p in found if OLD in p.fact]) == 1, "the image name is not reported"
 
 
 def test_the_page_of_the_example_has_no_such_part() -> None:
-    assert "Left as it is" not in render(plan(load(EXAMPLE / "mapping.yaml")))["RUNBOOK.md"]
+    assert "### Values that keep an old address" not in render(plan(load(EXAMPLE / "mapping.yaml")))["RUNBOOK.md"]

@@ -24,7 +24,8 @@ pytestmark = pytest.mark.quick
 
 def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> list[Problem]:
     """What is found after `old` became `new` in these files of the example."""
-    shutil.copytree(EXAMPLE, tmp / "e")
+    # host.txt would show that every host still has its old address.
+    shutil.copytree(EXAMPLE, tmp / "e", ignore=shutil.ignore_patterns("host.txt"))
     for path in (tmp / "e").glob(files):
         path.write_text(path.read_text().replace(old, new))
     return check(load(tmp / "e/mapping.yaml", method))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 from ipaddress import ip_address, ip_network
 from pathlib import Path
@@ -126,15 +125,15 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
 
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
 def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
-    pattern = ranges_left(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+    networks = ranges_left(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
     for length in range(ip_address(old).max_prefixlen):
         network = ip_network((old, length), strict=False)
-        assert bool(re.fullmatch(pattern, str(network))) == (ip_address(new) not in network)
+        assert (str(network) in networks) == (ip_address(new) not in network)
 
 
 def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
-    assert re.fullmatch(ranges_left(load(tmp_path / "e")), "192.168.96.0/21")
+    assert "192.168.96.0/21" in ranges_left(load(tmp_path / "e"))
     file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
     file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
-    assert "192.168.96.0" not in ranges_left(load(tmp_path / "e"))
+    assert "192.168.96.0/21" not in ranges_left(load(tmp_path / "e"))

@@ -72,9 +72,9 @@ API: dict[str, Edit] = {
 def test_the_certificate_of_the_api_is_found_with(case: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, "kube-apiserver.yaml", API[case])
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
-    assert (
-        'CERTIFICATES=("$PKI"/apiserver.crt "$PKI"/etcd/{server,peer}.crt)' in runbook and "API_PORT=6443 " in runbook
-    )
+    certificates = re.findall(r"(?m)^host_certificate /etc/kubernetes/pki/(\S+)$", runbook)
+    assert sorted(certificates) == ["apiserver.crt", "etcd/peer.crt", "etcd/server.crt"]
+    assert "\napi_server 6443 " in runbook
 
 
 @pytest.mark.parametrize("case", ["a shell around it", "hyperkube", "a log runner around it", "no command"])

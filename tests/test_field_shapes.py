@@ -88,8 +88,7 @@ def test_etcd_is_asked_on_loopback_where_it_listens_there(case: str, tmp_path: P
     mapping = changed(tmp_path, {"facts/master1/manifests/etcd.yaml": listening(urls)})
     assert said(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
-    found = re.findall(r"LOCAL=(\S*)", runbook.partition("# --- end values")[0])
-    assert found == ([f"https://{asked}:2379"] if asked else [])
+    assert ("\netcd_without_loopback\n" in runbook) == (not asked)
 
 
 # --- refused ---
@@ -139,4 +138,6 @@ def test_one_node_with_paths_and_a_port_of_its_own(tmp_path: Path) -> None:
     cluster = load(mapping, "bridge")
     assert [p.severity for p in check(cluster) if p.severity == "error"] == []
     runbook = render(plan(cluster))["hosts/master1/runbook.sh"]
-    assert "PKI=/var/lib/minikube/certs DATA=/var/lib/minikube/etcd " in runbook and " API_PORT=8443 " in runbook
+    assert "\netcd_data /var/lib/minikube/etcd\n" in runbook
+    assert "\napi_server 8443 /var/lib/minikube/certs/ca.crt\n" in runbook
+    assert "/etc/kubernetes/pki" not in runbook

@@ -117,8 +117,8 @@ def test_loopback_may_be_on_another_port_by_name_and_without_tls(new: str, asked
     mapping = changed(tmp_path, LISTEN, new)
     assert said(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
-    values = runbook.partition("# --- end values")[0]
-    assert ("LOCAL=https://127.0.0.1:2379" in values) == (asked == "127.0.0.1") and " CLIENT_PORT=2379 " in values
+    assert ("\netcd_without_loopback\n" in runbook) == (asked != "127.0.0.1")
+    assert "\netcd_ports 2379 2380\n" in runbook
 
 
 @pytest.mark.parametrize(

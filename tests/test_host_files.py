@@ -7,25 +7,26 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.change_folder.rendering.environment import inlined
+from tests.library_source import SETTINGS, library_source
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 OLD6, NEW6 = "fd00:100::a", "fd00:110::a"
-# The commands that `move` would carry out, on files below another root.
-FRAME = """
-draft() {{ [[ ! -f $1 ]] || {{ "${{@:2}}" >"$1.new" && mv "$1.new" "$1"; }}; }}
-files_of_kubelet() {{ echo {0}/etc/default/kubelet {0}/var/lib/kubelet/config.yaml; }}
-MODE=verify KUBERNETES={0}/etc/kubernetes OLD={1} NEW={2} REVIEWED=(none)
-from={1} to={2} manifests=/nonexistent
-draft_files
+# What `move` does to these files, below another root. The two fakes keep it away from this machine's own files.
+MOVE = """
+systemctl() {{ :; }}
+discard_staged_files() {{ :; }}
+VERB=apply
+stage_kubeconfigs {old} {new} {root}/etc/kubernetes/controller-manager.conf
+stage_hosts_file {old} {new}
+stage_kubelet_files {old} {new} {root}/etc/default/kubelet {root}/var/lib/kubelet/config.yaml
+install_staged_files
 """
 
 
 def exchange(root: Path, old: str = OLD, new: str = NEW) -> None:
-    parts = inlined(("plain/ask.sh", "plain/host.sh", "plain/phases.sh"), frozenset({"hosts_file"}))
-    text = "\n".join(parts).replace("/etc/hosts", f"{root}/etc/hosts")
-    script = f"set -o errexit -o nounset -o pipefail\n{text}{FRAME.format(root, old, new)}"
-    ran = subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=60, check=False)
+    library = library_source().replace("/etc/hosts", f"{root}/etc/hosts")
+    script = put(root, "move.sh", SETTINGS + library + MOVE.format(root=root, old=old, new=new))
+    ran = subprocess.run(["bash", script], capture_output=True, text=True, timeout=60, check=False)
     assert ran.returncode == 0, ran.stderr
 
 

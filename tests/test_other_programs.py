@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.change_folder.rendering.environment import inlined
 from etcd_renumber.methods import METHODS
 from etcd_renumber_rehearsal.etcd_binaries.download import _run
 from tests.external import external
+from tests.library_source import SETTINGS, library_source
 from tests.scenario import hosts, manifests, rendered, scenario
 
 pytestmark = pytest.mark.quick
-SETTINGS = "set -o errexit -o nounset -o pipefail\n"
+LIBRARY = library_source()
 
 
 def bash(script: str, tmp: Path, **programs: str) -> str:
@@ -25,14 +25,10 @@ def bash(script: str, tmp: Path, **programs: str) -> str:
         (tmp / name).write_text(f"#!/bin/bash\n{text}\n")
         (tmp / name).chmod(0o755)
     env = {**os.environ, "PATH": f"{tmp}:{os.environ['PATH']}"}
-    ran = subprocess.run(["bash", "-c", SETTINGS + script], env=env, capture_output=True, text=True, check=False)
+    (tmp / "script.sh").write_text(SETTINGS + script)
+    ran = subprocess.run(["bash", tmp / "script.sh"], env=env, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stderr
     return ran.stdout
-
-
-def part(*names: str, asked: str = "") -> str:
-    """Functions of the templates, without a command that is carried out."""
-    return "\n".join(inlined(tuple(f"{name}.sh" for name in names), frozenset(asked.split()))) + "\n"
 
 
 SCRIPTS = ("run.sh", "reconnect.sh", "hosts/master1/runbook.sh", "hosts/master1/check.sh", "workers/runbook.sh")
@@ -59,22 +55,28 @@ UUTILS = """[[ "$*" == "-u +%FT%T %N" ]] && echo '2030-01-02T03:04:05 97839160' 
 
 
 def test_a_date_that_leaves_out_zeros_is_read_right(tmp_path: Path) -> None:
-    assert bash(part("run_sh/there") + "there_now", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
-    journal = (
-        f"{part('plain/main')} MODE=apply PHASE=move STATE={tmp_path}\njournal begin '' 0; cat {tmp_path}/journal.jsonl"
-    )
+    assert bash(LIBRARY + "timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+    journal = f"{LIBRARY}VERB=apply PHASE=move STATE={tmp_path}/state\nbegin_journal; cat $STATE/journal.jsonl"
     assert bash(journal, tmp_path, date=UUTILS).startswith('{"at":"2030-01-02T03:04:05.097Z","event":"begin",')
+
+
+def test_run_sh_reads_such_a_date_right_too(tmp_path: Path) -> None:
+    run_sh = (scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
+    functions = re.findall(r"(?ms)^(timestamp|there_now)(\(\) \{(?:[^\n]*; \}|.*?^\}))", run_sh)
+    assert functions
+    for name, body in functions:
+        assert bash(f"{name}{body}\n{name}", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
 
 
 @pytest.mark.parametrize("date", ["exec /bin/date +%s%N", "echo 1893553445%3N"], ids=["uutils", "busybox"])
 def test_a_time_limit_does_not_depend_on_date(date: str, tmp_path: Path) -> None:
-    script = f"{part('plain/main')} MODE=apply n=0\nis_late() {{ ((++n > 1)); }}\nwait_for 60 'it came' is_late"
+    script = f"{LIBRARY}VERB=apply n=0\nis_late() {{ ((++n > 1)); }}\nwait_for 60 'it came' is_late"
     assert bash(script, tmp_path, date=date) == "    ok: it came\n"
 
 
 @pytest.mark.parametrize("level", ["", "4.2"], ids=["this bash", "with the quoting of 4.2"])
 def test_a_printed_command_with_a_quote_can_be_pasted(level: str, tmp_path: Path) -> None:
-    said = bash(f'BASH_COMPAT={level}\n{part("plain/main")} MODE=plan\nrun echo "it\'s so"', tmp_path)
+    said = bash(f'BASH_COMPAT={level}\n{LIBRARY}VERB=plan\nrun echo "it\'s so"', tmp_path)
     assert bash(said.partition("would run: ")[2], tmp_path) == "it's so\n"
 
 
@@ -84,10 +86,12 @@ def test_a_printed_command_with_a_quote_can_be_pasted(level: str, tmp_path: Path
 )
 def test_check_says_where_kubelet_chooses_its_address(flag: str, chooses: bool, tmp_path: Path) -> None:
     (tmp_path / "cmdline").write_text(f"kubelet\0{flag}\0")
-    look = "\n".join(line for line in part("plain/check").splitlines() if "--node-ip" in line)
-    values = f"OLD=192.0.2.1 NEW=192.0.2.2 FAMILY=4\npids_of() {{ echo ..{tmp_path}; }}\n"
-    said = bash(part("plain/check") + values + look, tmp_path, ip=":")
-    assert ("kubelet has no address in --node-ip" in said) == chooses
+    values = f"""OLD=192.0.2.1 NEW=192.0.2.2 API_PORT=6443 STEPS=(1:preflight)
+        pids_of() {{ echo ..{tmp_path}; }}
+        is_reconnected() {{ false; }}
+    """
+    said = bash(LIBRARY + values + "show_address_warnings", tmp_path, grep="exit 0")
+    assert ("[node-ip-missing]" in said) == chooses
 
 
 def test_of_a_download_that_fails_one_line_is_said(tmp_path: Path) -> None:
@@ -102,13 +106,14 @@ else printf 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\n\r\n
 
 
 def test_a_long_list_of_members_has_no_chunks(tmp_path: Path) -> None:
-    script = f"{part('plain/ask')} PEER_PORT=2380 PEER=(a b c)\nmembers_at 192.0.2.1"
-    assert bash(script, tmp_path, openssl=GO) == '{"id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"a"}\n'
+    script = f"{LIBRARY}PEER_PORT=2380 PEER_TLS=(a b c)\nmembers_at 192.0.2.1"
+    assert bash(script, tmp_path, openssl=GO) == "1 https://192.0.2.1:2380 a\n"
 
 
 def test_no_pipeline_reads_what_a_caller_has_substituted() -> None:
     """bash 4.2 closes `<(...)` for it: the certificate of admin.conf never reached openssl."""
-    assert not re.search(r"\|\s+timeout [^\n]* openssl s_client", part("plain/ask"))
+    assert "openssl s_client" in LIBRARY
+    assert not re.search(r"\|\s+timeout [^\n]* openssl s_client", LIBRARY)
 
 
 def test_the_files_of_kubesprays_kubelet_are_its_own(tmp_path: Path) -> None:
@@ -118,7 +123,7 @@ def test_the_files_of_kubesprays_kubelet_are_its_own(tmp_path: Path) -> None:
     flags.write_text(f'KUBELET_ADDRESS="--node-ip=192.0.2.1"\nKUBELET_ARGS="--config={config} \\\n--v=2"\n')
     config.write_text('address: "192.0.2.1"\n')
     shown = f"printf 'FragmentPath=%s\\nDropInPaths=\\n' {unit}"
-    found = bash(part("plain/ask", "plain/host") + "files_of_kubelet", tmp_path, systemctl=shown)
+    found = bash(LIBRARY + "kubelet_files", tmp_path, systemctl=shown)
     assert sorted(found.split()) == sorted(map(str, (unit, flags, config)))
 
 
@@ -137,9 +142,9 @@ LISTS = {  # by which workers, or pods, reach the API or etcd
 
 @pytest.mark.parametrize(("place", "whose"), LISTS.items())
 def test_a_list_of_addresses_is_work_before_one_of_them_goes(place: str, whose: str, tmp_path: Path) -> None:
-    values = "REVIEWED=(none) OLD=192.0.2.9 HERE=/nonexistent STATE=/nonexistent\nshopt -s nocasematch\n"
-    said = bash(f"{part('plain/places')}{values}what_to_do '{place}' 192.0.2.1 'server 192.0.2.1:6443'", tmp_path)
-    assert said.startswith(f"1\t{whose}")
+    values = "ROLE=member OLD=192.0.2.9 HERE=/nonexistent STEPS=(1:preflight)\nshopt -s nocasematch\n"
+    said = bash(f"{LIBRARY}{values}report_matches '192[.]0[.]2[.]1' '{place}' 'server 192.0.2.1:6443'", tmp_path)
+    assert said.startswith(f"now\t{whose}")
 
 
 OLD_TOOL = "[[ $* != 'snapshot restore --help' ]] || echo '  --data-dir'"
@@ -154,57 +159,52 @@ def test_restore_asks_for_a_tool_that_can_before_anything_stops(
     etcdctl: str, etcdutl: str, can: bool, tmp_path: Path
 ) -> None:
     tools = {"etcdctl": etcdctl} | ({"etcdutl": etcdutl} if etcdutl else {})
-    functions = part("plain/restore").partition("readonly ASIDE")[2].partition("\n")[2]
-    script = (
-        f"{functions} STATE=/nonexistent ETCDCTL={tmp_path}/etcdctl\nif can_restore; then echo yes; else echo $why; fi"
-    )
+    script = f"{LIBRARY}VERB=plan STATE=/nonexistent ETCDCTL={tmp_path}/etcdctl\nrequire_restore_tool"
     said = bash(script, tmp_path, **tools)
-    assert said == "yes\n" if can else said.startswith("etcdutl is missing, and ")
+    assert said == "" if can else "[etcdutl-missing]" in said
 
 
-WORDS = "first 3.5.26 or later on every member"
+WORDS = "3.5.26 or later"
 
 
 @pytest.mark.parametrize(
     ("tag", "is_said"),
     [("3.4.13-0", False), ("3.5.0-0", False), ("3.5.1-0", True), ("v3.5.19", True), ("3.5.20-0", False), ("", True)],
 )
-def test_a_minor_that_forgets_new_addresses_is_on_the_first_page(tag: str, is_said: bool, tmp_path: Path) -> None:
+def test_a_minor_that_forgets_new_addresses_is_on_the_page(tag: str, is_said: bool, tmp_path: Path) -> None:
     members = hosts(1)
     facts = {m.name: manifests(m, members) for m in members}
     facts["master1"]["etcd.yaml"] = facts["master1"]["etcd.yaml"].replace("/etcd:mirrored", f"/etcd:{tag or 'own'}")
     page = (rendered(tmp_path, members, facts).folder / "RUNBOOK.md").read_text()
-    assert (f"| **Before etcd 3.6** | {WORDS}" in page) == is_said
+    assert (WORDS in page) == is_said
 
 
 @pytest.mark.parametrize(
     ("version", "is_said"), [("3.4.23", False), ("3.5.0", False), ("3.5.6", True), ("3.5.19", True), ("3.5.20", False)]
 )
 def test_and_in_the_summary_for_the_ticket(version: str, is_said: bool, tmp_path: Path) -> None:
-    (tmp_path / "SHA256SUMS").touch()
-    values = f"CLUSTER=a CHANGE=b HOST=c DIGEST=d HERE={tmp_path} STATE={tmp_path}\nshow_members() {{ :; }}"
-    said = bash(
-        f"{part('plain/check')}{values}\nset +o errexit\nshow_ticket",
-        tmp_path,
-        etcdctl=f"printf 'etcdctl version: %s\\nAPI version: 3.5\\n' {version}",
-    )
-    assert (WORDS in said) == is_said
+    assert (WORDS in ticket(tmp_path, version)) == is_said
 
 
-def test_after_a_restore_plan_and_ticket_say_it_always() -> None:
+def ticket(tmp: Path, version: str, declarations: str = "") -> str:
+    values = f"HERE={tmp} STATE={tmp}\nprint_member_list() {{ :; }}\n{declarations}\n"
+    etcdctl = f"printf 'etcdctl version: %s\\nAPI version: 3.5\\n' {version}"
+    return bash(f"{LIBRARY}{values}show_ticket", tmp, etcdctl=etcdctl)
+
+
+def test_after_a_restore_plan_and_ticket_say_it_always(tmp_path: Path) -> None:
     assert WORDS in METHODS["restore"].meaning(3)
-    (line,) = (line for line in part("plain/check", asked="restore").splitlines() if WORDS in line)
-    assert line.lstrip().startswith("printf ") and "3.5.'@(" not in part("plain/check", asked="restore")
+    assert WORDS in ticket(tmp_path, "3.5.20", "stopped_manifests /etc/kubernetes/manifests.stopped")
 
 
 def test_programs_that_lie_in_opt_bin_are_found(tmp_path: Path) -> None:
     """Where /usr cannot be written, as on Flatcar, kubectl and crictl are there."""
     folder = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
-    for name in ("hosts/master1/runbook.sh", "hosts/master1/check.sh", "workers/runbook.sh"):
+    for name in ("hosts/master1/lib/all.sh", "workers/lib/all.sh"):
         assert ":/bin:/opt/bin\n" in (folder / name).read_text()
 
 
 def test_rules_of_iptables_are_seen_beside_an_nft_that_could_not_take_them(tmp_path: Path) -> None:
-    script = part("plain/host") + "FAMILY=4; is_reconnected && echo on || echo off"
+    script = LIBRARY + "FAMILY=4; is_reconnected && echo on || echo off"
     assert bash(script, tmp_path, ip="", nft="", iptables="echo '-A OUTPUT --comment etcd_renumber -j DNAT'") == "on\n"
     assert bash(script, tmp_path, ip="", nft="", iptables="exit 1") == "off\n"

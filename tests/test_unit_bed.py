@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -39,7 +40,7 @@ def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
         assert rig.cluster_id("master3") == cluster
         assert writer.acked and writer.lost() == []
         assert rig.old_connections() == []
-        assert "new arguments" in rig.status("master2")
+        assert "with the new address" in rig.status("master2")
         for phase in ("prepare", "move"):
             assert commands(rig.apply("master1", phase)) == []
 
@@ -105,7 +106,7 @@ def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path)
         host.must(["cp", "/etc/etcd.env", "/etc/other.env"])
         host.must(["sed", "-i", "s#=/etc/etcd.env#=/etc/other.env#", unit])
         host.must(["systemctl", "daemon-reload"])
-        assert "SYSTEMD DOES NOT READ /etc/etcd.env: systemctl cat etcd.service" in rig.status("master1")
+        assert re.search(r"/etc/etcd.env .*\[file-not-read\]", rig.status("master1"))
 
 
 # In the exchange: before etcd is stopped, before its file is renamed, before systemd reads it again, before etcd is started.
@@ -140,7 +141,7 @@ def test_an_etcd_that_cannot_start_stops_the_move_and_goes_back(tmp_path: Path) 
         listener = ["-accept", "192.168.110.10:2379", "-cert", f"{tls}.pem", "-key", f"{tls}-key.pem", "-quiet"]
         rig["master1"].start(["openssl", "s_server", *listener])
         stopped = rig.apply("master1", "move", expect=5)
-        assert "etcd of this host does not answer on 192.168.110.10: journalctl -u etcd.service" in stopped.text
+        assert "[etcd-not-answering]" in stopped.err and "journalctl -u etcd.service" in stopped.err
         undone = rig.undo("master1", "move")
         assert "systemctl reset-failed etcd.service" in undone.text
         assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("old")
@@ -165,9 +166,10 @@ def test_narrow_takes_the_old_address_out_without_a_restart_in_the_shape_of(name
             names = host.must(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
             assert "192.168.110.10" in names and "192.168.100" not in names, port
         assert (host.etcd_pid(), host.path(key).read_bytes()) == (pid, secret)
-        assert "nothing is left to do on this host" in rig.status("master1")
+        assert "Next on" not in rig.status("master1")
         rig.add_old("master1")
-        assert "first: bash runbook.sh undo narrow" in rig.undo("master1", "move", expect=3).text
+        refused = rig.undo("master1", "move", expect=3).err
+        assert "[certificate-lacks-address]" in refused and "bash runbook.sh undo narrow" in refused
 
 
 def test_the_list_of_old_addresses_says_which_files_of_a_unit_this_change_exchanges(tmp_path: Path) -> None:

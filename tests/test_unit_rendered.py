@@ -26,9 +26,10 @@ def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path:
     name = Path(shape.where[shape.changing]).name
     new = (made.host_folder("master1") / "manifests" / name).read_text()
     assert new == re.sub(r"192\.168\.100\.(1[012])", r"192.168.110.\1", old) != old
-    values = (made.host_folder("master1") / "runbook.sh").read_text()
-    assert "readonly UNIT=etcd.service" in values
-    assert f"  {shape.where[shape.changing]}'\n)" in values, "it is the last that is put in place"
+    runbook = (made.host_folder("master1") / "runbook.sh").read_text()
+    assert "\netcd_service etcd.service\n" in runbook
+    staged = re.findall(r"stage_copy \S+\s+(?:\\\s+)?(\S+)", runbook)
+    assert staged[-1] == shape.where[shape.changing], "etcd's own file is installed last"
     assert render(from_json(made.change.json)) == render(made.change)
     assert json.loads(made.change.json)["members"][0]["manifests"][name]["path"] == shape.where[shape.changing]
 
@@ -55,7 +56,9 @@ def test_a_path_or_a_name_in_a_unit_stays_and_is_said(shape: str, old: str, own:
     made = rendered(tmp_path, MASTERS, every)
     new = (made.host_folder("master1") / "manifests" / file).read_text()
     assert own in new and "https://192.168.110.10:2380" in new
-    assert "192.168.100.10" in (made.folder / "RUNBOOK.md").read_text().partition("Left as it is")[2]
+    assert (
+        "192.168.100.10" in (made.folder / "RUNBOOK.md").read_text().partition("### Values that keep an old address")[2]
+    )
     assert not [p for p in review(made.folder) if p.severity == "error"]
 
 
@@ -73,4 +76,4 @@ def test_a_cluster_of_pods_and_units_renders(tmp_path: Path) -> None:
         given[host.name]["etcd.env"] = text.replace("PEER_CLIENT_CERT_AUTH=True", "PEER_CLIENT_CERT_AUTH=true")
     made = rendered(tmp_path, MASTERS, given)
     assert lint(render(made.change)) == []
-    assert "UNIT=" not in (made.host_folder("master1") / "runbook.sh").read_text()
+    assert "etcd_service" not in (made.host_folder("master1") / "runbook.sh").read_text()

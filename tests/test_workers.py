@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -26,22 +27,21 @@ def test_a_worker_follows_its_master_and_goes_back_with_it(tmp_path: Path) -> No
         rig.follow_the_order(until="worker1 move")
         rig.restart_kubelet("worker1")
         assert rig.calls_now("worker1") == {OLD} and len(pods) == 1
-        assert f"kubelet calls https://{OLD}:6443" in rig.status("worker1")
+        assert f"https://{OLD}:6443" in rig.status("worker1")
         rig.verify("worker1", "move", expect=1)
         ran = rig.apply("worker1", "move")
-        assert f"ok: kubelet calls {NEW}, and renews the Lease of its Node" in ran.text
+        assert "systemctl restart kubelet" in commands(ran)
         assert host.read_text(CONF) == before.replace(OLD, NEW) and rig.calls_now("worker1") == {NEW}
         assert host.path(CONF).stat().st_mode & 0o777 == 0o600 and host.must(DRAFTS) == ""
         assert f"/etc/kubernetes/manifests/nginx-proxy.yaml:13: {OLD}" in rig.apply("worker1", "preflight").text
-        again = rig.apply("worker1", "move")
-        assert commands(again) == [] and "done, 0 commands carried out" in again.text
+        assert commands(rig.apply("worker1", "move")) == []
         rig.verify("worker1")
         rig.undo("worker1", "move")
         assert host.read_text(CONF) == before and rig.calls_now("worker1") == {OLD}
         assert commands(rig.undo("worker1", "move")) == []
         rig.apply("worker1", "move")
-        rig.follow_the_order(start="master1 remove")
-        rig.undo("worker1", "move", expect=3)
+        rig.follow_the_order(start="master1 check-references")
+        assert "[api-not-ready]" in rig.undo("worker1", "move", expect=3).err
         rig.verify("worker1", "move")
         assert rig.pod("worker1") == pods
 
@@ -74,9 +74,9 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
 def test_it_waits_for_its_master_and_says_so(tmp_path: Path) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         text = rig.apply("worker1", "preflight").text
-        assert f"kubelet calls https://{OLD}:6443; it is to follow master1 from {OLD} to {NEW}" in text
+        assert f"https://{OLD}:6443" in text and NEW in text
         ran = rig.apply("worker1", "move", expect=3)
-        assert f"kube-apiserver of master1 does not answer this worker on {NEW}" in ran.text and commands(ran) == []
+        assert "[api-not-ready]" in ran.err and NEW in ran.err and commands(ran) == []
         assert f"https://{OLD}:6443" in rig["worker1"].read_text(CONF)
 
 
@@ -85,8 +85,7 @@ def test_where_kubelet_calls_something_else_there_is_nothing_to_do(tmp_path: Pat
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", calls)], wide=True) as rig:
         before = rig["worker1"].read_text(CONF)
         for ran in (rig.apply("worker1", "move"), rig.verify("worker1", "move"), rig.undo("worker1", "move")):
-            assert f"nothing to do: kubelet calls https://{calls}, and that is no address of master1" in ran.text
-            assert commands(ran) == []
+            assert f"https://{calls}" in ran.out and commands(ran) == []
         assert rig["worker1"].read_text(CONF) == before
 
 
@@ -102,9 +101,10 @@ def test_what_leads_to_an_old_address_alone_closes_the_line_before_that_goes(tmp
         line = "  server {};\n" if "nginx" in file else "{} api.example\n"
         one.write_text(file, before + line.format(OLD))
         ran = rig.apply("worker1", "move", expect=3)
-        assert f"{file if 'nginx' in file else 'api.example'} leads to {OLD}, and not to {NEW}" in ran.text
+        place = file if "nginx" in file else "api.example"
+        assert all(value in ran.err for value in ("[endpoint-not-updated]", place, OLD, NEW)), ran.err
         one.write_text(file, before + line.format(OLD) + line.format(NEW))
-        assert "nothing to do: kubelet calls" in rig.apply("worker1", "move").text
+        assert commands(rig.apply("worker1", "move")) == []
 
 
 def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are_refused(tmp_path: Path) -> None:
@@ -114,11 +114,14 @@ def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are
     there = [worker("worker1", at("192.168.100.11")), worker("stranger", at(OLD), 51)]
     with WithWorkers(made, "3.5", there, wide=True) as rig:
         ran = rig.apply("worker1", "preflight", expect=4)
-        assert "kubelet calls the old address of master2, and by the mapping it calls master1" in ran.text
+        assert all(value in ran.err for value in ("[wrong-member]", "192.168.100.11", "master2", "master1")), ran.err
         ran = rig.apply("stranger", "move", expect=4)
-        assert "the Node of this host is 'stranger', and that is no worker of this change" in ran.text
+        assert "[wrong-host]" in ran.err and "'stranger'" in ran.err
         ran = rig.runbook("stranger", "status")
         assert ran.exit == 4 and "'stranger'" in ran.err and ran.out == ""
+        rig["stranger"].path(CONF).unlink()
+        ran = rig.apply("stranger", "move", expect=4)
+        assert "[wrong-host]" in ran.err and CONF in ran.err
 
 
 @pytest.mark.chaos
@@ -127,7 +130,7 @@ def test_a_kubelet_that_does_not_stay_up_is_named_and_can_be_taken_back(tmp_path
         rig.follow_the_order(until="worker1 move")
         rig["worker1"].write_text("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--no-such-flag\n")
         ran = rig.apply("worker1", "move", expect=5)
-        assert f"not so in time: kubelet calls {NEW}" in ran.text and "journalctl -u kubelet" in ran.text
+        assert re.search(r"\[(kubelet-down|old-connection)\]", ran.err) and "journalctl -u kubelet" in ran.err
         rig["worker1"].write_text("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=\n")
         rig.undo("worker1", "move")
         assert f"https://{OLD}:6443" in rig["worker1"].read_text(CONF) and rig.calls_now("worker1") == {OLD}

@@ -21,18 +21,20 @@ from tests.scenario import Scenario, hosts, scenario
 
 TWO = [{"name": "worker1"}, {"name": "worker2", "calls": "master2", "ssh": ["admin@worker2.mgmt", "10.0.0.7"]}]
 PREFLIGHTS = ["master3 preflight", "worker1 preflight", "worker2 preflight", "master1 prepare"]
-ORDERS: dict[str, tuple[dict[str, object], list[str]]] = {
-    "rolling": (
-        {},
-        ["12 master1 move", "13 worker1 move", "14 master1 remove", "16 master2 move", "17 worker2 move", "18 master2 remove"],
-    ),
+# Each list is a run of consecutive steps, without the manual ones.
+ORDERS: dict[str, tuple[dict[str, object], list[list[str]]]] = {
+    "rolling": ({}, [[f"master{n} move", f"worker{n} move", f"master{n} remove"] for n in (1, 2)]),
     "rolling, addresses: replace": (
         {"addresses": "replace"},
-        ["11 master1 move", "12 worker1 move", "13 master1 release", "16 master2 move", "17 worker2 move"],
+        [[f"master{n} move", f"worker{n} move", f"master{n} release"] for n in (1, 2)],
     ),
-    "bridge": ({"method": "bridge"}, ["12 master1 move", "13 worker1 move", "15 master2 move", "16 worker2 move"]),
-    "restore": ({"method": "restore"}, ["20 master3 reopen", "21 worker1 move", "22 worker2 move"]),
-}  # fmt: skip
+    "bridge": ({"method": "bridge"}, [[f"master{n} move", f"worker{n} move", f"master{n} release"] for n in (1, 2)]),
+    "restore": ({"method": "restore"}, [["master3 reopen", "worker1 move", "worker2 move"]]),
+}
+
+
+def step_number(made: Scenario, host: str, phase: str) -> int:
+    return next(line.line for line in made.change.order if (line.host, line.phase) == (host, phase))
 
 
 def with_two(tmp: Path, **mapping: object) -> Scenario:
@@ -43,9 +45,9 @@ def with_two(tmp: Path, **mapping: object) -> Scenario:
 def test_a_worker_follows_its_member_before_the_old_address_goes(case: str, tmp_path: Path) -> None:
     mapping, wanted = ORDERS[case]
     made = with_two(tmp_path, **mapping)
-    lines = [f"{n.line} {n.host} {n.phase or n.action}" for n in made.change.order]
-    assert [line for line in wanted if line not in lines] == []
-    assert " | ".join(PREFLIGHTS) in " | ".join(line.partition(" ")[2] for line in lines)
+    lines = [f"{n.host} {n.phase or n.action}" for n in made.change.order if not n.phase.startswith("check-")]
+    for steps in (PREFLIGHTS, *wanted):
+        assert " | ".join(steps) in " | ".join(lines)
     assert sum("worker" in line for line in lines) == 4
 
 
@@ -54,14 +56,15 @@ def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
     assert from_json(made.change.json) == made.change or from_json(made.change.json).digest == made.change.digest
     assert json.loads(made.change.json)["mapping"]["workers"][0] == {"name": "worker1", "calls": "master1", "ssh": []}
     assert [p for p in review(made.folder) if p.severity != "note"] == []
-    assert "  17  worker2  bash runbook.sh apply move" in order(made.change)
+    assert f"{step_number(made, 'worker2', 'move')}  worker2  bash runbook.sh apply move" in order(made.change)
 
 
 def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
     made = with_two(tmp_path)
     page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
-    for words in ("| 17 | worker2 | `bash runbook.sh apply move` |", "| workers/SHA256SUMS |"):
-        assert words in page
+    row = next(row for row in page.splitlines() if row.startswith(f"| {step_number(made, 'worker2', 'move')} |"))
+    assert "| worker2 |" in row and "| `bash runbook.sh apply move` |" in row
+    assert "| workers/SHA256SUMS |" in page
     assert re.findall(r"^  '(worker\d) workers \S+ - - - - (.*)'$", run_sh, re.M) == [
         ("worker1", "worker1"),
         ("worker2", "admin@worker2.mgmt 10.0.0.7"),

@@ -56,7 +56,7 @@ class WithWorkers(Rig):
 
     def _note(self) -> None:
         for one in self.has_kubelets:
-            run_lines.note((self.folder / "workers/runbook.sh").read_text(), self[one.name].path(run_lines.NOTES))
+            run_lines.note(self[one.name].path(run_lines.NOTES))
 
     def carry_out(self, line: Line, *words: str) -> Ran:
         if self.made.change.cluster.mapping.is_worker(line.host):
