@@ -29,6 +29,10 @@ def shown(rig: Rig, host: str) -> dict[int, str]:
     return found
 
 
+def next_step(rig: Rig) -> int:
+    return int(re.findall(r"Next on master1: step (\d+):", rig.status("master1"))[0])
+
+
 def narrowing(tmp: Path, members: list[Host]) -> Rig:
     return Rig(scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide=True)
 
@@ -45,18 +49,20 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
     made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
     with Rig(made, "3.5", wide=True) as rig:
         way_to_the_new_network(rig)
+        own = [line for line in made.change.order if line.host == "master1"]
+        steps = {line.phase: [other.line for other in own if other.phase == line.phase] for line in own}
         with rig.writer() as writer:
             rig.follow_the_order(until="master1 cluster")
-            assert rig.status("master1").rstrip().endswith("next: line 9: on master1: bash runbook.sh apply cluster")
+            assert next_step(rig) == steps["cluster"][0]
             rig.follow_the_order(start="master1 cluster", until="master2 move")
-            assert rig.status("master1").rstrip().endswith("next: line 15: on master1: bash runbook.sh apply cluster")
+            assert next_step(rig) == steps["cluster"][1]
             rig.follow_the_order(start="master2 move", until="master1 finish")
-            assert rig.status("master1").rstrip().endswith("next: line 16: on master1: bash runbook.sh apply finish")
+            assert next_step(rig) == steps["finish"][0]
             refused = rig.apply("master1", "narrow", expect=3)
-            assert "the next phase here is finish" in refused.text
+            assert "[phase-not-completed]" in refused.text
             rig.follow_the_order(start="master1 finish", until="master1 narrow")
             assert "192.168.100.10" in shown(rig, "master1")[6443]
-            assert rig.status("master1").rstrip().endswith("next: line 19: on master1: bash runbook.sh apply narrow")
+            assert next_step(rig) == steps["narrow"][0]
             pids, secrets = {m.name: rig[m.name].etcd_pid() for m in MEMBERS}, keys(rig, "master1")
             rig.follow_the_order(start="master1 narrow")
         for member in MEMBERS:
@@ -66,7 +72,7 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
         assert (writer.lost(), rig.old_connections()) == ([], [])
         for member in MEMBERS:
             assert commands(rig.apply(member.name, "narrow")) == []
-        assert "nothing is left to do on this host" in rig.status("master3")
+        assert "Nothing is left to do on master3." in rig.status("master3")
 
 
 @pytest.mark.chaos
@@ -75,12 +81,12 @@ def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
         rig.follow_the_order(until="master1 narrow")
         before = certificates(rig, "master1")
         rig.add_old("master1")
-        assert "192.168.100.10 is still on this host" in rig.apply("master1", "narrow", expect=3).text
+        assert "[address-still-present]" in rig.apply("master1", "narrow", expect=3).text
         rig.remove_old("master1")
         rig.apply("master1", "narrow")
         rig.add_old("master1")
         said = rig.undo("master1", "move", expect=3)
-        assert "first: bash runbook.sh undo narrow" in said.text and commands(said) == []
+        assert "bash runbook.sh undo narrow" in said.text and commands(said) == []
         rig.undo("master1", "narrow")
         assert certificates(rig, "master1") == before
         rig.undo("master1", "move")

@@ -1,4 +1,4 @@
-"""One address more in a certificate, or old ones less, by the bash of the short runbook, on files alone."""
+"""One address more in a certificate, or old ones less, by the bash library, on files alone."""
 
 from __future__ import annotations
 
@@ -9,45 +9,24 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.change_folder.rendering.environment import inlined
+from tests import lib_call
 from tests.pki import KUBEADM, NAMES, RICH, make_ca, make_leaf, openssl, text_of, x509
 
 OLD_KUBEADM = KUBEADM.replace("authorityKeyIdentifier = keyid\n", "authorityKeyIdentifier = none\n")  # up to 1.18
 MORE_NAMES = f"{NAMES}, IP:192.168.110.10"
-SCRIPT = """set -o errexit -o nounset -o pipefail
-umask 077
-export LC_ALL=C
-HOST=master1 OLD=192.168.100.10 NEW={new} STATE={root}/state PKI={root}/pki BACKUP={root}/state/backup MEMBERS=() ORDER=''
-CERTIFICATES=("$PKI"/etcd/peer.crt)
-{parts}
-remove_drafts() {{ :; }}
-MODE={mode} PHASE=prepare
-{trap}
-{what}
-chosen=0
-"""
-# Without the cluster around it.
-BACK = "need() { :; }; wait_for() { :; }; remove_routes() { :; }; undo_prepare"
-ALONE = """for name in need_reviewed_host is_next_phase all_have_moved has_no_address members_are_well wait_for; do
-  eval "$name() { :; }"
-done
-MEMBERS=('master1 192.168.100.10 192.168.110.10' 'master2 fd00:a::b fd00:b::b' 'master3 192.168.100.12 192.168.100.12')
-"""
+PEER = 'host_certificate "$STATE/../pki/etcd/peer.crt"\n'
+PREPARE = 'stage_certificate_with_ip "${CERTIFICATES[0]}" "$NEW"; install_staged_certificates'
+UNDO_PREPARE = "stage_certificates_from_before_prepare; install_staged_files"
+NARROW = 'stage_certificate_without_ips "${CERTIFICATES[0]}" 192.168.100.10 fd00:a::b; install_staged_certificates'
+UNDO_NARROW = "stage_certificates_from_before_narrow; install_staged_files"
 
 
-def call(
-    root: Path, what: str, *, mode: str = "apply", new: str = "192.168.110.10"
-) -> subprocess.CompletedProcess[str]:
-    (root / "state").mkdir(exist_ok=True)
-    names = ("main", "ask", "host", "certificates", "phases", "members", "narrow")
-    parts = "\n".join(inlined(tuple(f"plain/{name}.sh" for name in names), frozenset({"certificates"})))
-    trap = next(line for line in parts.splitlines() if line.startswith("  trap on_exit"))
-    text = SCRIPT.format(root=root, new=new, mode=mode, what=what, parts=parts, trap=trap)
-    return subprocess.run(["bash", "-c", text], capture_output=True, text=True, timeout=60, check=False)
+def call(root: Path, code: str, **options: str) -> subprocess.CompletedProcess[str]:
+    return lib_call.call(root, PEER + code, **options)
 
 
-def add(root: Path, **more: str) -> subprocess.CompletedProcess[str]:
-    return call(root, 'reissue "$PKI/etcd/peer.crt"; put_drafts_in_place', **more)
+def add(root: Path, **options: str) -> subprocess.CompletedProcess[str]:
+    return call(root, PREPARE, **options)
 
 
 def without_names(cert: Path) -> str:
@@ -91,7 +70,7 @@ def test_one_with_more_than_kubeadm_writes_is_left_to_its_owner(tmp_path: Path) 
     peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), extensions=RICH)
     before = peer.read_bytes()
     ran = add(tmp_path)
-    assert ran.returncode == 3 and "another program made it" in ran.stderr
+    assert ran.returncode == 3 and "[certificate-not-signed]" in ran.stderr
     assert peer.read_bytes() == before
 
 
@@ -99,11 +78,7 @@ def test_where_the_ca_key_is_elsewhere_it_is_asked_for_and_taken(tmp_path: Path,
     (tmp_path / "pki/etcd/ca.key").rename(tmp_path / "elsewhere.key")
     before, work = peer.read_bytes(), tmp_path / "state/reissue/peer.crt"
     ran = add(tmp_path)
-    assert (
-        ran.returncode == 3
-        and f"{work}/crt is missing" in ran.stderr
-        and "have the csr in that folder signed" in ran.stderr
-    )
+    assert ran.returncode == 3 and f"{work}/crt is missing" in ran.stderr and "[certificate-not-signed]" in ran.stderr
     assert peer.read_bytes() == before
     assert "CN = master1" in openssl("req", "-noout", "-subject", "-in", work / "csr")
     shutil.copy(tmp_path / "pki/etcd/ca.crt", tmp_path / "elsewhere.crt")
@@ -122,7 +97,29 @@ def test_where_the_ca_key_is_elsewhere_it_is_asked_for_and_taken(tmp_path: Path,
         shutil.copy(signed, work / "crt")
         ran = add(tmp_path)
         assert ran.returncode == code, ran.stderr
+        assert (work / "crt").read_bytes() == signed.read_bytes(), "what the operator has supplied is never deleted"
     assert "does match" in x509(peer, "-checkip", "192.168.110.10")
+
+
+@pytest.mark.parametrize("fault", ["expired", "forged"])
+def test_a_supplied_certificate_that_peers_would_reject_is_not_installed(tmp_path: Path, fault: str) -> None:
+    without_key_id = KUBEADM.replace("keyid", "none")
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), extensions=without_key_id)
+    shutil.copytree(tmp_path / "pki/etcd", tmp_path / "elsewhere")
+    (tmp_path / "pki/etcd/ca.key").unlink()
+    ca = make_ca(tmp_path / "same name") if fault == "forged" else tmp_path / "elsewhere/ca.crt"
+    signed = make_leaf(
+        tmp_path / "signed.crt", ca, names=MORE_NAMES, extensions=without_key_id, key=peer.with_suffix(".key"), days=1
+    )
+    assert add(tmp_path).returncode == 3
+    shutil.copy(signed, tmp_path / "state/reissue/peer.crt/crt")
+    before = peer.read_bytes()
+    in_two_days = 'date() { if [[ $2 == +* ]]; then set -- "$@" -d "2 days"; fi; command date "$@"; }\n' * (
+        fault == "expired"
+    )
+    ran = call(tmp_path, in_two_days + PREPARE)
+    assert ran.returncode == 3 and {"expired": "is not valid now", "forged": "is not signed by"}[fault] in ran.stderr
+    assert peer.read_bytes() == before
 
 
 def test_one_that_was_renewed_since_is_not_put_back_under_its_new_key(tmp_path: Path, peer: Path) -> None:
@@ -131,27 +128,25 @@ def test_one_that_was_renewed_since_is_not_put_back_under_its_new_key(tmp_path: 
     shutil.copy(peer, backup)
     assert add(tmp_path).returncode == 0
     widened = peer.read_bytes()
-    assert call(tmp_path, BACK, mode="undo").returncode == 0
+    assert call(tmp_path, UNDO_PREPARE, verb="undo").returncode == 0
     assert peer.read_bytes() == former != widened
-    (renamed,) = (tmp_path / "state").glob("backup.*")
-    renamed.rename(backup)
     make_leaf(peer, tmp_path / "pki/etcd/ca.crt")  # with a new key, as kubeadm does
     renewed = peer.read_bytes()
-    assert call(tmp_path, BACK, mode="undo").returncode == 0
+    assert call(tmp_path, UNDO_PREPARE, verb="undo").returncode == 0
     assert peer.read_bytes() == renewed
 
 
 def test_it_goes_on_when_nobody_reads_what_it_says_any_more(tmp_path: Path, peer: Path) -> None:
-    ran = call(tmp_path, 'exec 1> >(:); wait; reissue "$PKI/etcd/peer.crt"; put_drafts_in_place')
+    ran = call(tmp_path, f"exec 1> >(:); wait; {PREPARE}")
     assert ran.returncode == 0 and "does match" in x509(peer, "-checkip", "192.168.110.10"), ran.stderr
     assert '"event":"end"' in (tmp_path / "state/journal.jsonl").read_text()
 
 
 def test_plan_and_verify_write_nothing(tmp_path: Path, peer: Path) -> None:
     before = peer.read_bytes()
-    planned = add(tmp_path, mode="plan")
+    planned = add(tmp_path, verb="plan")
     assert planned.returncode == 0 and "would run: openssl ca " in planned.stdout
-    assert "    NO: this is left to do: openssl " in add(tmp_path, mode="verify").stdout
+    assert "[command-pending]" in add(tmp_path, verb="verify").stdout
     assert peer.read_bytes() == before and list((tmp_path / "state").iterdir()) == []
 
 
@@ -163,16 +158,14 @@ def test_narrow_takes_out_the_old_addresses_of_every_member_and_its_undo_puts_th
     names = f"{NAMES}, IP:192.168.100.12, IP:192.168.100.100, IP:fd00:a::b, IP:fd00:a::bb, IP:192.168.110.10"
     peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), names=names)
     before, wide, held = without_names(peer), peer.read_bytes(), names_of(peer)
-    assert (
-        "would run: openssl ca " in call(tmp_path, f"{ALONE} narrow", mode="plan").stdout and peer.read_bytes() == wide
-    )
-    ran = call(tmp_path, f"{ALONE} narrow")
+    assert "would run: openssl ca " in call(tmp_path, NARROW, verb="plan").stdout and peer.read_bytes() == wide
+    ran = call(tmp_path, NARROW)
     assert ran.returncode == 0, ran.stderr
     assert names_of(peer) == [a for a in held if a not in ("192.168.100.10", "FD00:A:0:0:0:0:0:B")] != held[1:]
     assert without_names(peer) == before
-    assert "# " not in call(tmp_path, f"{ALONE} narrow").stdout
+    assert "# " not in call(tmp_path, NARROW).stdout
     assert "# " not in add(tmp_path).stdout, "prepare adds no old address"
-    assert call(tmp_path, f"{ALONE} undo_narrow", mode="undo").returncode == 0
+    assert call(tmp_path, UNDO_NARROW, verb="undo").returncode == 0
     assert peer.read_bytes() == wide
 
 
@@ -188,7 +181,7 @@ def test_narrow_asks_for_a_signature_where_the_ca_key_is_elsewhere_and_takes_no_
                 tmp_path / "signed.crt", tmp_path / "elsewhere.crt", names=names, key=peer.with_suffix(".key")
             )
             shutil.copy(signed, work / "crt")
-        ran = call(tmp_path, f"{ALONE} narrow")
+        ran = call(tmp_path, NARROW)
         assert ran.returncode == code, ran.stderr
-        assert code == 0 or f"{work}/crt is missing, lacks a name" in ran.stderr
+        assert code == 0 or f"{work}/crt " in ran.stderr
     assert "192.168.100.10" not in names_of(peer)

@@ -13,8 +13,11 @@ from etcd_renumber_rehearsal.testbed.process import Ran
 from tests.rig import BROKEN, Rig, ca_pem
 from tests.scenario import Host, hosts, scenario
 
-BEFORE, LATER = "YOURS, before an old address goes", "Yours, when there is time"
-PLUGIN = "Network plugin, BGP: etcd_endpoints, k8sServiceHost, peers"
+BEFORE, LATER = "Update these before the old address is removed:", "Update these when convenient:"
+UNCHECKED = "NOT CHECKED. Search these yourself:"
+PROXY, FIREWALLS = "Proxy settings such as NO_PROXY", "Firewalls and network policies"
+BACKUPS = "Backup copies, which nothing reads"
+PLUGIN = "Network plugin and BGP"
 PLACES = [  # file, its text, heading, whose work it is, and what is listed of it
     (
         "/etc/haproxy/haproxy.cfg",
@@ -23,27 +26,29 @@ PLACES = [  # file, its text, heading, whose work it is, and what is listed of i
         "Load balancers",
         "2: 192.168.100.10",
     ),
-    ("/etc/environment", "no_proxy=192.168.100.110,192.168.100.12\n", BEFORE, "NO_PROXY", "1: 192.168.100.12"),
-    ("/etc/http-proxy.conf", "NO_PROXY=192.168.0.0/16,192.168.100.0/24\n", BEFORE, "NO_PROXY", "1: 192.168.100.0/24"),
-    ("/etc/hosts.allow", "ALL: 192.168.100.11\n", BEFORE, "Packet filters, network policies", "1: 192.168.100.11"),
+    ("/etc/environment", "no_proxy=192.168.100.110,192.168.100.12\n", BEFORE, PROXY, "1: 192.168.100.12"),
+    ("/etc/http-proxy.conf", "NO_PROXY=192.168.0.0/16,192.168.100.0/24\n", BEFORE, PROXY, "1: 192.168.100.0/24"),
+    ("/etc/hosts.allow", "ALL: 192.168.100.11\n", BEFORE, FIREWALLS, "1: 192.168.100.11"),
     (
         "/etc/netplan/50 a.yaml",
         "- 192.168.100.11/24",
         LATER,
-        "Network configuration, else the next boot brings it back",
+        "Network configuration, which brings the old address back at the next boot",
         "1: 192.168.100.11",
     ),
-    ("/root/a b/\x1b[31mred\n    next: x.yml", "secret 192.168.100.12.", LATER, "Everything else", "1: 192.168.100.12"),
+    ("/root/a b/\x1b[31mred\n    next: x.yml", "secret 192.168.100.12.", LATER, "Other places", "1: 192.168.100.12"),
     (
         "/etc/systemd/system/kubelet.service.d/9.conf",
         "IPAddressAllow=localhost 192.168.100.11\n",
         BEFORE,
-        "Packet filters, network policies",
+        FIREWALLS,
         "1: 192.168.100.11",
     ),
     ("/etc/cni/net.d/10-x.conflist", '"server": "192.168.100.12"', BEFORE, PLUGIN, "1: 192.168.100.12"),
     ("/etc/flanneld.conf", "FLANNEL_ETCD_ENDPOINTS=https://192.168.100.12:2379", BEFORE, PLUGIN, "1: 192.168.100.12"),
-    ("/root/.etcdctl", "ETCDCTL_ENDPOINTS=192.168.100.12:2379", LATER, "Everything else", "1: 192.168.100.12"),
+    ("/root/.etcdctl", "ETCDCTL_ENDPOINTS=192.168.100.12:2379", LATER, "Other places", "1: 192.168.100.12"),
+    ("/etc/kubernetes/kubelet.conf.bak", "server: https://192.168.100.10:6443", LATER, BACKUPS, "1: 192.168.100.10"),
+    ("/etc/kubernetes/tmp/kubeadm-backup-1/etcd.yaml", "- 192.168.100.10", LATER, BACKUPS, "1: 192.168.100.10"),
     ("/root/.bash_history", "ssh 192.168.100.12\n", "", "", ""),
     ("/etc/own.key", "192.168.100.12\n", "", "", ""),
     ("/etc/versions", "1.192.168.100.11 192.168.100.11.2 192.168.100.119\n", "", "", ""),
@@ -52,11 +57,11 @@ OBJECTS = [
     ("ConfigMap kube-system/cilium-config: 192.168.100.11", PLUGIN),
     ("DaemonSet kube-system/canal: 192.168.100.11", PLUGIN),
     ("Pod kube-system/kube-sealos-lvscare-worker1: 192.168.100.10", "Load balancers"),
-    ("NetworkPolicy default/to-api: 192.168.100.0/24", "Packet filters, network policies"),
-    ("PersistentVolume nfs: 192.168.100.12", "Registries, storage"),
+    ("NetworkPolicy default/to-api: 192.168.100.0/24", FIREWALLS),
+    ("PersistentVolume nfs: 192.168.100.12", "Registries and storage"),
     (
         "ConfigMap kube-system/kube-proxy: 192.168.100.10",
-        "kube-proxy: kubectl -n kube-system edit configmap kube-proxy; kubectl -n kube-system rollout restart ds/kube-proxy",
+        "kubeadm's ConfigMaps",
     ),
 ]
 KUBECTL = r"""#!/usr/bin/env bash
@@ -96,14 +101,19 @@ def listed(out: str) -> dict[str, tuple[str, str]]:
         elif line.startswith(" " * 4):
             whose = line.strip()
         elif line:
-            heading = line.partition(" (")[0].partition(". ")[0]
+            heading = line
     return found
 
 
 def row(out: str, name: str) -> list[str]:
-    """What the table says of a member, cut as `run.sh status` does."""
-    line = next(line for line in out.splitlines() if line.startswith(f"  {name:16} "))[19:]
-    return [line[at : at + width].strip() for at, width in ((0, 9), (10, 9), (20, 11), (32, 7), (40, 12))]
+    """Return a member's columns: registered, answers, connections, leader, certificate and address."""
+    return next(line for line in out.splitlines() if line.startswith(f"  {name:16} ")).split()[1:]
+
+
+def next_step(rig: Rig, host: str, what: str) -> str:
+    """Return how the last line of a status begins if this step is the next one."""
+    number = next(line.line for line in rig.change.order if (line.host, line.phase or line.action) == (host, what))
+    return f"Next on {host}: step {number}: "
 
 
 @pytest.fixture(scope="module")
@@ -118,17 +128,18 @@ def test_before_a_change_it_says_how_everything_is(rig: Rig) -> None:
     out = check(rig, "master2").out
     names = ["master1", "master2", "master3"]
     assert [row(out, name)[:2] for name in names] == [["old", "yes"]] * 3
-    assert row(out, "master2")[2] == "itself" and re.fullmatch(r"[1-9] conn\.", row(out, "master1")[2])
-    assert sorted(row(out, name)[3] for name in names) == ["-", "-", "leads"]
+    assert row(out, "master2")[2] == "-" and int(row(out, "master1")[2]) > 0
+    assert sorted(row(out, name)[3] for name in names) == ["-", "-", "leader"]
     assert row(out, "master3")[4] == "both"
-    assert re.search(r"^    etcd here: pid \d+, old arguments$", out, re.M)
-    assert "\n    manifests here: kube-apiserver.yaml old, etcd.yaml old\n" in out
-    assert "\n    master1 192.168.110.10 port 2380: no answer\n" in out
-    assert not re.search("QUORUM|MISSING|IN USE|clock|another list|in no plan", out)
-    assert out.endswith("    next: line 2: on master2: bash runbook.sh apply preflight\n")
-    assert check(rig, "master2", "plan").out.strip() == "preflight"
-    members = check(rig, "master2", "members").out
-    assert re.fullmatch(r"cluster [0-9a-f]+\n(member [0-9a-f]+ master\d https://192.168.100.1\d:2380\n){3}", members)
+    assert re.search(r"^    etcd: running as process \d+, with the old address$", out, re.M)
+    assert "\n    files: kube-apiserver.yaml old, etcd.yaml old\n" in out
+    assert "\n    master1 192.168.110.10 port 2380: no answer" in out
+    assert re.findall(r"\[([a-z-]+)\]$", out, re.M) == ["address-not-persistent"]
+    assert out.endswith(f"{next_step(rig, 'master2', 'preflight')}bash runbook.sh apply preflight\n")
+    ticket = check(rig, "master2", "ticket").out
+    assert re.search(
+        r"after:  cluster [0-9a-f]+\n(after:  member [0-9a-f]+ master\d https://192.168.100.1\d:2380\n){3}", ticket
+    )
 
 
 def test_a_place_is_listed_by_whose_work_it_is_and_nothing_else_of_its_line(rig: Rig) -> None:
@@ -144,10 +155,17 @@ def test_a_place_is_listed_by_whose_work_it_is_and_nothing_else_of_its_line(rig:
         re.sub("[\x1b\n]", "?", f"{file}:{place}"): (head, whose) for file, _, head, whose, place in PLACES if place
     }
     expected |= {place: (BEFORE, whose) for place, whose in OBJECTS}
-    other = "plan CHG-0-abc has not ended here: carry on or undo with its folder"
-    assert listed(ran.out) == expected | {other: (BEFORE, "Another change of this cluster")}
-    assert next(iter(listed(ran.out))) == other
-    assert not re.search("secret|\x1b|next:  ?line|etcd here", ran.text)
+    assert listed(ran.out) == expected
+    assert not re.search("secret|\x1b|^ *next:", ran.text, re.M)
+    assert re.findall(r"plan (\S+) .*\[unfinished-change\]", check(rig, "master1").out) == ["CHG-0-abc"]
+
+
+def test_a_failed_search_of_objects_is_reported(rig: Rig) -> None:
+    failing = KUBECTL + """[[ " $* " != *' -A '* ]] || { echo 'conversion webhook failed' >&2; exit 1; }\n"""
+    rig["master1"].write_text("/usr/local/sbin/kubectl", failing, 0o755)
+    found = listed(check(rig, "master1", "addresses").out)
+    assert found["kubectl has failed: conversion webhook failed"][0] == UNCHECKED
+    assert "PersistentVolume nfs: 192.168.100.12" in found
 
 
 def test_a_subnet_that_holds_the_new_address_too_is_not_listed(rig: Rig, tmp_path: Path) -> None:
@@ -169,7 +187,7 @@ def test_wider_and_narrower_ranges_are_listed_where_a_host_leaves_them(rig: Rig)
 def test_a_phase_names_another_plan_that_has_not_ended_before_it_refuses(rig: Rig) -> None:
     rig["master3"].write_text(f"{CHANGES}/CHG-0-abc/backup/x", "")
     said = rig.apply("master3", "move", expect=3).out.splitlines()
-    assert said[1] == "    plan CHG-0-abc has not ended here: carry on or undo with its folder"
+    assert "CHG-0-abc" in said[1] and said[1].endswith("[unfinished-change]")
 
 
 def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
@@ -177,7 +195,7 @@ def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
     rig.add_new("master2")
     journal = f"{rig.made.state}/journal.jsonl"
     host.write_text(journal, "".join(ENDED % phase for phase in ("preflight", "prepare")))
-    assert check(rig, "master2", "plan").out.strip() == "move"
+    assert next_step(rig, "master2", "move") in check(rig, "master2").out
     rig.bed["master1"].must(["ip", "route", "add", f"{new}/32", "dev", "eth0"])
     moved = host.etcdctl("member", "update", rig.ids("master2")["master2"], f"--peer-urls=https://{new}:2380")
     assert moved.exit == 0, moved.text
@@ -190,25 +208,26 @@ def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
     host.write_text(journal, "".join(ENDED % phase for phase in ("preflight", "prepare", "move")))
     out = check(rig, "master2").out
     assert row(out, "master2")[:2] == ["new", "yes"] and row(out, "master1")[:2] == ["old", "yes"]
-    assert re.search(r"^    etcd here: pid \d+, new arguments$", out, re.M)
-    assert "manifests here: kube-apiserver.yaml old, etcd.yaml new\n" in out
-    assert "on master2: once bash runbook.sh verify move ends with 0: remove 192.168.100.11\n" in out
-    left = {place for place, (_, whose) in listed(out).items() if whose.startswith("runbook.sh should have exchanged")}
+    assert re.search(r"^    etcd: running as process \d+, with the new address$", out, re.M)
+    assert "files: kube-apiserver.yaml old, etcd.yaml new\n" in out
+    assert next_step(rig, "master2", "check-references") in out
+    left = {place for place, (_, whose) in listed(out).items() if whose.startswith("Changed back after the move")}
     assert any(place.startswith("/etc/kubernetes/manifests/kube-apiserver.yaml:") for place in left)
     assert any(place.startswith("/etc/kubernetes/kubelet.conf:") for place in left)
     out = check(rig, "master1").out
-    assert f"move replaces this route, which somebody else has made: {new} dev eth0" in out
     assert f"\n    master2 {new} port 2380: open\n" in out
     rig.remove_old("master2")
-    host.write_text(journal, "".join(ENDED % phase for phase in ("preflight", "prepare", "move", "release", "finish")))
-    assert check(rig, "master2").out.endswith("    next: nothing is left to do on this host\n")
+    host.write_text(
+        journal, "".join(ENDED % phase for phase in host.must(["bash", "/root/change/runbook.sh", "phases"]).split())
+    )
+    assert check(rig, "master2").out.endswith("Nothing is left to do on master2.\n")
 
 
 def test_without_a_majority_it_says_so(rig: Rig) -> None:
     for name in ("master1", "master3"):
         rig.bed[name].down()
     out = check(rig, "master2").out
-    assert "\n    NO QUORUM as seen from here: 1 of 3 members answer\n" in out
+    assert re.search(r"1 of 3 .*\[no-quorum\]", out)
     assert row(out, "master1")[1] == "no"
 
 
@@ -216,14 +235,11 @@ def test_on_another_machine_it_says_whose_it_is_and_nothing_else(rig: Rig, tmp_p
     rig.bed["elsewhere"].copy_in(rig.folder / "hosts" / "master1", "/root/change")
     rig.bed["master2"].copy_in(rig.folder / "hosts" / "master1", "/root/other")
     for name, folder, found in (
-        ("elsewhere", "/root/change", "no /etc/kubernetes/manifests/etcd.yaml"),
-        ("master2", "/root/other", "etcd of master2"),
+        ("elsewhere", "/root/change", "no etcd"),
+        ("master2", "/root/other", "master2"),
     ):
         ran = check(rig, name, folder=folder, expect=4)
-        assert (ran.out, ran.err) == (
-            "",
-            f"check.sh: this folder is for master1, and here is {found}: run it on master1\n",
-        )
+        assert ran.out == "" and f"{found} [wrong-host]" in ran.err
 
 
 def test_ipv6_is_found_in_any_spelling_and_files_that_flags_of_the_api_name(rig: Rig, tmp_path: Path) -> None:
@@ -237,5 +253,5 @@ def test_ipv6_is_found_in_any_spelling_and_files_that_flags_of_the_api_name(rig:
     host.write_text("/srv/webhook.conf", "server: https://[FD00:0:0::002A]:443\n")
     host.write_text("/etc/list", "fd00::2a1\nfd00::2a:1\n1fd00::2a\nfd00::1a/64\nkey:fd00::3a:\n12:34:56\n")
     found = listed(check(rig, "elsewhere", "addresses", folder="/root/six").out)
-    assert found.pop("/srv/webhook.conf:1: FD00:0:0::002A") == (BEFORE, "Webhooks by URL")
+    assert found.pop("/srv/webhook.conf:1: FD00:0:0::002A") == (BEFORE, "Webhook URLs")
     assert [place for place in found if place.startswith("/")] == ["/etc/list:4: fd00::1a", "/etc/list:5: fd00::3a"]

@@ -1,31 +1,30 @@
-"""Lines of a host's journal against the commands that RUNBOOK.md shows."""
+"""Compares lines of a host's journal with the commands that each phase declares."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 import pytest
-from etcd_renumber.methods.commands import COMMANDS, UNDO, exchanged, matches, of
 
-from etcd_renumber.methods.command import CAPITALS, shown
-from etcd_renumber.model.assets import folder
+from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.command import PLACEHOLDERS
+from etcd_renumber.methods.method import Phase
+from etcd_renumber.planning.command_values import is_allowed
+from tests.bash_tree import BASH, calls
+from tests.scenario import Host, scenario
 
-STATE = "/var/lib/etcd-renumber/prod/CHG-1-0123456789ab"
+# The tests replace this word with the state directory of their change.
+STATE = "STATE"
 PKI = "/etc/kubernetes/pki"
 CTL = (
     f"timeout 10 {STATE}/etcdctl --endpoints=https://10.0.0.2:2379,https://10.0.0.3:2379 --cacert={PKI}/etcd/ca.crt "
     f"--cert={PKI}/etcd/peer.crt --key={PKI}/etcd/peer.key"
 )
-HERE = {
-    "host": "a", "old": "10.0.0.1", "new": "10.1.0.1", "at_old": "10.0.0.1", "at_new": "10.1.0.1", "peer_port": "2380",
-    "pki": PKI, "state": STATE, "tools": "/opt/etcd", "asked": "",
-    "ca": f"{PKI}/etcd/ca.crt", "cert": f"{PKI}/etcd/peer.crt", "key": f"{PKI}/etcd/peer.key", "unit": "",
-}  # fmt: skip
-SIX = HERE | {"old": "fd00:a::1", "new": "fd00:b::1", "at_old": "[fd00:a::1]", "at_new": "[fd00:b::1]"}
 KUBECONFIG = r"""sed -E 's#^( *server: *["'\''"]?https://)10\.0\.0\.1([:/"'\''"]|$)#\110.1.0.1\2#' """
 DRAFT = "/etc/kubernetes/.admin.conf.etcd-renumber"
 
-ON_THE_PAGE = {
+PLANNED = {
     "a route over a gateway": (
         "move",
         "ip route replace 10.0.0.2 via 10.1.0.254 dev eth0 onlink src 10.1.0.1 proto 147",
@@ -57,13 +56,29 @@ ON_THE_PAGE = {
 }
 
 
-@pytest.mark.parametrize("case", ON_THE_PAGE)
-def test_on_the_page_is(case: str) -> None:
-    phase, line = ON_THE_PAGE[case]
-    assert matches(phase, HERE, line)
+def checker(factory: pytest.TempPathFactory, old: str, new: str) -> Callable[..., bool]:
+    """Return a function that checks whether the only member of such a change may run a line in a phase."""
+    change = scenario(factory.mktemp("commands"), [Host("a", old, new)]).change
+
+    def allowed(phase: str, line: str, verb: str = "apply") -> bool:
+        line = line.replace(STATE, change.state_directory)
+        return is_allowed(change, change.cluster.mapping.members[0], verb, phase, line, completed=True)
+
+    return allowed
 
 
-NOT_ON_IT = {
+@pytest.fixture(scope="module")
+def allowed(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., bool]:
+    return checker(tmp_path_factory, "10.0.0.1", "10.1.0.1")
+
+
+@pytest.mark.parametrize("case", PLANNED)
+def test_a_planned_command_is_allowed(allowed: Callable[..., bool], case: str) -> None:
+    phase, line = PLANNED[case]
+    assert allowed(phase, line)
+
+
+UNPLANNED = {
     "a command of another phase": ("release", "systemctl stop kubelet"),
     "another address": ("move", "ip route replace 10.0.0.2 dev eth0 src 10.9.0.1 proto 147"),
     "the address of another member": ("move", f"{CTL} member update 8e9e --peer-urls=https://10.1.0.2:2380"),
@@ -81,44 +96,37 @@ NOT_ON_IT = {
 }
 
 
-@pytest.mark.parametrize("case", NOT_ON_IT)
-def test_not_on_the_page_is(case: str) -> None:
-    phase, line = NOT_ON_IT[case]
-    assert not matches(phase, HERE, line)
+@pytest.mark.parametrize("case", UNPLANNED)
+def test_another_command_is_not_allowed(allowed: Callable[..., bool], case: str) -> None:
+    phase, line = UNPLANNED[case]
+    assert not allowed(phase, line)
 
 
-def test_the_way_back_is_the_same_with_the_addresses_exchanged() -> None:
-    line = f"{CTL} member update 8e9e --peer-urls=https://10.0.0.1:2380"
-    assert matches("move", exchanged(HERE), line, "undo")
-    assert not matches("move", exchanged(HERE), "ip route replace 10.0.0.2 dev eth0 src 10.1.0.1 proto 147", "undo")
-    assert not matches("move", HERE, "ip route replace 10.0.0.2 dev eth0 src 10.0.0.1 proto 147")
-    assert matches("prepare", HERE, f"mv {STATE}/backup {STATE}/backup.1893553200", "undo")
+def test_an_undo_runs_the_same_commands_with_the_addresses_swapped(allowed: Callable[..., bool]) -> None:
+    assert allowed("move", f"{CTL} member update 8e9e --peer-urls=https://10.0.0.1:2380", "undo")
+    assert not allowed("move", "ip route replace 10.0.0.2 dev eth0 src 10.1.0.1 proto 147", "undo")
+    assert not allowed("move", "ip route replace 10.0.0.2 dev eth0 src 10.0.0.1 proto 147")
+    assert allowed("prepare", f"mv {STATE}/backup {STATE}/backup.1893553200", "undo")
 
 
-def test_brackets_of_ipv6_are_quoted_as_the_script_quotes_them() -> None:
-    line = f"{CTL} member update 8e9e '--peer-urls=https://[fd00:b::1]:2380'"
-    assert matches("move", SIX, line)
-    assert "'--peer-urls=https://[fd00:b::1]:2380'" in "\n".join(shown(c, SIX) for c in of("move", SIX))
+def test_brackets_of_ipv6_are_quoted_as_the_script_quotes_them(tmp_path_factory: pytest.TempPathFactory) -> None:
+    allowed = checker(tmp_path_factory, "fd00:a::1", "fd00:b::1")
+    assert allowed("move", f"{CTL} member update 8e9e '--peer-urls=https://[fd00:b::1]:2380'")
 
 
-def test_every_capital_is_explained_and_used() -> None:
-    lines = " ".join(command.line for phase in (COMMANDS, UNDO) for commands in phase.values() for command in commands)
-    words = set(re.findall(r"\b[A-Z]{2,}\b", re.sub(r"\{\w+\}", "", lines))) - {"TERM", "KILL"}
-    assert words == set(CAPITALS)
+def patterns() -> list[str]:
+    entries = (entry if isinstance(entry, tuple) else (entry,) for method in METHODS.values() for entry in method.order)
+    phases = [step for entry in entries for step in entry if isinstance(step, Phase)]
+    return [command.pattern for phase in phases for command in (*phase.commands, *phase.undo_commands)]
 
 
-def heads(lines: list[str]) -> set[str]:
-    """The program of each line, with its verb where it has one; etcdctl by its verb."""
-    words = [re.sub(r'.*"\$\{TLS\[@\]\}"|^ETCDCTL|^timeout .*(?=member update)', "etcdctl", line) for line in lines]
-    return {match[0] for line in words if (match := re.match(r"[a-z]+(?: [a-z0-9-]+(?= |$))?", line))}
+def test_every_placeholder_is_defined_and_used() -> None:
+    text = re.sub(r"\{\w+\}", "", " ".join(patterns()))
+    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL"} == set(PLACEHOLDERS)
 
 
-def test_the_page_has_the_programs_that_the_script_runs_and_no_other() -> None:
-    text = "\n".join((folder("templates") / "plain" / f"{n}.sh").read_text() for n in
-                     ("phases", "host", "certificates", "members", "objects", "narrow", "restore"))  # fmt: skip
-    text = re.sub(r"^\s*#.*", "", text.replace("\\\n", ""), flags=re.M)
-    runs = re.findall(r"(?m)(?:^ *|\|\| |; |\bdo |=\S+ )run ([a-z].*)", text) + re.findall(
-        r'\bdraft "[^"]*" (.*)', text
-    )
-    listed = [c.line for phase in (COMMANDS, UNDO) for commands in phase.values() for c in commands]
-    assert heads(runs) == heads(listed)
+def test_every_program_that_the_library_runs_is_declared() -> None:
+    runs = [call for file in BASH for call in calls(file) if call.name in ("run", "run_and_ignore_failure")]
+    programs = {call.words[1] for call in runs if call.words[1].isalpha()} - {"timeout"}
+    assert len(programs) > 10
+    assert programs - {pattern.split()[0] for pattern in patterns()} == set()

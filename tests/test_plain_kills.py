@@ -1,4 +1,4 @@
-"""SIGKILL between any two commands of the short runbook, on and back; the same line again goes on to the same end."""
+"""SIGKILL between any two commands of a runbook, on and back; the same line again goes on to the same end."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tm
             rig["master3"].stop_kubelet()
             rig["master3"].kill_etcd()
             ran = running.wait(120)
-            assert ran.exit == 5 and "This phase was undone" in ran.text, ran.text
+            assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
             rig["master3"].start_kubelet(at_once=True)
             rig.bed.wait_healthy(60)
             assert rig.members("master2")["master1"][1:] == rig.urls(recorded)["master1"]
@@ -119,7 +119,7 @@ def test_a_new_etcd_that_never_comes_up_goes_back_in_a_cluster_of_two(tmp_path: 
         rig.prepare_all()
         assert rig.killed("master1", "move", before="systemctl start kubelet").exit == 137
         assert rig["master1"].etcd_pid() == 0
-        assert "etcd here: does not run" in rig.status("master1")
-        assert "NO QUORUM as seen from here: 1 of 2 members answer" in rig.status("master2")
+        assert "etcd: not running" in rig.status("master1")
+        assert "[no-quorum]" in rig.status("master2")
         rig.undo("master1", "move")
         assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("old")

@@ -1,29 +1,21 @@
-"""What the phase `cluster` of the short runbook makes of a text in a ConfigMap. Without an API."""
+"""What the phase `cluster` makes of a text in a ConfigMap. Without an API."""
 
 from __future__ import annotations
 
 import json
-import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.manifests.identities import FLAGS
-from tests.pki import TEMPLATES
+from tests.lib_call import call
 from tests.scenario import hosts, scenario
 
 ASK = r"""
-set -o errexit -o nounset -o pipefail
-export LC_ALL=C STATE=/nowhere
-%s
-add_exchange 10.0.0.1 10.9.0.1
-add_exchange 10.0.0.2 10.9.0.2
-add_exchange fd00:a::1 fd00:b::1
-kubectl() { cat "$OBJECT"; }
-declare -A texts
-read_configmaps
-as_json "$(sed -E "$exchange" <<<"${texts[kube-public/cluster-info]}")"
+kubectl() { cat "$STATE/../object.json"; }
+read_configmaps kube-public/cluster-info
+script=$(configmap_script 10.0.0.1 10.9.0.1 10.0.0.2 10.9.0.2 fd00:a::1 fd00:b::1)
+sed -E "$script" <<<"${configmap_text[kube-public/cluster-info]}" | join_json_strings
 """
 EVERY = {
     "an address in a URL": ("a: https://10.0.0.1:6443/x\n", "a: https://10.9.0.1:6443/x\n"),
@@ -56,27 +48,15 @@ def test_every_whole_address_is_exchanged_in(tmp_path: Path, case: str) -> None:
     said = json.dumps(before, indent=4, ensure_ascii=False)  # as kubectl prints it: Go's encoder escapes these three
     said = said.replace("&", "\\u0026").replace("<", "\\u003c").replace(">", "\\u003e")
     (tmp_path / "object.json").write_text(said)
-    script = ASK % (TEMPLATES / "plain/objects.sh").read_text()
-    ran = subprocess.run(
-        ["bash", "-c", script], env={"OBJECT": str(tmp_path / "object.json"), "PATH": "/usr/bin:/bin"},
-        capture_output=True, timeout=60, check=False,
-    )  # fmt: skip
-    assert (ran.returncode, ran.stderr) == (0, b"")
+    ran = call(tmp_path, ASK)
+    assert (ran.returncode, ran.stderr) == (0, "")
     assert json.loads(ran.stdout) == before | {"data": {"k": wanted or text}}
 
 
-def test_what_stays_in_manifests_stays_here_too() -> None:
-    names = re.search(r"exchange='.*b;/(.*)/\{", (TEMPLATES / "plain/objects.sh").read_text())
-    assert names and [flag for flag in FLAGS if not re.search(names[1], flag)] == []
-
-
-@pytest.mark.parametrize("key", [{"objects": "kubeadm"}, {"certificates": "narrow"}], ids=["objects", "certificates"])
-def test_who_asks_for_it_has_60_lines_more_at_most(tmp_path: Path, key: dict[str, str]) -> None:
-    short, long = (
-        len((scenario(tmp_path / name, hosts(3), **more).host_folder("master1") / "runbook.sh").read_text().splitlines())
-        for name, more in (("plain", {}), ("more", key))
-    )  # fmt: skip
-    assert short < long <= short + 60
+def test_what_stays_in_manifests_stays_here_too(tmp_path: Path) -> None:
+    flags = "".join(f"  {flag}: 10.0.0.1\n" for flag in FLAGS)
+    (tmp_path / "object.json").write_text(json.dumps({"data": {"k": flags}}, indent=4))
+    assert json.loads(call(tmp_path, ASK).stdout) == {"data": {"k": flags}}
 
 
 @pytest.mark.parametrize(
@@ -91,5 +71,7 @@ def test_it_comes_right_after_the_first_move_and_before_the_first_finish(
     tmp_path: Path, more: dict[str, str], lines: str
 ) -> None:
     order = scenario(tmp_path, hosts(3), objects="kubeadm", **more).change.order
-    assert " ".join(line.phase or line.action for line in order if line.host == "master1").endswith(lines)
+    assert " ".join(line.phase or line.action for line in order if line.host == "master1" and not line.manual).endswith(
+        lines
+    )
     assert [line.host for line in order if line.phase == "cluster"] == ["master1"] * 2

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -56,59 +57,69 @@ def test_every_table_is_whole_and_nothing_is_left_of_the_template(made: dict[str
 
 @every_variant
 def test_the_order_has_every_line_with_what_is_typed_and_room_for_a_pen(made: dict[str, Scenario], name: str) -> None:
-    order, rows = made[name].change.order, table(page_of(made[name]), "#", "host")
+    order, rows = made[name].change.order, table(page_of(made[name]), "Step", "Host")
     assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
     for row, line in zip(rows, order, strict=True):
         member = next(m for m in made[name].members if m.name == line.host)
         typed = {"add": f"ip address add {member.new}/", "remove": f"verify move && ip address del {member.old}/"}
-        assert (line.command or typed[line.action]) in row[2] and all(row[3:6]) and row[6:] == ["", ""]
+        assert (line.command or typed[line.action]) in row[3] and row[2] and row[4] and row[5:] == [""]
 
 
 @every_variant
 def test_the_hashes_are_those_of_the_files(made: dict[str, Scenario], name: str) -> None:
-    for file, sha in table(page_of(made[name]), "file", "sha256"):
+    for file, sha in table(page_of(made[name]), "File", "SHA-256")[1:]:
         assert sha == f"`{sha256((made[name].folder / file).read_text(encoding='utf-8'))}`", file
 
 
 DOWN = {
-    "three hosts": "one host at a time: its etcd for 3 s, its API for 17 s.",
-    "five on IPv6": "one host at a time",
-    "two hosts": "**all writes to etcd for 3 to 5 s, and the API with them, in each `move`**",
-    "one host alone": "**all writes to etcd for 3 to 5 s",
+    "three hosts": "stays available",
+    "five on IPv6": "stays available",
+    "two hosts": "**",
+    "one host alone": "**",
 }
 
 
 @pytest.mark.parametrize("name", DOWN)
 def test_the_top_says_what_is_down(made: dict[str, Scenario], name: str) -> None:
-    assert dict(row[:2] for row in tables(page_of(made[name]))[0])["**What is down**"].startswith(DOWN[name])
+    impact = dict(row[:2] for row in tables(page_of(made[name]))[0])["**Impact on the API**"]
+    assert DOWN[name] in impact and ("stays available" in impact) == (len(made[name].members) > 2)
 
 
-def test_the_commands_have_the_values_of_the_first_host_that_moves(made: dict[str, Scenario]) -> None:
-    text = page_of(made["three hosts"]).partition("## The commands")[2]
-    blocks = "\n".join(re.findall(r"```sh\n(.*?)```", text, re.S))
-    assert "ETCDCTL member update ID --peer-urls=https://192.168.110.10:2380\n" in blocks
-    assert "systemctl stop kubelet\nkill -TERM PID\n" in blocks
-    assert set(re.findall(r"192\.168\.\d+\.\d+", blocks)) == {"192.168.100.10", "192.168.110.10"}
+def test_the_page_shows_the_phases_of_the_script(made: dict[str, Scenario]) -> None:
+    script = (made["three hosts"].host_folder("master1") / "runbook.sh").read_text()
+    move = script[script.index("\nmove() {") : script.index("\nundo_move")]
+    assert textwrap.indent(move, "    ") in page_of(made["three hosts"])
+
+
+def test_the_ports_of_kubelet_the_network_plugin_and_ssh_are_listed(made: dict[str, Scenario]) -> None:
+    ports = " ".join(row[2] for row in table(page_of(made["three hosts"]), "Source", "Destination"))
+    assert all(port in ports for port in ("2379", "2380", "6443", "10250", "8472/udp", "179/tcp", "ssh"))
+
+
+def test_manual_work_is_a_numbered_step_at_the_right_place(made: dict[str, Scenario]) -> None:
+    steps = [line.phase or line.action for line in made["three hosts"].change.order if line.host == "master1"]
+    assert steps[3:-1] == ["check-balancers", "move", "check-references", "remove", "release", "check-network"]
 
 
 def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> None:
-    rows = [row for row in table(page_of(made["one of three stays"]), "#", "host") if row[1] == "master3"]
-    assert [row[2] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
-    assert ["master3", "192.168.100.12", "stays"] in table(page_of(made["one of three stays"]), "host", "old address")
+    rows = [row for row in table(page_of(made["one of three stays"]), "Step", "Host") if row[1] == "master3"]
+    assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
+    assert ["master3", "192.168.100.12", "stays"] in table(page_of(made["one of three stays"]), "Host", "Old address")
 
 
 def test_what_the_page_names_is_there(made: dict[str, Scenario]) -> None:
     text = page_of(made["three hosts"])
     assert "docs/" not in text, "its readers have this folder alone"
-    first = {line.action or line.phase: line.line for line in reversed(made["three hosts"].change.order)}
-    assert f"### Before line {first['move']}:" in text and f"### Before line {first['remove']}, and each" in text
+    page = (made["three hosts"].folder / "RUNBOOK.html").read_text()
+    links = set(re.findall(r'href="#([^"]+)"', page))
+    assert len(links) > 8 and links <= set(re.findall(r' id="([^"]+)"', page))
 
 
 @pytest.mark.full  # a browser
 def test_html_is_one_file_without_scripts_that_fits_a_phone(made: dict[str, Scenario], tmp_path: Path) -> None:
     path = made["three hosts"].folder / "RUNBOOK.html"
     text = path.read_text(encoding="utf-8")
-    assert not re.search(r"<script|<link|<img|<iframe|\bsrc=|href=|url\(|@import", text)
+    assert not re.search(r'<script|<link|<img|<iframe|\bsrc=|href="[^#]|url\(|@import', text)
     assert text.count("<table>") == len(tables(page_of(made["three hosts"])))
     seen, console = look(path, tmp_path, 390)
     assert seen.wide <= seen.width == 390 and console == []
@@ -117,10 +128,10 @@ def test_html_is_one_file_without_scripts_that_fits_a_phone(made: dict[str, Scen
 @pytest.mark.parametrize(
     "words",
     [
-        r"\*\*How long\*\* \| \d.* s of commands",
+        r"\*\*Duration\*\* \| About \d+ min",
         r"\*\*Rollback\*\* \| .*\d s for each host",
-        r"\*\*Alerts to silence\*\* \| .* from line 10 to the last one",
-        r"Where several are lost, remove all of them first",
+        r"\*\*Alerts to silence\*\* \| .* From step 11 to the last step",
+        r"If several are lost, remove all of them first",
     ],
 )
 def test_the_page_of_the_example_says(words: str) -> None:

@@ -8,15 +8,15 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from etcd_renumber.methods.commands import of
 
-from etcd_renumber.change_folder.rendering.page import values_of
+from etcd_renumber.planning.command_values import values_of
+from etcd_renumber.reports.change_report import change_report
 from tests.paper import NAMES, START, Paper, add, report, serious, stamp
 from tests.scenario import hosts, scenario
 
 EXACTLY = "The hosts ran exactly the commands that RUNBOOK.md lists."
 ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
-KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "HERE": "/root/CHG-1", "PID": "479 490", "ID": "8e9e05c5"}
+KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "FOLDER": "/root/CHG-1", "PIDS": "479 490", "HEX": "8e9e05c5"}
 
 
 @pytest.fixture(name="paper")
@@ -54,11 +54,10 @@ def line_of(p: Paper, host: str, line: str) -> str:
 
 def everything(p: Paper) -> None:
     for host in NAMES:
-        for phase in p.made.change.method.phases:
-            member = next(m for m in p.made.change.cluster.mapping.members if m.name == host)
-            for command in of(phase.name, values_of(p.made.change, member)):
-                if command.always:
-                    ran(p, host, phase.name, line_of(p, host, command.line))
+        for phase in p.made.change.phases_of(host):
+            for command in phase.commands:
+                if command.required and command.when(p.made.change.topology):
+                    ran(p, host, phase.name, line_of(p, host, command.pattern))
 
 
 def test_exactly_the_commands_of_the_page_is_said_in_one_sentence(paper: Paper) -> None:
@@ -76,7 +75,7 @@ def test_only_an_undo_that_did_not_go_through_sets_routes_from_the_new_address(
 ) -> None:
     everything(paper)
     undone(paper, *ends)
-    assert (f"master1: undo move ran what is not on the page: {ROUTE}" in "\n".join(serious(paper))) is named
+    assert any(ROUTE in fact for fact in serious(paper)) is named
 
 
 def less(p: Paper, host: str, line: str) -> None:
@@ -84,22 +83,30 @@ def less(p: Paper, host: str, line: str) -> None:
     path.write_text("".join(f"{row}\n" for row in path.read_text().splitlines() if line not in row))
 
 
-FOUND: dict[str, tuple[Callable[[Paper], None], str]] = {
+FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
     "a command that is not on the page": (
         lambda p: ran(p, "master2", "move", "rm -rf /var/lib/etcd"),
-        "master2: apply move ran what is not on the page: rm -rf /var/lib/etcd",
+        "unexpected-command",
+        "master2",
+        "rm -rf /var/lib/etcd",
     ),
     "one of another host": (
         lambda p: ran(p, "master2", "release", "ss -Kt state established src 192.168.100.10"),
-        "master2: apply release ran what is not on the page: ss -Kt state established src 192.168.100.10",
+        "unexpected-command",
+        "master2",
+        "ss -Kt state established src 192.168.100.10",
     ),
     "one that belongs to the way back, on the way there": (
         lambda p: ran(p, "master1", "move", "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147"),
-        "master1: apply move ran what is not on the page: ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147",
+        "unexpected-command",
+        "master1",
+        "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147",
     ),
     "a command that every run needs and that is missing": (
         lambda p: less(p, "master3", "systemctl daemon-reload"),
-        "master3: apply move did not run: systemctl daemon-reload",
+        "missing-command",
+        "master3",
+        "systemctl daemon-reload",
     ),
 }
 
@@ -107,6 +114,8 @@ FOUND: dict[str, tuple[Callable[[Paper], None], str]] = {
 @pytest.mark.parametrize("case", FOUND)
 def test_named_is(paper: Paper, case: str) -> None:
     everything(paper)
-    change, fact = FOUND[case]
+    change, code, host, line = FOUND[case]
     change(paper)
-    assert serious(paper) == [fact] and EXACTLY not in report(paper)
+    (problem,) = (problem for problem in change_report(paper.made.folder)[1] if problem.severity != "note")
+    assert problem.code == code and problem.fact.startswith(host) and problem.fact.endswith(line)
+    assert EXACTLY not in report(paper)

@@ -10,5 +10,5 @@ def test_whoever_copies_a_file_syncs_it() -> None:
         if call.name == "run":
             by_function.setdefault(call.function, set()).add(call.words[1])
     copying = {name for name, programs in by_function.items() if "cp" in programs}
-    assert {"prepare", "draft"} <= copying
+    assert {"back_up_manifests_and_certificates", "stage_output"} <= copying
     assert {name for name in copying if "sync" not in by_function[name]} == set()

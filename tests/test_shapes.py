@@ -111,14 +111,12 @@ def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_
             host.write_text(file, flags.replace("--node-ip=192.168.100.10", f"--node-ip={address}"))
             host.must(["systemctl", "restart", "kubelet"])
             host.wait_for(lambda: bool(host.processes("kubelet")), 30, "kubelet is up")
-            assert ("its Node would keep" in rig.apply("master1", "preflight", expect=exit_code).text) == bool(
-                exit_code
-            )
+            assert ("[node-ip-missing]" in rig.apply("master1", "preflight", expect=exit_code).text) == bool(exit_code)
         rig.follow_the_order(start="master1 prepare", until="master1 release")
         host.must(["cp", "/usr/bin/socat", "/root/kube-scheduler"])
         listener = host.start(["/root/kube-scheduler", "TCP-LISTEN:999,bind=192.168.100.10", "PIPE"])
         host.wait_for(lambda: ":999 " in host.must(["ss", "-Hltn"]), 10, "it listens")
-        assert "still listens on 192.168.100.10:999" in rig.apply("master1", "release", expect=3).text
+        assert "[old-listener]" in rig.apply("master1", "release", expect=3).text
         listener.kill_all()
         rig.follow_the_order(start="master1 release")
 
