@@ -44,7 +44,7 @@ def note(notes: Path) -> None:
         return
     for place in set(notes.read_text().split()):
         name, _, number = place.partition(":")
-        if (file := TEMPLATES / "lib" / name).is_file():
+        if (file := TEMPLATES / "lib" / Path(name).name).is_file():
             seen.add(joined(file.read_text())[int(number)])
 
 

@@ -104,7 +104,9 @@ def test_manual_work_is_a_numbered_step_at_the_right_place(made: dict[str, Scena
 def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> None:
     rows = [row for row in table(page_of(made["one of three stays"]), "Step", "Host") if row[1] == "master3"]
     assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
-    assert ["master3", "192.168.100.12", "stays"] in table(page_of(made["one of three stays"]), "Host", "Old address")
+    assert ["master3", "192.168.100.12", "unchanged"] in table(
+        page_of(made["one of three stays"]), "Host", "Old address"
+    )
 
 
 def test_what_the_page_names_is_there(made: dict[str, Scenario]) -> None:

@@ -31,8 +31,8 @@ balancer_files() {
       printf '%s\n' "$file"
     fi
   done < <(
-    find -H /etc /opt /usr/local -maxdepth 5 -xtype f -size -1024k ! -name '*.key' -print0 \
-      2>/dev/null
+    find -H /etc /opt /usr/local -maxdepth 5 -xtype f -size -1024k \
+      ! -name '*.key' ! -name '*.log' -print0 2>/dev/null
   )
 }
 

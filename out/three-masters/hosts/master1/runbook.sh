@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=b63cc7394b96e994776ae07dfc982ec8d52aa3a757c94c4895684c943a70eb95
+readonly LIBRARY_SHA256=09b6ff381937369c03750f7e3fbd36993dc19f95140510bee8f38d763a8174d5
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 a39ec8fff4f5
+this_change three-masters CHG-1042 8988b7a07a3d
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -99,8 +99,8 @@ check_balancers() {
   require_external_balancers_confirmed
 }
 
-# Step 11. Restarts etcd, the Kubernetes control plane and kubelet on 192.168.110.10. They are down
-# on this host for some seconds.
+# Step 11. Restarts etcd, the Kubernetes control plane and kubelet on 192.168.110.10. On this host,
+# the outage lasts some seconds.
 move() {
   require_reviewed_host
   require_backup

@@ -6,6 +6,7 @@
 #   switched   the new addresses
 
 API_SERVERS=()
+FIRST_API_SERVER_PHASES=()
 declare -A API_ADDRESSES=() API_CERTIFICATE=() API_KEY=() API_ETCD_CA=()
 
 # ------------------------------------------------------------------------------------- on a member
@@ -35,11 +36,14 @@ wait_for_api_clients() {
 
 api_clients_are_connected() {
   local address=$1
-  local clients name
+  local found clients name
 
+  if ! found=$(connections "sport = :$CLIENT_PORT"); then
+    ss_has_failed
+    return 1
+  fi
   clients=$(
-    connections "sport = :$CLIENT_PORT" |
-      awk -v here="$(url_host "$address"):$CLIENT_PORT" '$3 == here { print $4 }' |
+    awk -v here="$(url_host "$address"):$CLIENT_PORT" '$3 == here { print $4 }' <<<"$found" |
       without_ports
   )
   for name in "${API_SERVERS[@]}"; do
@@ -67,6 +71,12 @@ external_api_server() {
   API_CERTIFICATE[$1]=$3
   API_KEY[$1]=$4
   API_ETCD_CA[$1]=$5
+}
+
+# first_api_server_phases PHASE...
+# These phases run once per cluster, on the first API server.
+first_api_server_phases() {
+  FIRST_API_SERVER_PHASES=("$@")
 }
 
 # Sets HOST by its address. This host does not move, so OLD and NEW are both that address.
@@ -109,6 +119,12 @@ require_reviewed_api_server() {
 
 is_first_api_server() {
   [[ $HOST == "${API_SERVERS[0]}" ]]
+}
+
+# runs_on_another_api_server PHASE
+runs_on_another_api_server() {
+  contains_word "$1" ${FIRST_API_SERVER_PHASES[@]+"${FIRST_API_SERVER_PHASES[@]}"} &&
+    ! is_first_api_server
 }
 
 require_first_api_server() {

@@ -112,8 +112,11 @@ set_active_members() {
     fi
   done
 
-  # A restore creates a new cluster, so it needs no majority of the old one.
-  if ! is_majority "${#active_members[@]}" && ! has_own_phase restore; then
+  # A restore creates a new cluster, so it needs no majority of the old one. Nor does a worker.
+  if [[ $ROLE == worker ]] || has_own_phase restore; then
+    return 0
+  fi
+  if ! is_majority "${#active_members[@]}"; then
     problem no-majority "--without $*: the rest is no majority of ${#MEMBERS[@]} members"
     hint 'Without a majority, etcd cannot register a new address. Use method: restore.'
     fail 2

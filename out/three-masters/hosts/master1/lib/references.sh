@@ -9,6 +9,7 @@
 
 # show_references [ADDRESS...]
 # By default, it searches for the old address of every member that moves.
+# shellcheck disable=SC2120 # runbook.sh passes addresses.
 show_references() {
   local findings
 
@@ -255,6 +256,10 @@ is_handled_by_runbook() {
   # Matches the settings that `move` rewrites: "server: ", "--node-ip=", "healthzBindAddress: ".
   local setting='(server|address|node-ip)[:= ]'
 
+  if [[ $ROLE == apiserver && $place == "$MANIFESTS/kube-apiserver.yaml" ]]; then
+    [[ $text == *--etcd-servers=* ]]
+    return
+  fi
   case $place in
     'ConfigMap kube-system/kubeadm-config' | 'ConfigMap kube-public/cluster-info' | \
       'ConfigMap kube-system/kube-proxy')

@@ -14,6 +14,11 @@ worker_node() {
 # Sets HOST from kubelet's certificate, and OLD and NEW to the addresses of this worker's member.
 identify_worker() {
   HOST=$(certified_node_name)
+  if [[ -z $HOST ]]; then
+    problem wrong-host "no Node name can be read from the certificate in $KUBERNETES/kubelet.conf"
+    hint "Run this on one of: ${WORKERS[*]}. It needs openssl."
+    fail 4
+  fi
   if ! contains_word "$HOST" "${WORKERS[@]}"; then
     problem wrong-host "the Node of this host is '$HOST', which is not a worker in this change"
     hint 'RUNBOOK.md lists the workers.'
@@ -40,14 +45,16 @@ kubelet_server_is() {
 }
 
 require_reviewed_worker() {
-  local address
+  local name address
 
   require_intact_folder
-  for address in $(moving_old_addresses); do
-    if [[ $address != "$OLD" ]] && kubelet_server_is "$address"; then
-      problem wrong-member "kubelet connects to $address, but the mapping says that it connects" \
-        "to ${MEMBER_OF[$HOST]}"
-      hint "Correct the key \"calls\" of $HOST in the mapping, and render again."
+  for name in "${MEMBERS[@]}"; do
+    address=${OLD_ADDRESS[$name]}
+    if ! contains_word "$address" "$OLD" "${NEW_ADDRESS[$name]}" &&
+      kubelet_server_is "$address"; then
+      problem wrong-member "kubelet connects to $name ($address), but the mapping has" \
+        "${MEMBER_OF[$HOST]} for this worker"
+      hint "Set \"calls: $name\" for $HOST in the mapping, and render again."
       refuse 4
     fi
   done
@@ -99,7 +106,11 @@ kubelet_is_connected() {
   kubelet_is_active || return 1
   wanted=" $(url_host "$1"):$API_PORT "
   former=" $(url_host "$2"):$API_PORT "
-  found=$(connections_with_processes | grep '"kubelet"')
+  if ! found=$(connections_with_processes); then
+    ss_has_failed
+    return 1
+  fi
+  found=$(grep '"kubelet"' <<<"$found") || true
   if [[ $found != *"$wanted"* || $found == *"$former"* ]]; then
     problem old-connection "kubelet has no connection to $1, or still has one to $2"
     hint 'See its log: journalctl -u kubelet.'

@@ -117,7 +117,9 @@ open_steps() {
   completed=$(completed_phases "$STATE/journal.jsonl")
   for step in "${STEPS[@]}"; do
     name=${step#*:}
-    if [[ $completed == *" $name "* ]]; then
+    if runs_on_another_api_server "$name"; then
+      continue
+    elif [[ $completed == *" $name "* ]]; then
       # A phase can appear twice, so only what was completed after it counts for later steps.
       completed=" ${completed#*" $name "}"
     elif ! address_step_is_done "$name"; then

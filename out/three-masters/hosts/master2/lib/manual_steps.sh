@@ -30,7 +30,10 @@ balancer_files() {
     if is_balancer_file "$file" && ! is_backup_file "$file"; then
       printf '%s\n' "$file"
     fi
-  done < <(find -H /etc -maxdepth 5 -xtype f -size -1024k ! -name '*.key' -print0 2>/dev/null)
+  done < <(
+    find -H /etc /opt /usr/local -maxdepth 5 -xtype f -size -1024k \
+      ! -name '*.key' ! -name '*.log' -print0 2>/dev/null
+  )
 }
 
 # Prints each server that this host's kubeconfigs reach through a name or a load balancer.
@@ -248,8 +251,8 @@ node_leases() {
     return 1
   fi
   # Each item of the list begins with its name.
-  sed 's/{"metadata":{"name":"/\n/g' <<<"$json" |
-    sed -nE 's/^([^"]*)".*"renewTime":"([^"]*)".*/\1 \2/p'
+  json=${json//'{"metadata":{"name":"'/$'\n'}
+  sed -nE 's/^([^"]*)".*"renewTime":"([^"]*)".*/\1 \2/p' <<<"$json"
 }
 
 # A Node stays Ready for a while after its kubelet is cut off, so the Leases are checked.
