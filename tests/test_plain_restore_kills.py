@@ -1,4 +1,4 @@
-"""restore killed after every command, the host switched off and on after each kill; taken back, and forward again."""
+"""The phases of `restore` survive a kill and a reboot after every command, and can be rolled back and repeated."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int
     assert times >= (least or LEAST[phase] if verb == "apply" else 3)
     if verb == "apply":
         rig.heard(host, phase, ran)
-    assert commands(rig.runbook(host, *words)) == [], "once more it has nothing to do"
+    assert commands(rig.runbook(host, *words)) == [], "a second run has nothing to do"
 
 
 @pytest.mark.parametrize(
@@ -67,16 +67,16 @@ def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path, version: 
 
 
 @pytest.mark.chaos
-def test_what_was_taken_back_and_written_is_there_after_the_next_restore(tmp_path: Path) -> None:
+def test_writes_after_a_rollback_survive_the_next_restore(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
         with rig.writer() as first:
             first.wait_for(60)
         rig.follow_the_order(until="master1 reopen")
-        assert "undo restore" in rig.undo("master1", "quiesce", expect=4).text
+        assert "[later-phase-applied]" in rig.undo("master1", "quiesce", expect=4).text
         for name in NAMES:
             rig.undo(name, "restore")
-        assert "ip address add" in rig.undo("master1", "quiesce", expect=3).text
+        assert "[address-missing]" in rig.undo("master1", "quiesce", expect=3).text
         for name in NAMES:
             rig.remove_new(name)
             rig.add_old(name)
@@ -95,4 +95,4 @@ def test_what_was_taken_back_and_written_is_there_after_the_next_restore(tmp_pat
         rig.follow_the_order(start="master1 prepare")
         ended_well(rig, before, cluster)
         assert first.lost() == [] and second.lost() == []
-        assert "would be lost" in rig.undo("master1", "restore", expect=4).text
+        assert "[api-reopened]" in rig.undo("master1", "restore", expect=4).text
