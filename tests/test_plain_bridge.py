@@ -1,4 +1,4 @@
-"""All addresses have changed and nobody leads: the cluster answers on its old addresses, then each host gets its new one."""
+"""The method `bridge`: every address has changed and etcd is down. NAT revives it, then each member moves."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 release")
-        assert rig.status("master2").endswith(" on master2: bash runbook.sh apply move\n"), "what its own journal says"
+        assert "bash runbook.sh apply move" in rig.status("master2"), "the next step according to its own journal"
         for name in ("master1", "master2"):
             rig[name].stop_kubelet()
             rig[name].kill_etcd()
@@ -110,7 +110,7 @@ def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> No
         rig.add_new("master3")
         for name in ("master1", "master3"):
             said = rig.apply(name, "preflight", expect=3).text
-            assert "lost its old address" in said and "bash reconnect.sh on" in said
+            assert "192.168.100.12" in said and "bash reconnect.sh on" in said
         for name in rig.bed.hosts:
             rig[name].must(["bash", "/root/change/reconnect.sh", "on"])
         rig.bed.wait_healthy(60)

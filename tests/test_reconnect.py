@@ -240,12 +240,12 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
         three.remove_address(f"{own}/24")
         three.must(["ip", "address", "add", f"{own}/32", "dev", "lo"])
         three.must(["ip", "route", "add", "192.168.100.0/24", "dev", "eth0", "src", own])
-        assert f"{own} is still on this host" in rig.apply("master3", "release", expect=3).text
         rig.remove_old("master1")
         rig.add_new("master1")
         three.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
-        for verb in ("on", "off"):
+        for verb in ("status", "on", "off"):
             script(rig, "master3", verb)
+            assert "[address-still-present]" in rig.apply("master3", "release", expect=3).text
             assert own in three.must(["ip", "-o", "address", "show", "dev", "lo"])
 
 
