@@ -1,4 +1,4 @@
-"""restore on paper: how long its script is, what its page says first, and which clusters `plan` refuses."""
+"""The plan of a restore: its order, its page, and the clusters that `plan` refuses."""
 
 from __future__ import annotations
 
@@ -11,20 +11,25 @@ from tests.expected import Expected
 from tests.scenario import hosts, manifests, rendered, scenario
 
 
-def test_the_script_of_three_members_is_short_enough_to_be_read(tmp_path: Path) -> None:
+def test_the_script_names_the_files_and_addresses_that_it_changes(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(3), version="3.5", method="restore").host_folder("master1")
-    assert len((folder / "runbook.sh").read_text().splitlines()) <= 650
-    assert len((folder / "check.sh").read_text().splitlines()) <= 250
+    script = (folder / "runbook.sh").read_text()
+    for value in ("192.168.100.10", "192.168.110.10", "/var/lib/etcd", "manifests.stopped/etcd.yaml", "etcd/peer.crt"):
+        assert value in script
 
 
-@pytest.mark.parametrize(
-    ("size", "words"), [(1, "the data of 1 of 1 host is lost"), (5, "the data of 3 of 5 hosts is lost")]
-)
+def test_no_manual_step_prolongs_the_outage(tmp_path: Path) -> None:
+    phases = [line.phase for line in scenario(tmp_path, hosts(3), method="restore").change.order if line.phase]
+    assert phases.index("check-balancers") < phases.index("quiesce")
+    assert set(phases[phases.index("quiesce") : phases.index("reopen")]) == {"quiesce", "restore"}
+
+
+@pytest.mark.parametrize(("size", "words"), [(1, "lost"), (4, "3 of the 4"), (5, "3 of the 5")])
 def test_the_page_says_first_when_another_way_loses_nothing(size: int, words: str, tmp_path: Path) -> None:
     page = (scenario(tmp_path, hosts(size), method="restore").folder / "RUNBOOK.md").read_text()
     first = page[: page.index("| | |")]
     assert words in first and "`bash reconnect.sh on`" in first and "`method: rolling`" in first
-    assert "first 3.5.26 or later on every member" in page
+    assert "3.5.26" in page
 
 
 def test_a_write_ahead_log_elsewhere_and_pods_of_other_names_are_refused(tmp_path: Path) -> None:

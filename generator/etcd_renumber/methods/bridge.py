@@ -22,6 +22,12 @@ def meaning(size: int) -> str:
     return f"etcd is down until `reconnect` is done on {tolerance(size)[0]} of {size} hosts. {rolling.meaning(size)}"
 
 
+FINISH_AFTER_RECONNECT = replace(
+    FINISH,
+    description=f"Switches reconnect.sh off. {FINISH.description}",
+    rollback="`bash reconnect.sh on`",
+)
+
 BRIDGE = replace(
     rolling.ROLLING,
     name="bridge",
@@ -34,7 +40,7 @@ BRIDGE = replace(
         manual.CHECK_BALANCERS,
         (MOVE, workers.MOVE, CLUSTER, manual.CHECK_REFERENCES, RELEASE_AFTER_RECONNECT, manual.CHECK_NETWORK),
         CLUSTER,
-        FINISH,
+        FINISH_AFTER_RECONNECT,
         manual.CHECK_CLEANUP,
         NARROW,
     ),

@@ -28,10 +28,10 @@ RESTORE = Method(
         PREFLIGHT,
         workers.PREFLIGHT,
         replace(PREPARE, hosts="all members"),
+        manual.CHECK_BALANCERS,  # before the outage, because it may have to wait for another team
         restore.QUIESCE,
         addresses.REPLACE_WHILE_STOPPED,
         restore.RESTORE,
-        manual.CHECK_BALANCERS,
         restore.REOPEN,
         workers.MOVE,
         CLUSTER,

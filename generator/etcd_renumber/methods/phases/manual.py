@@ -38,7 +38,7 @@ CHECK_NODES = Phase(
     template="member/check_nodes",
     hosts="first member",
     manual=True,
-    description="Copy reconnect.sh to every worker and external load balancer, and run there: bash reconnect.sh on",
+    description='Copy reconnect.sh to every worker and external load balancer, and run "bash reconnect.sh on" there.',
     rollback="None: without it, they are cut off again.",
     when=lambda topology: not topology.external_etcd,
 )
@@ -48,7 +48,7 @@ CHECK_CLEANUP = Phase(
     template="member/check_cleanup",
     hosts="first member",
     manual=True,
-    description="On every worker and external load balancer, run: bash reconnect.sh off",
+    description='Run "bash reconnect.sh off" on every worker and external load balancer.',
     rollback="`bash reconnect.sh on` there",
     when=CHECK_NODES.when,
 )

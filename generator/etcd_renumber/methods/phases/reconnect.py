@@ -9,7 +9,10 @@ RECONNECT = Phase(
     "reconnect",
     template="member/reconnect",
     hosts="all members",
-    description="Makes the old addresses work again over the new ones, with routes and NAT. Changes no file.",
-    rollback="None: without it, the cluster is down again.",
+    description=(
+        "Runs reconnect.sh, unless the cluster is already back. It redirects the old addresses to the new ones with "
+        "routes and NAT, and restarts kubelet. It changes no file."
+    ),
+    rollback="`bash reconnect.sh off`, but only just before the host gets its old address back.",
     commands=(Command("bash FOLDER/reconnect.sh on >{state}/reconnect.txt"),),
 )

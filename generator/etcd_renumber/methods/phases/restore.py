@@ -28,8 +28,8 @@ QUIESCE = Phase(
     template="member/quiesce",
     hosts="all members",
     description=(
-        "Stops the API server and etcd. They stay stopped after a reboot. "
-        "Keep the line that it prints: snapshot {host} revision=..."
+        "Stops the control plane on this host, including etcd. It stays stopped after a reboot. "
+        'Save the line of output that begins with "snapshot {host}".'
     ),
     rollback="`bash runbook.sh undo quiesce`",
     commands=STOP_STATIC_PODS,
@@ -42,7 +42,8 @@ RESTORE = Phase(
     template="member/restore",
     hosts="all members",
     description=(
-        "Restores the chosen snapshot, which must be on this host, and starts etcd on {new}. The old data is kept."
+        "Restores the snapshot that you have copied to every host, writes {new} into the configuration files, "
+        "and starts etcd. The old data is kept."
     ),
     rollback="`bash runbook.sh undo restore`",
     arguments=" SHA256",
@@ -69,8 +70,11 @@ REOPEN = Phase(
     "reopen",
     template="member/reopen",
     hosts="all members",
-    description="Starts the API server on {new}. After the first reopen, there is no rollback.",
-    rollback="None: clients write again.",
+    description=(
+        "Checks the restored cluster and starts the rest of the control plane. "
+        "After the first reopen, there is no rollback."
+    ),
+    rollback="None: it would lose what clients have written.",
     commands=(
         Command("ETCDCTL del /registry/masterleases/ADDRESS"),
         *START_STATIC_PODS,
