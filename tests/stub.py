@@ -1,8 +1,9 @@
-"""A change folder whose runbooks do what a test says, on a bed without etcd: for what run.sh itself decides."""
+"""A change folder with fake runbooks, on test hosts without etcd. It tests the decisions of run.sh itself."""
 
 from __future__ import annotations
 
 import os
+import re
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -18,7 +19,7 @@ from tests.conftest import etcd_folder
 from tests.scenario import Scenario, hosts, scenario
 
 ENTER = Path(__file__).parent / "enter.sh"
-# What a host's runbook does is a file there: /run/PHASE (or /run/PHASE.N for the Nth time) is bash; nothing is exit 0.
+# The fake runbook runs /run/PHASE.N on its Nth call, or else /run/PHASE, with its own arguments. By default it succeeds.
 STUB = """#!/usr/bin/env bash
 STATE=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 [[ $1 != phases ]] || exit 0
@@ -28,7 +29,7 @@ count=$((count + 1))
 echo "$count" >"/run/$2.count"
 echo "$*" >>/run/calls
 at() { date -u +%Y-%m-%dT%H:%M:%S.%3NZ; }
-form='{"at":"%s","event":"%s","verb":"%s","phase":"%s","step":"","result":"held","exit":%d,"ms":0}\\n'
+form='{"at":"%s","event":"%s","verb":"%s","phase":"%s","step":"","result":"","exit":%d,"ms":0}\\n'
 # shellcheck disable=SC2059
 line() { printf "$form" "$(at)" "$@" >>"$STATE/journal.jsonl"; }
 [[ $1 == verify ]] || line begin "$1" "$2" 0
@@ -36,7 +37,7 @@ echo "$1 $2 begins"
 status=0
 for what in "/run/$2.$count" "/run/$2"; do
   [[ -e $what ]] || continue
-  bash "$what" || status=$?
+  bash "$what" "$@" || status=$?
   break
 done
 [[ $1 == verify ]] || line end "$1" "$2" "$status"
@@ -44,8 +45,37 @@ exit "$status"
 """
 
 
+def step_number(made: Scenario, host: str, name: str, occurrence: int = 0) -> int:
+    """Return the number of a host's phase or address change."""
+    steps = [step for step in made.change.order if step.host == host and name in (step.phase, step.action)]
+    return steps[occurrence].line
+
+
+def only_step(number: int) -> tuple[str, ...]:
+    """Return the options of run.sh that select one step."""
+    return "--from", str(number), "--to", str(number)
+
+
+def error_code(ran: Ran) -> str:
+    """Return the code of the error with which run.sh has exited. A hint must follow the error."""
+    (code,) = re.findall(r"^run\.sh: .* \[([a-z0-9-]+)\]\nrun\.sh: hint: \S", ran.text, re.M)
+    return str(code)
+
+
+def step_states(ran: Ran) -> dict[int, str]:
+    """Return "done" or "open" for each step in the output of run.sh without a verb."""
+    rows = re.findall(r"^ +(\d+)  .*  (done|open)(?:  <- next)?$", ran.text, re.M)
+    return {int(number): state for number, state in rows}
+
+
+def next_step(ran: Ran) -> int:
+    """Return the step that the output of run.sh without a verb marks as the next one."""
+    (number,) = re.findall(r"^ +(\d+)  .*<- next$", ran.text, re.M)
+    return int(number)
+
+
 class Stubs:
-    """The bed's hosts and the folder; run.sh runs beside the bed and enters its hosts by nsenter."""
+    """The test hosts and the folder. run.sh runs on this machine, and enters the hosts with nsenter."""
 
     def __init__(self, bed: Bed, made: Scenario) -> None:
         self.bed, self.made = bed, made
@@ -54,7 +84,7 @@ class Stubs:
     def env(self) -> dict[str, str]:
         pids = " ".join(str(host.place.pid) for host in self.bed.hosts.values())
         user = "--user --preserve-credentials" if os.geteuid() else ""
-        scratch = str(self.made.folder.parent)  # a run.sh that is killed leaves something there
+        scratch = str(self.made.folder.parent)  # a run.sh that is killed can leave temporary files
         return {**os.environ, "ETCD_RENUMBER_SSH": f"bash {ENTER}", "BED": pids, "BED_USER": user, "TMPDIR": scratch}
 
     def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> Running:
@@ -67,7 +97,7 @@ class Stubs:
         return ran
 
     def run_on_the_host(self, *words: str, expect: int = 0) -> Ran:
-        """The same on the first host, with its own /etc; the folder is copied there, and it reaches itself only."""
+        """Run run.sh on the first host, which has its own /etc. From there, it can reach only that host."""
         host = self.bed[self.made.members[0].name]
         host.must(["rm", "-rf", "/root/out"])
         host.copy_in(self.made.folder, "/root/out/test")
@@ -76,12 +106,23 @@ class Stubs:
         assert ran.exit == expect, f"run.sh {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
         return ran
 
+    def step(self, host: str, name: str, occurrence: int = 0) -> int:
+        return step_number(self.made, host, name, occurrence)
+
+    def apply_through(self, host: str, name: str, *words: str, expect: int = 0) -> Ran:
+        """Run all open steps up to and including this one."""
+        return self.run("apply", "--yes", "--to", str(self.step(host, name)), *words, expect=expect)
+
+    def apply_only(self, host: str, name: str, *words: str, expect: int = 0) -> Ran:
+        """Run this step, even if it is done."""
+        return self.run("apply", "--yes", *only_step(self.step(host, name)), *words, expect=expect)
+
     def does(self, host: str, phase: str, text: str) -> None:
-        """What a host's runbook does in a phase (PHASE.N: the Nth time)."""
+        """Set the bash that a host's runbook runs for a phase. PHASE.N applies only to the Nth call."""
         self.bed[host].write_text(f"/run/{phase}", text + "\n")
 
     def calls(self, host: str) -> list[str]:
-        """How a host's runbook was called, in order."""
+        """Return the arguments of each call of a host's runbook."""
         path = self.bed[host].path("/run/calls")
         return path.read_text().splitlines() if path.exists() else []
 
@@ -97,7 +138,7 @@ class Stubs:
 
 @contextmanager
 def stubs(made: Scenario, workers: Sequence[HostSpec] = ()) -> Iterator[Stubs]:
-    """Three hosts with the manifests and no etcd, and stub runbooks in the folder; workers beside them."""
+    """Start the members, with manifests but without etcd, and the workers. Put fake runbooks into the folder."""
     stub_runbooks(made)
     specs = [HostSpec(m.name, made.facts[m.name], (f"{m.old}/24",)) for m in made.members]
     with Bed([*specs, *workers], etcd_folder("3.5"), found=False) as bed:
@@ -107,7 +148,7 @@ def stubs(made: Scenario, workers: Sequence[HostSpec] = ()) -> Iterator[Stubs]:
 
 
 def stub_runbooks(made: Scenario) -> None:
-    """Other runbooks, and every list that names them hashed again."""
+    """Replace the runbooks with fakes, and update every checksum that covers them."""
     script = made.folder / "run.sh"
     text = script.read_text()
     folders = [made.host_folder(member.name) for member in made.members]
@@ -121,14 +162,14 @@ def stub_runbooks(made: Scenario) -> None:
 
 
 def hash_again(folder: Path) -> None:
-    """SHA256SUMS of the files that it names already."""
+    """Update the checksums in a folder's SHA256SUMS."""
     names = [line.split("  ", 1)[1] for line in (folder / "SHA256SUMS").read_text().splitlines()]
     lines = [f"{sha256((folder / n).read_bytes())}  {n}\n" for n in names]
     (folder / "SHA256SUMS").write_text("".join(lines))
 
 
 def wait_for(what: Callable[[], bool], text: str, seconds: float = 60) -> None:
-    """Look twenty times a second."""
+    """Wait until the condition is true."""
     deadline = time.monotonic() + seconds
     while not what():
         assert time.monotonic() < deadline, f"not within {seconds} s: {text}"
@@ -137,6 +178,6 @@ def wait_for(what: Callable[[], bool], text: str, seconds: float = 60) -> None:
 
 @pytest.fixture
 def three(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Stubs]:
-    """Three hosts; a test may give further keys of the mapping as the fixture's parameter."""
+    """Provide three hosts. The fixture's parameter can add keys to the mapping."""
     with stubs(scenario(tmp_path, hosts(3), **getattr(request, "param", {}))) as s:
         yield s

@@ -1,87 +1,89 @@
-"""run.sh: the order of RUNBOOK.md over ssh. Its values are the only thing in it that two changes differ in."""
+"""Render run.sh, which runs the steps of RUNBOOK.md over ssh. Only its block of values differs between changes."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from etcd_renumber.change_folder.rendering.environment import environment
+from etcd_renumber.change_folder.rendering.step_text import fill
+from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.method import Phase
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.assets import template
-from etcd_renumber.model.change import Change, Line, Member
+from etcd_renumber.model.change import Change, Line
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.shape import MANIFESTS
 
-# In the order in which a reviewer meets it: the verbs and the order, a line, the way to a host, what is sent there.
-PARTS = tuple(f"run_sh/{name}.sh" for name in ("order", "line", "folder", "ssh", "there"))
+# The files of templates/run_sh/, in the order in which they appear in the script.
+PARTS = ("main", "plan", "phases", "manual_steps", "addresses", "restore", "folder", "hosts", "remote", "output")
+ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace": "replace {old} with {new}"}
 
 
 def run_script(change: Change, files: dict[str, str]) -> str:
-    """The bash of run.sh. `files` are the rendered files of the hosts: it knows each folder by the sha256 of its list."""
-    mapping = change.cluster.mapping
-    # What only some changes need: hosts without an etcd; phases with words that are known when the change runs.
-    only_here = {
-        "workers": mapping.workers or mapping.apiservers,
-        "restore": not change.method.same_cluster,
-    }
-    parts = (*PARTS, *(f"run_sh/{name}.sh" for name, is_needed in only_here.items() if is_needed))
+    """Return the script. `files` are the rendered files of the hosts, whose checksums it contains."""
+    # The first paragraph of a library file is a comment about that file.
+    _, _, progress = template("lib/progress.sh").partition("\n\n")
+    parts = [*(template(f"run_sh/{name}.sh") for name in PARTS), progress]
     return (
         environment()
         .get_template("run_sh/run.sh.j2")
-        .render(
-            cluster=mapping.cluster,
-            change=mapping.change,
-            method=mapping.method,
-            digest=change.digest,
-            values="\n".join(_values(change, files)),
-            parts=[template(part).rstrip() for part in parts],
-        )
+        .render(values="\n".join(_values(change, files)), parts=[part.rstrip() for part in parts])
     )
+
+
+def manual_phase_names() -> list[str]:
+    """Return the names of the manual steps of all methods."""
+    entries = (entry for method in METHODS.values() for entry in method.order)
+    steps = (step for entry in entries for step in (entry if isinstance(entry, tuple) else (entry,)))
+    return sorted({step.name for step in steps if isinstance(step, Phase) and step.manual})
 
 
 def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     mapping = change.cluster.mapping
+    once = [line.line for line in change.order if change.step(line).hosts == "first member"]
     yield f"readonly CLUSTER={mapping.cluster} CHANGE={mapping.change} DIGEST={change.digest}"
-    last, command = (shlex.quote(word or "") for word in (change.method.last_change, mapping.address_command))
-    yield f"readonly LAST_CHANGE={last} ADDRESS_COMMAND={command}"
-    yield "# name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new"
-    yield "# address, and where ssh finds the host"
-    yield from _list("HOSTS", (_row(files, *host) for host in _hosts(change)))
-    yield from _list("ORDER", (f"{line.line} {line.host} {_what(line, change)}" for line in change.order))
+    yield f"readonly ADDRESS_COMMAND={shlex.quote(mapping.address_command or '')}"
+    yield "# The phase whose verify must pass before an old address is removed."
+    yield f"readonly VERIFY_BEFORE_REMOVE={shlex.quote(change.method.last_change)}"
+    yield "# NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET..."
+    yield "# The manifest has one checksum from before the change, and one from after it."
+    yield from _array("HOSTS", _host_rows(change, files))
+    yield "# NUMBER HOST phase|manual|address NAME [INSTRUCTION]"
+    yield from _array("STEPS", (_step_row(change, line) for line in change.order))
+    yield "# The steps that run once per cluster."
+    yield f"readonly FIRST_MEMBER_STEPS={shlex.quote(' '.join(map(str, once)))}"
+    yield from _array("MANUAL_PHASES", manual_phase_names())
 
 
-def _list(name: str, values: Iterator[str]) -> Iterator[str]:
+def _array(name: str, values: Iterable[str]) -> Iterator[str]:
     yield f"readonly -a {name}=("
     yield from (f"  {shlex.quote(value)}" for value in values)
     yield ")"
 
 
-def _row(files: dict[str, str], name: str, folder: str, rest: str) -> str:
-    return f"{name} {folder} {sha256(files[f'{folder}/SHA256SUMS'])} {rest}"
+def _host_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
+    def row(name: str, folder: str, *columns: object) -> str:
+        return " ".join([name, folder, sha256(files[f"{folder}/SHA256SUMS"]), *map(str, columns)])
 
-
-def _hosts(change: Change) -> Iterator[tuple[str, str, str]]:
     mapping = change.cluster.mapping
-    for m in mapping.members:
-        etcd = change.manifests[m.name][0]
-        sums = "|".join(dict.fromkeys(sha256(text)[:12] for text in (etcd.old, etcd.new)))
-        ssh = " ".join(ssh_targets(m.ssh, str(m.old), str(m.new), m.old_stays))
+    for member in mapping.members:
+        etcd = change.manifests[member.name][0]
         manifest = etcd.path or f"{MANIFESTS}/{etcd.file}"
-        yield m.name, f"hosts/{m.name}", f"{manifest} {sums} {m.old} {m.new} {ssh}"
-    # Without an etcd a host is known by the name of its Node, and keeps its address.
-    for w in mapping.workers:
-        yield w.name, "workers", f"- - - - {' '.join(w.ssh) or w.name}"
-    for a in mapping.apiservers or ():
-        yield a.name, "apiservers", f"- - - - {' '.join(a.ssh) or a.address}"
+        checksums = "|".join(dict.fromkeys(sha256(text)[:12] for text in (etcd.old, etcd.new)))
+        targets = ssh_targets(member.ssh, str(member.old), str(member.new), member.old_stays)
+        yield row(member.name, f"hosts/{member.name}", manifest, checksums, member.old, member.new, *targets)
+    # A host without etcd has no manifest to identify it, and keeps its address.
+    for worker in mapping.workers:
+        yield row(worker.name, "workers", "- - - -", *(worker.ssh or [worker.name]))
+    for server in mapping.apiservers or ():
+        yield row(server.name, "apiservers", "- - - -", *(server.ssh or [server.address]))
 
 
-def _what(line: Line, change: Change) -> str:
-    """The command without what only restore.sh can know, or what happens to an address."""
-    if line.kind == "phase":
-        return f"bash runbook.sh apply {line.phase}"
-    member: Member = next(m for m in change.cluster.mapping.members if m.name == line.host)
-    return {
-        "add": f"add {member.new}",
-        "remove": f"remove {member.old}",
-        "replace": f"replace {member.old} by {member.new}",
-    }[line.action]
+def _step_row(change: Change, line: Line) -> str:
+    start = f"{line.line} {line.host}"
+    if line.kind == "address":
+        return f"{start} address {line.action} {fill(ADDRESS_INSTRUCTIONS[line.action], change, line.host)}"
+    if line.manual:
+        return f"{start} manual {line.phase} {fill(change.step(line).description, change, line.host)}"
+    return f"{start} phase {line.phase}"

@@ -1,0 +1,162 @@
+# ------------------------------------------------------------------------------------ command line
+
+# The options. Lists of words have a space before and after each word.
+assume_yes=no
+accept_outage=no
+from_step=''
+to_step=999999
+only_host=''
+left_out=' '
+confirmed=' '
+own_snapshot=''
+retry_seconds=600
+operator_seconds=3600
+
+# All options except --from, for the command that continues after a failure.
+repeated_options=''
+
+main() {
+  local verb=''
+
+  if [[ $# -gt 0 && $1 != -* && $1 != help ]]; then
+    verb=$1
+    shift
+  fi
+  load_hosts
+  load_steps
+  parse_options "$@"
+  reassign_first_member_steps
+
+  # Answers are read from file descriptor 3, because ssh would consume standard input.
+  exec 3<&0 </dev/null
+
+  case $verb in
+    '') list_steps ;;
+    apply) apply ;;
+    status) for_each_host show_status || fail_for_hosts ;;
+    collect) for_each_host collect_evidence || fail_for_hosts ;;
+    *) usage_error "unknown verb: $verb" ;;
+  esac
+}
+
+parse_options() {
+  while (($# > 0)); do
+    case $1 in
+      -h | --help | help)
+        sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+        exit 0
+        ;;
+      --yes)
+        assume_yes=yes
+        repeated_options+=" $1"
+        ;;
+      --accept-outage)
+        accept_outage=yes
+        repeated_options+=" $1"
+        ;;
+      --from | --to | --wait | --only | --without | --confirm | --snapshot)
+        set_option "$1" "${2-}"
+        shift
+        ;;
+      *) usage_error "unknown option: $1" ;;
+    esac
+    shift
+  done
+}
+
+# set_option OPTION VALUE
+set_option() {
+  local option=$1 value=$2
+
+  case $option in
+    --from | --to | --wait) require_number "$option" "$value" ;;
+    --only | --without) require_host_name "$option" "$value" ;;
+    --confirm) require_manual_step "$value" ;;
+    --snapshot) require_snapshot_location "$value" ;;
+  esac
+
+  case $option in
+    --from) from_step=$value ;;
+    --to) to_step=$value ;;
+    --wait)
+      retry_seconds=$value
+      operator_seconds=$value
+      ;;
+    --only) only_host=$value ;;
+    --without) left_out+="$value " ;;
+    --confirm) confirmed+="$value " ;;
+    --snapshot) own_snapshot=$value ;;
+  esac
+
+  if [[ $option != --from ]]; then
+    repeated_options+=" $option $(printf '%q' "$value")"
+  fi
+}
+
+# require_number OPTION VALUE
+require_number() {
+  # Matches 1 to 999999.
+  local positive_number='^[1-9][0-9]{0,5}$'
+
+  if [[ ! $2 =~ $positive_number ]]; then
+    usage_error "$1 needs a number from 1 to 999999, not '$2'"
+  fi
+}
+
+# require_host_name OPTION VALUE
+require_host_name() {
+  if ! contains_word "$2" "${HOST_NAMES[@]}"; then
+    problem unknown-host "$1: this change has no host '$2'"
+    hint "The hosts are: ${HOST_NAMES[*]}"
+    fail 2
+  fi
+}
+
+# Accepts every manual phase of this release, so that many clusters can share the same options.
+require_manual_step() {
+  local value=$1
+  local step
+
+  if contains_word "$value" "${MANUAL_PHASES[@]}"; then
+    return 0
+  fi
+  for step in "${!STEP_KIND[@]}"; do
+    if [[ $step == "$value" && ${STEP_KIND[step]} == manual ]]; then
+      return 0
+    fi
+  done
+  problem not-a-manual-step "--confirm: '$value' is not a manual step"
+  hint "Give the number of a manual step, or one of these names: ${MANUAL_PHASES[*]}"
+  fail 2
+}
+
+require_snapshot_location() {
+  local value=$1
+
+  if ! contains_word restore "${STEP_NAME[@]}"; then
+    usage_error '--snapshot is valid only for the method "restore"'
+  fi
+  if [[ $value != *:/* ]]; then
+    usage_error "--snapshot needs HOST:/FILE, not '$value'"
+  fi
+  require_host_name --snapshot "${value%%:*}"
+}
+
+usage_error() {
+  problem usage "$@"
+  hint 'Run: bash run.sh --help'
+  fail 2
+}
+
+# contains_word WORD [LIST...]
+contains_word() {
+  local wanted=$1
+  local word
+
+  for word in "${@:2}"; do
+    if [[ $word == "$wanted" ]]; then
+      return 0
+    fi
+  done
+  return 1
+}

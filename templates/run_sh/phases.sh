@@ -1,0 +1,143 @@
+# ------------------------------------------------------------------------------------------ phases
+
+# The result of the latest run of a runbook. The status is a number, or "killed".
+runbook_status='' runbook_code='' runbook_error='' runbook_hint=''
+
+# run_phase HOST PHASE
+run_phase() {
+  local host=$1 phase=$2
+
+  if [[ $phase == restore ]]; then
+    deliver_snapshot "$host"
+    run_until_ready "$host" apply restore "${restore_arguments[@]}"
+  else
+    run_until_ready "$host" apply "$phase"
+  fi
+}
+
+# run_until_ready HOST VERB PHASE [ARGUMENT...]
+# Retries after exit status 3 and after a failed verify, because neither has changed anything.
+run_until_ready() {
+  local host=$1 verb=$2
+  local deadline=$(($(uptime_seconds) + retry_seconds))
+  local output=all reported=''
+
+  while true; do
+    run_runbook "$host" "$output" "${@:2}"
+    if [[ $runbook_status == 0 ]]; then
+      return 0
+    fi
+    if ! is_not_ready "$verb" "$runbook_status" || (($(uptime_seconds) >= deadline)); then
+      fail_for_runbook
+    fi
+    if [[ $runbook_error != "$reported" ]]; then
+      reported=$runbook_error
+      print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
+        "Retrying every 10 s for up to $((deadline - $(uptime_seconds))) s."
+    fi
+    output=progress
+    sleep 10
+  done
+}
+
+# is_not_ready VERB STATUS
+is_not_ready() {
+  [[ $2 == 3 || ($1 == verify && $2 == 1) ]]
+}
+
+fail_for_runbook() {
+  if [[ $runbook_status == [1-5] ]]; then
+    problem "$runbook_code" "$runbook_error"
+    fail_step "$runbook_status"
+  fi
+  problem phase-killed 'the phase was killed on the host, by a signal or a reboot'
+  fail_step 1
+}
+
+# run_runbook HOST all|progress VERB PHASE [ARGUMENT...]
+# Runs the host's runbook once, with the options that apply to it, and sets the runbook_* variables.
+run_runbook() {
+  local host=$1 output=$2
+  local -a arguments=("${@:3}")
+  local name
+
+  # A runbook accepts only the names of members.
+  for name in $left_out; do
+    if is_member "$name"; then
+      arguments+=(--without "$name")
+    fi
+  done
+  if [[ $accept_outage == yes ]] && is_member "$host"; then
+    arguments+=(--accept-outage)
+  fi
+
+  wait_for_host "$host"
+  copy_folder "$host"
+  follow_runbook "$host" "$output" "${arguments[@]}"
+}
+
+# follow_runbook HOST all|progress VERB PHASE [ARGUMENT...]
+# Starts the runbook and prints its output. The run does not depend on the connection: if that
+# breaks, this function connects again and continues at the same line of the output.
+# With "progress", the output is printed only if the run gets further than "not ready".
+follow_runbook() {
+  local host=$1 output=$2 verb=$3 phase=$4
+  local next_line=1 held_back=''
+  local run line
+
+  run=$(timestamp | tr -dc 0-9)-$verb-$phase
+  runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
+
+  while true; do
+    while IFS= read -r line; do
+      case $line in
+        '') continue ;;
+        'exit '*)
+          runbook_status=${line#exit }
+          continue
+          ;;
+        '| '*)
+          next_line=$((next_line + 1))
+          line=${line#| }
+          ;;
+      esac
+      parse_runbook_error "$line"
+      held_back+=$line$'\n'
+      # The runbook prints each command that it runs with this prefix.
+      if [[ $output == all || $line == '    # '* ]]; then
+        output=all
+        print_lines_for "$host" "$held_back"
+        held_back=''
+      fi
+    done < <(on_host "$host" follow "$run" "$next_line" "$OPERATOR" \
+      bash runbook.sh "${@:3}" 2>/dev/null)
+
+    if [[ -n $runbook_status ]]; then
+      break
+    fi
+    wait_for_host "$host"
+  done
+
+  runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
+  if ! is_not_ready "$verb" "$runbook_status"; then
+    print_lines_for "$host" "$held_back"
+  fi
+}
+
+# parse_runbook_error LINE
+# Keeps the first error and the first hint of a run.
+parse_runbook_error() {
+  local line=$1
+  # Matches "the disk is full [no-space]".
+  local text_with_code='^(.*) \[([a-z0-9-]+)\]$'
+
+  if [[ $line == 'runbook.sh: hint: '* ]]; then
+    runbook_hint=${runbook_hint:-${line#runbook.sh: hint: }}
+  elif [[ $line == 'runbook.sh: '* && -z $runbook_error ]]; then
+    runbook_error=${line#runbook.sh: }
+    if [[ $runbook_error =~ $text_with_code ]]; then
+      runbook_error=${BASH_REMATCH[1]}
+      runbook_code=${BASH_REMATCH[2]}
+    fi
+  fi
+}
