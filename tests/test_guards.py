@@ -116,3 +116,35 @@ def test_a_configmap_that_cannot_be_read_stops_the_step(tmp_path: Path) -> None:
     code = "ready_api_address() { echo x; }; api_get() { return 1; }; require_configmaps_without 192.168.100.10"
     ran = call(tmp_path, code)
     assert ran.returncode == 3 and "[not-checked]" in ran.stderr
+
+
+LEASES = """{no_pauses}uptime_seconds() {{ echo >>{root}/clock; echo $((10 * $(wc -l <{root}/clock))); }}
+frozen=$(date -u +%FT%T.000000Z)
+node_leases() {{
+  echo "worker1 $(date -u +%FT%T.%NZ)"
+  echo 'down-before 2020-01-01T00:00:00.000000Z'
+  echo "{silent} $frozen"
+}}
+active_members=(master1 master2)
+confirmed=yes
+require_no_node_cut_off"""
+
+
+@pytest.mark.parametrize(("silent", "status"), [("worker2", 3), ("master3", 0)])
+def test_a_node_that_stops_renewing_its_lease_stops_the_step_unless_it_is_left_out(
+    tmp_path: Path, silent: str, status: int
+) -> None:
+    ran = call(tmp_path, LEASES.format(no_pauses=NO_PAUSES, root=tmp_path, silent=silent))
+    assert ran.returncode == status, ran.stderr
+    assert (": worker2 [node-cut-off]" in ran.stderr) == bool(status)
+
+
+def test_a_route_whose_gateway_is_in_the_old_network_is_listed(tmp_path: Path) -> None:
+    code = """ip() {
+  case $* in
+    *show) printf '%s\\n' 'default via 192.168.100.1 dev eth0' '10.0.0.0/8 via 192.168.110.1 dev eth0' ;;
+    *192.168.100.1) echo '192.168.100.1 dev eth0 src 192.168.100.10 uid 0' ;;
+  esac
+}
+routes_that_need_old_address"""
+    assert call(tmp_path, code).stdout == "default via 192.168.100.1 dev eth0\n"

@@ -43,6 +43,19 @@ def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> Non
         assert OWN_ROUTE in one.must(["ip", "route", "show", "192.168.100.11"])
 
 
+def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        rig.apply("master1", "move")
+        rig.hand_leadership_to("master2")
+        for name in ("master2", "master3"):
+            rig[name].must(["iptables", "-A", "INPUT", "-s", "192.168.110.10", "-j", "DROP"])
+            rig[name].run(["ss", "-Kt", "dst", "192.168.110.10"])
+        rig["master1"].run(["ss", "-Kt", "src", "192.168.110.10", "sport", "=", ":2380"])
+        rig.undo("master1", "move")
+        assert {name: member[1:] for name, member in rig.members("master2").items()} == rig.urls("old")
+
+
 def test_the_next_member_takes_over_what_a_lost_first_member_would_do(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.hand_leadership_to("master2")

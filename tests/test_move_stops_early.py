@@ -32,7 +32,7 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
         one, three = rig["master1"], rig["master3"]
         rig.add_old("master1")
         three.must(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
-        assert "[new-source-rejected]" in rig.undo("master1", "move", expect=3).text
+        assert "[member-unreachable]" in rig.undo("master1", "move", expect=3).text
         assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.12"])
         rig.remove_old("master1")
         rig.verify("master1", "release")

@@ -1,456 +1,1650 @@
 #!/usr/bin/env bash
-# run.sh -- carries out the order of RUNBOOK.md over ssh: etcd cluster three-masters gets its new addresses
+# run.sh -- runs the steps of RUNBOOK.md over ssh, one at a time
 #
-# Usage:  bash run.sh            the order, and which lines are done. Changes nothing
-#         bash run.sh apply      from the first line that is not done, with a question before each
-#             --yes              no questions
-#             --from N --to N    these lines. A line that is done changes nothing when it is carried out again
-#             --only HOST        lines of this host
-#             --without NAME     this host is lost for good: its lines are left out
-#             --wait SECONDS     how long to try a line that is not ready (600), and to wait for an address (3600)
-#             --accept-outage    nobody can write meanwhile
-#         bash run.sh status     what each host says of the cluster and of itself
-#         bash run.sh collect    copies journals and outputs of the hosts to evidence/
-# Exit:   0 done. 1 a command failed. 2 usage. 3 not ready, or you stopped it. 4 not what was reviewed. 5 changed, and a check failed.
-#         255 a host was not reached.
-#         ETCD_RENUMBER_SSH='WORDS' is called as WORDS ADDRESS COMMAND instead of ssh.
-# CHG-1042, digest 8988b7a07a3d. Do not edit: change the mapping and render again.
+# Usage:  bash run.sh            list the steps and show which are done; changes nothing
+#         bash run.sh apply      run the steps, from the first one that is not done
+#         bash run.sh status     print each host's view of the cluster
+#         bash run.sh collect    copy the journals and outputs of the hosts to evidence/
+#
+# Options:
+#   --yes                   do not ask before each step
+#   --from N, --to N        run only these steps; repeating a completed step changes nothing
+#   --only HOST             run only the steps of this host
+#   --without NAME          leave out a host that is permanently lost (repeatable)
+#   --confirm N|PHASE       confirm a manual step that the host cannot check (repeatable)
+#   --wait SECONDS          how long to retry a step that is not ready (default 600), and to wait
+#                           for an address change or a manual step (default 3600)
+#   --accept-outage         stop an etcd even if --without leaves no majority meanwhile
+#   --snapshot HOST:/FILE   restore this snapshot file; only for the method "restore"
+#
+# If ETCD_RENUMBER_SSH='WORDS' is set, "WORDS ADDRESS COMMAND" is run instead of ssh.
+#
+# Exit status:
+#   0    Success.
+#   1    A command failed.
+#   2    Usage error, or no root access on a host.
+#   3    A step is not ready or not confirmed, or you stopped before it.
+#   4    A file, a signature or a host is not as reviewed.
+#   5    Changes were made, then a check failed.
+#   255  A host could not be reached.
 set -o errexit -o nounset -o pipefail
 umask 022
-unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES limit
+unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
-# --- values: everything that differs between changes ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8988b7a07a3d
-readonly LAST_CHANGE=move ADDRESS_COMMAND=''
-# name, folder, sha256 of its SHA256SUMS, manifest of etcd, how the sha256 of that begins, before and after, old and new
-# address, and where ssh finds the host
+# --- values: everything that differs between changes; to change them, render again ---
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=9f14564a2a00
+readonly ADDRESS_COMMAND=''
+# The phase whose verify must pass before an old address is removed.
+readonly VERIFY_BEFORE_REMOVE=move
+# NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
+# The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 9bfe6afda4154bd79782d2aef31d344088b6cad7218ef01e42e22654379106ae /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 839907fe7b6851faf3693e8692b902a72da5e62925c40986b43b50953e62f22f /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 452266dee304cb46d01577807c8610d27fd372a000b63200ec3a300283d72252 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 d80cbe73d7d6336280c769b87242a5644b5fe09cb27a1b487af08acda427d5c1 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 878d063d3732e1afd6ac41892edf57895b49303daa178d269c6ea9ada86617a8 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 88e9b27a08fc5b40910b49fcd50b81a10769c43eb1c139d1f1f03ccdd0b7a33b /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
-readonly -a ORDER=(
-  '1 master1 bash runbook.sh apply preflight'
-  '2 master2 bash runbook.sh apply preflight'
-  '3 master3 bash runbook.sh apply preflight'
-  '4 master1 bash runbook.sh apply prepare'
-  '5 master2 bash runbook.sh apply prepare'
-  '6 master3 bash runbook.sh apply prepare'
-  '7 master1 add 192.168.110.10'
-  '8 master2 add 192.168.110.11'
-  '9 master3 add 192.168.110.12'
-  '10 master1 bash runbook.sh apply check-balancers'
-  '11 master1 bash runbook.sh apply move'
-  '12 master1 bash runbook.sh apply check-references'
-  '13 master1 remove 192.168.100.10'
-  '14 master1 bash runbook.sh apply release'
-  '15 master1 bash runbook.sh apply check-network'
-  '16 master2 bash runbook.sh apply move'
-  '17 master2 bash runbook.sh apply check-references'
-  '18 master2 remove 192.168.100.11'
-  '19 master2 bash runbook.sh apply release'
-  '20 master2 bash runbook.sh apply check-network'
-  '21 master3 bash runbook.sh apply move'
-  '22 master3 bash runbook.sh apply check-references'
-  '23 master3 remove 192.168.100.12'
-  '24 master3 bash runbook.sh apply release'
-  '25 master3 bash runbook.sh apply check-network'
-  '26 master1 bash runbook.sh apply finish'
-  '27 master2 bash runbook.sh apply finish'
-  '28 master3 bash runbook.sh apply finish'
+# NUMBER HOST phase|manual|address NAME [INSTRUCTION]
+readonly -a STEPS=(
+  '1 master1 phase preflight'
+  '2 master2 phase preflight'
+  '3 master3 phase preflight'
+  '4 master1 phase prepare'
+  '5 master2 phase prepare'
+  '6 master3 phase prepare'
+  '7 master1 address add add 192.168.110.10'
+  '8 master2 address add add 192.168.110.11'
+  '9 master3 address add add 192.168.110.12'
+  '10 master1 manual check-balancers Add all new addresses to the API'"'"'s load balancers and DNS names, beside the old ones.'
+  '11 master1 phase move'
+  '12 master1 manual check-references Replace 192.168.100.10 with 192.168.110.10 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '13 master1 address remove remove 192.168.100.10'
+  '14 master1 phase release'
+  '15 master1 manual check-network Restart the network plugin'"'"'s pod on master1 at once. Until then, other nodes cannot reach its pods.'
+  '16 master2 phase move'
+  '17 master2 manual check-references Replace 192.168.100.11 with 192.168.110.11 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '18 master2 address remove remove 192.168.100.11'
+  '19 master2 phase release'
+  '20 master2 manual check-network Restart the network plugin'"'"'s pod on master2 at once. Until then, other nodes cannot reach its pods.'
+  '21 master3 phase move'
+  '22 master3 manual check-references Replace 192.168.100.12 with 192.168.110.12 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '23 master3 address remove remove 192.168.100.12'
+  '24 master3 phase release'
+  '25 master3 manual check-network Restart the network plugin'"'"'s pod on master3 at once. Until then, other nodes cannot reach its pods.'
+  '26 master1 phase finish'
+  '27 master2 phase finish'
+  '28 master3 phase finish'
+)
+# The steps that run once per cluster.
+readonly FIRST_MEMBER_STEPS=10
+readonly -a MANUAL_PHASES=(
+  check-balancers
+  check-cleanup
+  check-network
+  check-nodes
+  check-references
 )
 # --- end values ---
 
 HERE=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
-WHO=$(printf '%s@%s' "${SUDO_USER:-$(id -un)}" "$(uname -n)" | tr -c 'A-Za-z0-9@._-' _)
-readonly HERE WHO EVIDENCE=$HERE/evidence/$DIGEST STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST
+OPERATOR=$(printf '%s@%s' "${SUDO_USER:-$(id -un)}" "$(uname -n)" | tr -c 'A-Za-z0-9@._-' _)
+readonly HERE OPERATOR
+readonly EVIDENCE=$HERE/evidence/$DIGEST
+# The directory in which this change keeps its files on every host.
+readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST
 
-# ============================================================ the order
-yes=no accept='' only='' without=' ' options=() from='' to=999999 ready_limit=600 address_limit=3600
-number='' name='' what='' did=''        # the line that is carried out; its phase, or what happens to an address
-first='' missing='' missing_exit=''     # the first line that is not done; hosts that were not reached, and the exit code for that
-declare -A phases_of=() addresses_of=() # by host, as it says itself: the phases that are done; whether it has its new and its old address
+# ------------------------------------------------------------------------------------ command line
+
+# The options. Lists of words have a space before and after each word.
+assume_yes=no
+accept_outage=no
+from_step=''
+to_step=999999
+only_host=''
+left_out=' '
+confirmed=' '
+own_snapshot=''
+retry_seconds=600
+operator_seconds=3600
+
+# All options except --from, for the command that continues after a failure.
+repeated_options=''
 
 main() {
   local verb=''
-  [[ ${1--} == @(-*|help) ]] || { verb=$1 && shift; }
-  while [[ $# -gt 0 ]]; do
+
+  if [[ $# -gt 0 && $1 != -* && $1 != help ]]; then
+    verb=$1
+    shift
+  fi
+  load_hosts
+  load_steps
+  parse_options "$@"
+  reassign_first_member_steps
+
+  # Answers are read from file descriptor 3, because ssh would consume standard input.
+  exec 3<&0 </dev/null
+
+  case $verb in
+    '') list_steps ;;
+    apply) apply ;;
+    status) for_each_host show_status || fail_for_hosts ;;
+    collect) for_each_host collect_evidence || fail_for_hosts ;;
+    *) usage_error "unknown verb: $verb" ;;
+  esac
+}
+
+parse_options() {
+  while (($# > 0)); do
     case $1 in
-      --from | --to | --wait) [[ ${2-} =~ ^[1-9][0-9]{0,5}$ ]] || stop 2 "$1 '${2-}': not a number from 1 on" 'bash run.sh shows the lines' ;;
-      --only | --without) take_host "${2-}" || stop 2 "$1 '${2-}': no such host" "hosts: ${HOSTS[*]%% *}" ;;
-    esac
-    case $1 in
-      -h | --help | help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" ;;
-      --yes) yes=yes ;;
-      --accept-outage) accept=$1 ;;
-      --from) from=$2 && shift ;;
-      --to) to=$2 && shift ;;
-      --wait) ready_limit=$2 address_limit=$2 && shift ;;
-      --only) only=$2 && shift ;;
-      --without)
-        [[ $folder == workers ]] || options+=("$1" "$2") # no runbook waits for a worker
-        without+="$2 " && shift
+      -h | --help | help)
+        sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
+        exit 0
         ;;
-      *) stop 2 "unknown option '$1'" 'bash run.sh --help' ;;
+      --yes)
+        assume_yes=yes
+        repeated_options+=" $1"
+        ;;
+      --accept-outage)
+        accept_outage=yes
+        repeated_options+=" $1"
+        ;;
+      --from | --to | --wait | --only | --without | --confirm | --snapshot)
+        set_option "$1" "${2-}"
+        shift
+        ;;
+      *) usage_error "unknown option: $1" ;;
     esac
     shift
   done
-  exec 3<&0 </dev/null # answers are read from 3: ssh would take them
-  case $verb in
-    '')
-      on_each_host note_state || true
-      show_order
-      ;;
-    apply) apply ;;
-    status | collect) on_each_host "$verb" || stop 255 "not reached: $missing" 'see above; then rerun the same command' ;;
-    *) stop 2 "unknown verb '$verb'" 'bash run.sh --help' ;;
+}
+
+# set_option OPTION VALUE
+set_option() {
+  local option=$1 value=$2
+
+  case $option in
+    --from | --to | --wait) require_number "$option" "$value" ;;
+    --only | --without) require_host_name "$option" "$value" ;;
+    --confirm) require_manual_step "$value" ;;
+    --snapshot) require_snapshot_location "$value" ;;
   esac
+
+  case $option in
+    --from) from_step=$value ;;
+    --to) to_step=$value ;;
+    --wait)
+      retry_seconds=$value
+      operator_seconds=$value
+      ;;
+    --only) only_host=$value ;;
+    --without) left_out+="$value " ;;
+    --confirm) confirmed+="$value " ;;
+    --snapshot) own_snapshot=$value ;;
+  esac
+
+  if [[ $option != --from ]]; then
+    repeated_options+=" $option $(printf '%q' "$value")"
+  fi
+}
+
+# require_number OPTION VALUE
+require_number() {
+  # Matches 1 to 999999.
+  local positive_number='^[1-9][0-9]{0,5}$'
+
+  if [[ ! $2 =~ $positive_number ]]; then
+    usage_error "$1 needs a number from 1 to 999999, not '$2'"
+  fi
+}
+
+# require_host_name OPTION VALUE
+require_host_name() {
+  if ! contains_word "$2" "${HOST_NAMES[@]}"; then
+    problem unknown-host "$1: this change has no host '$2'"
+    hint "The hosts are: ${HOST_NAMES[*]}"
+    fail 2
+  fi
+}
+
+# Accepts every manual phase of this release, so that many clusters can share the same options.
+require_manual_step() {
+  local value=$1
+  local step
+
+  if contains_word "$value" "${MANUAL_PHASES[@]}"; then
+    return 0
+  fi
+  for step in "${!STEP_KIND[@]}"; do
+    if [[ $step == "$value" && ${STEP_KIND[step]} == manual ]]; then
+      return 0
+    fi
+  done
+  problem not-a-manual-step "--confirm: '$value' is not a manual step"
+  hint "Give the number of a manual step, or one of these names: ${MANUAL_PHASES[*]}"
+  fail 2
+}
+
+require_snapshot_location() {
+  local value=$1
+
+  if ! contains_word restore "${STEP_NAME[@]}"; then
+    usage_error '--snapshot is valid only for the method "restore"'
+  fi
+  if [[ $value != *:/* ]]; then
+    usage_error "--snapshot needs HOST:/FILE, not '$value'"
+  fi
+  require_host_name --snapshot "${value%%:*}"
+}
+
+usage_error() {
+  problem usage "$@"
+  hint 'Run: bash run.sh --help'
+  fail 2
+}
+
+# contains_word WORD [LIST...]
+contains_word() {
+  local wanted=$1
+  local word
+
+  for word in "${@:2}"; do
+    if [[ $word == "$wanted" ]]; then
+      return 0
+    fi
+  done
+  return 1
+}
+
+# ---------------------------------------------------------------------------------------- the plan
+
+# The columns of STEPS, by step number.
+STEP_HOST=() STEP_KIND=() STEP_NAME=() STEP_INSTRUCTION=()
+
+# The numbers of the selected steps that are not done.
+open_steps=' '
+
+# The step that is running.
+current_step=''
+
+load_steps() {
+  local row step host kind name instruction
+
+  for row in "${STEPS[@]}"; do
+    read -r step host kind name instruction <<<"$row"
+    STEP_HOST[step]=$host
+    STEP_KIND[step]=$kind
+    STEP_NAME[step]=$name
+    STEP_INSTRUCTION[step]=$instruction
+  done
+}
+
+# A step that runs once per cluster goes to the first member that --without has not left out.
+reassign_first_member_steps() {
+  local host step
+
+  for host in "${HOST_NAMES[@]}"; do
+    if is_member "$host" && ! is_left_out "$host"; then
+      for step in $FIRST_MEMBER_STEPS; do
+        STEP_HOST[step]=$host
+      done
+      return 0
+    fi
+  done
+}
+
+# Prints the numbers of the steps whose hosts are selected.
+selected_steps() {
+  local step
+
+  for step in "${!STEP_HOST[@]}"; do
+    if is_selected "${STEP_HOST[step]}"; then
+      printf '%s\n' "$step"
+    fi
+  done
+}
+
+describe_step() {
+  local step=$1
+
+  case ${STEP_KIND[step]} in
+    phase) echo "bash runbook.sh apply ${STEP_NAME[step]}" ;;
+    manual) echo "manual step ${STEP_NAME[step]}" ;;
+    address) echo "${STEP_INSTRUCTION[step]}" ;;
+  esac
+}
+
+# Sets open_steps from what the hosts have reported. Steps that were run by hand count too.
+find_open_steps() {
+  local step host name completed
+  local -A remaining=()
+
+  open_steps=' '
+  for step in $(selected_steps); do
+    host=${STEP_HOST[step]}
+    name=${STEP_NAME[step]}
+    completed=${remaining[$host]-${completed_on[$host]-}}
+    if [[ $completed == *" $name "* ]]; then
+      # A phase can appear twice, so only what was completed after it counts for later steps.
+      remaining[$host]=" ${completed#*" $name "}"
+    elif ! address_step_is_done "$host" "$name"; then
+      open_steps+="$step "
+    fi
+  done
+}
+
+list_steps() {
+  local step next state
+
+  for_each_host show_target || true
+  find_open_steps
+  read -r next _ <<<"$open_steps"
+
+  for step in $(selected_steps); do
+    if [[ $step == "$next" ]]; then
+      state='open  <- next'
+    elif [[ $open_steps == *" $step "* ]]; then
+      state='open'
+    else
+      state='done'
+    fi
+    printf '%4s  %-12s  %-42s  %s\n' \
+      "$step" "${STEP_HOST[step]}" "$(describe_step "$step")" "$state"
+  done
+
+  if [[ -n $next ]]; then
+    printf '\nTo continue, run: bash run.sh apply%s\n' "$repeated_options"
+  else
+    printf '\nAll steps are done.\n'
+  fi
 }
 
 apply() {
-  local entry answer=''
-  check_folder
-  check_signatures
-  on_each_host note_state || stop "$missing_exit" "not reached: $missing" 'see above; then rerun the same command. A host that is lost for good: --without NAME'
-  show_order >/dev/null
-  from=${from:-${first:-999999}}
-  trap 'on_each_host collect || true' EXIT
-  trap 'interrupt 130' INT
-  trap 'interrupt 143' TERM HUP
-  for entry in "${ORDER[@]}"; do
-    read -r number name what <<<"$entry"
-    { is_chosen "$name" && ((number >= from && number <= to)); } || continue
-    printf '\n== line %s of %s, %s: %s\n' "$number" "${#ORDER[@]}" "$name" "$what"
-    did=${what%% *}
-    [[ $did != bash ]] || did=${what##* }
-    if [[ $yes == no ]]; then
-      read -r -u 3 -p '   y: carry it out; anything else stops here > ' answer || true
-      [[ $answer == y ]] || stop 3 "stopped before line $number" "to go on: bash run.sh apply --from $number"
+  local first=$from_step
+  local step
+
+  require_reviewed_folder
+  require_signatures
+  for_each_host show_target || fail_for_hosts
+  find_open_steps
+  if [[ -z $first ]]; then
+    read -r first _ <<<"$open_steps 999999"
+  fi
+
+  trap 'for_each_host collect_evidence || true' EXIT
+  trap 'on_signal 130' INT
+  trap 'on_signal 143' TERM HUP
+
+  for step in $(selected_steps); do
+    if ((step < first || step > to_step)); then
+      continue
     fi
-    log begin 0
-    take_host "$name"
-    if [[ $what == bash* ]]; then carry_out; else change_address; fi
-    log end 0
+    if [[ -z $current_step ]]; then
+      require_manual_steps_before "$step"
+    fi
+    run_step "$step"
   done
-  printf '\nall of these lines are done\n'
+  printf '\nAll selected steps are done.\n'
 }
 
-show_order() { # and set first
-  local entry mark
-  for entry in "${ORDER[@]}"; do
-    read -r number name what <<<"$entry"
-    is_chosen "$name" || continue
-    if is_done; then mark='done'; elif [[ -n $first ]]; then mark=open; else mark='open  <- next' first=$number; fi
-    printf '%4s  %-12s  %-42s  %s\n' "$number" "$name" "$what" "$mark"
-  done
-  if [[ -n $first ]]; then printf '\nto go on: bash run.sh apply. It asks before each line\n'; else printf '\nevery line is done\n'; fi
-}
-is_done() {
-  local phase=${what##* }
-  case $what in
-    add*) [[ ${addresses_of[$name]-} == 'yes '* ]] ;;
-    re*) [[ ${addresses_of[$name]-} == 'yes no' ]] ;;
-    *) [[ ${phases_of[$name]-} == *" $phase "* ]] && phases_of[$name]=" ${phases_of[$name]#*" $phase "}" ;; # a phase may stand in the order twice
+run_step() {
+  local step=$1
+
+  current_step=$step
+  printf '\n== Step %s of %s, %s: %s\n' \
+    "$step" "${#STEPS[@]}" "${STEP_HOST[step]}" "$(describe_step "$step")"
+  if [[ $assume_yes == no ]]; then
+    require_yes "$step" 'Run this step?'
+  fi
+
+  record_event begin "$step" 0
+  case ${STEP_KIND[step]} in
+    phase) run_phase "${STEP_HOST[step]}" "${STEP_NAME[step]}" ;;
+    manual) run_manual_step "$step" ;;
+    address) change_address "$step" ;;
   esac
-}
-note_state() {
-  phases_of[$host]=" $phases " addresses_of[$host]="$has_new $has_old"
-  say "answers on $at"
+  record_event end "$step" 0
 }
 
-is_chosen() { [[ (-z $only || $1 == "$only") && $without != *" $1 "* ]]; }
-on_each_host() { # FUNCTION: false where a host was not reached, or the function failed
-  local row
-  missing='' missing_exit=255
-  for row in "${HOSTS[@]}"; do
-    take_host "${row%% *}"
-    is_chosen "$host" || continue
-    if reach && "$1"; then continue; fi
-    say "$why"
-    missing+="$host "
-    [[ $reach_exit == 255 ]] || missing_exit=$reach_exit
-  done
-  [[ -z $missing ]]
+# require_yes STEP QUESTION
+require_yes() {
+  local step=$1 question=$2
+
+  if ! operator_agrees "$question"; then
+    problem stopped "stopped before step $step"
+    hint "To continue, run: $(resume_command "$step")"
+    fail 3
+  fi
 }
 
-# ============================================================ one line of it
-carry_out() { # as it stands in the order, in this host's folder there. Exit 3 has changed nothing that runs: it is tried again
-  local until=$((SECONDS + ready_limit)) last='' words=() extra=()
-  [[ -z $(declare -F "before_$did") ]] || "before_$did" # of restore
-  read -ra words <<<"${1-$what}"
-  words+=(${extra[@]+"${extra[@]}"} ${options[@]+"${options[@]}"})
-  [[ -z $accept || $manifest == - ]] || words+=("$accept") # only a member's host has an etcd that quorum may need
-  is_retry=no
-  while :; do
-    wait_for_host
-    copy_folder
-    follow "${words[@]}"
-    case "$ended ${words[2]}" in
-      '0 '*) return 0 ;;
-      '3 '* | '1 verify') ((SECONDS < until)) || fail "$ended" "$problem" ;;
-      [1-5]' '*) fail "$ended" "$problem" ;;
-      *) fail 1 'it was killed on the host: by a signal, or a reboot' ;;
-    esac
-    [[ $problem == "$last" ]] || say "not ready: $problem. It is tried again every 10 s, for $((until - SECONDS)) s"
-    last=$problem is_retry=yes
+operator_agrees() {
+  local answer=''
+
+  read -r -u 3 -p "   $1 Type y; anything else stops run.sh: " answer || true
+  [[ $answer == y ]]
+}
+
+resume_command() {
+  printf 'bash run.sh apply --from %s%s\n' "$1" "$repeated_options"
+}
+
+# fail_step STATUS [HINT...]
+# Records the end of the current step, prints the latest problem and exits.
+fail_step() {
+  local status=$1 advice=${*:2}
+  local host=${STEP_HOST[current_step]}
+
+  record_event end "$current_step" "$status"
+  problem "$problem_code" "step $current_step, $host: $problem_text"
+  if [[ -n $advice ]]; then
+    hint "$advice"
+  else
+    hint "Fix the cause, then run: $(resume_command "$current_step")." \
+      "To roll back, see RUNBOOK.md, and run its commands on $host in $STATE/folder"
+  fi
+  fail "$status"
+}
+
+on_signal() {
+  local status=$1
+
+  trap - EXIT
+  problem interrupted "interrupted at step ${current_step:-1}." \
+    'A phase that has started continues on its host'
+  hint "To wait for it and continue, run: $(resume_command "${current_step:-1}")"
+  fail "$status"
+}
+
+# ------------------------------------------------------------------------------------------ phases
+
+# The result of the latest run of a runbook. The status is a number, or "killed".
+runbook_status='' runbook_code='' runbook_error='' runbook_hint=''
+
+# run_phase HOST PHASE
+run_phase() {
+  local host=$1 phase=$2
+
+  if [[ $phase == restore ]]; then
+    deliver_snapshot "$host"
+    run_until_ready "$host" apply restore "${restore_arguments[@]}"
+  else
+    run_until_ready "$host" apply "$phase"
+  fi
+}
+
+# run_until_ready HOST VERB PHASE [ARGUMENT...]
+# Retries after exit status 3 and after a failed verify, because neither has changed anything.
+run_until_ready() {
+  local host=$1 verb=$2
+  local deadline=$(($(uptime_seconds) + retry_seconds))
+  local output=all reported=''
+
+  while true; do
+    run_runbook "$host" "$output" "${@:2}"
+    if [[ $runbook_status == 0 ]]; then
+      return 0
+    fi
+    if ! is_not_ready "$verb" "$runbook_status" || (($(uptime_seconds) >= deadline)); then
+      fail_for_runbook
+    fi
+    if [[ $runbook_error != "$reported" ]]; then
+      reported=$runbook_error
+      print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
+        "Retrying every 10 s for up to $((deadline - $(uptime_seconds))) s."
+    fi
+    output=progress
     sleep 10
   done
 }
 
-follow() { # WORDS...: starts them on the host, and shows what they say. They do not need this connection: when it ends, there is another
-  local run line seen=1
-  run=$(there_now | tr -dc 0-9)-$3-$4
-  ended='' problem=''
-  while [[ -z $ended ]]; do
+# is_not_ready VERB STATUS
+is_not_ready() {
+  [[ $2 == 3 || ($1 == verify && $2 == 1) ]]
+}
+
+fail_for_runbook() {
+  if [[ $runbook_status == [1-5] ]]; then
+    problem "$runbook_code" "$runbook_error"
+    fail_step "$runbook_status"
+  fi
+  problem phase-killed 'the phase was killed on the host, by a signal or a reboot'
+  fail_step 1
+}
+
+# run_runbook HOST all|progress VERB PHASE [ARGUMENT...]
+# Runs the host's runbook once, with the options that apply to it, and sets the runbook_* variables.
+run_runbook() {
+  local host=$1 output=$2
+  local -a arguments=("${@:3}")
+  local name
+
+  # A runbook accepts only the names of members.
+  for name in $left_out; do
+    if is_member "$name"; then
+      arguments+=(--without "$name")
+    fi
+  done
+  if [[ $accept_outage == yes ]] && is_member "$host"; then
+    arguments+=(--accept-outage)
+  fi
+
+  wait_for_host "$host"
+  copy_folder "$host"
+  follow_runbook "$host" "$output" "${arguments[@]}"
+}
+
+# follow_runbook HOST all|progress VERB PHASE [ARGUMENT...]
+# Starts the runbook and prints its output. The run does not depend on the connection: if that
+# breaks, this function connects again and continues at the same line of the output.
+# With "progress", the output is printed only if the run gets further than "not ready".
+follow_runbook() {
+  local host=$1 output=$2 verb=$3 phase=$4
+  local next_line=1 held_back=''
+  local run line
+
+  run=$(timestamp | tr -dc 0-9)-$verb-$phase
+  runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
+
+  while true; do
     while IFS= read -r line; do
       case $line in
         '') continue ;;
-        'exit '*) ended=${line#exit } && continue ;;
-        '| '*) seen=$((seen + 1)) && line=${line#| } ;;
+        'exit '*)
+          runbook_status=${line#exit }
+          continue
+          ;;
+        '| '*)
+          next_line=$((next_line + 1))
+          line=${line#| }
+          ;;
       esac
-      [[ $line != 'runbook.sh: '* || -n $problem ]] || problem=${line#runbook.sh: }
-      [[ $line != '    # '* ]] || is_retry=no # a command is carried out: this time it is ready
-      [[ $is_retry == yes ]] || say "$line"
-    done < <(on follow "$run" "$seen" "$WHO" "$@" 2>/dev/null)
-    [[ -n $ended ]] || wait_for_host
+      parse_runbook_error "$line"
+      held_back+=$line$'\n'
+      # The runbook prints each command that it runs with this prefix.
+      if [[ $output == all || $line == '    # '* ]]; then
+        output=all
+        print_lines_for "$host" "$held_back"
+        held_back=''
+      fi
+    done < <(on_host "$host" follow "$run" "$next_line" "$OPERATOR" \
+      bash runbook.sh "${@:3}" 2>/dev/null)
+
+    if [[ -n $runbook_status ]]; then
+      break
+    fi
+    wait_for_host "$host"
   done
+
+  runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
+  if ! is_not_ready "$verb" "$runbook_status"; then
+    print_lines_for "$host" "$held_back"
+  fi
 }
 
-change_address() { # by address_command, else by a person. It is done when the host answers on its new address
-  local until=$((SECONDS + address_limit)) command=()
-  if ! has_changed; then
-    [[ $did != remove ]] || carry_out "bash runbook.sh verify $LAST_CHANGE" # nothing needs the old address any more
-    if [[ $did == replace ]] && take_host "$name" && reach && [[ " $phases " != *' '@(leave|quiesce)' '* ]]; then
-      stop 3 "line $number, $host: its etcd was not stopped for it" 'bash run.sh apply, without --from, goes on at the first open line'
-    fi
-    read -ra command <<<"$ADDRESS_COMMAND"
-    if [[ -n $ADDRESS_COMMAND ]]; then
-      command+=("$host" "$did" "$old" "$new")
-      say "# ${command[*]}"
-      "${command[@]}" || fail 1 "exit $? from ${command[*]}"
-    else
-      say "NOW: $what, in the network configuration of the host, too. Waiting for it, at most $address_limit s"
+# parse_runbook_error LINE
+# Keeps the first error and the first hint of a run.
+parse_runbook_error() {
+  local line=$1
+  # Matches "the disk is full [no-space]".
+  local text_with_code='^(.*) \[([a-z0-9-]+)\]$'
+
+  if [[ $line == 'runbook.sh: hint: '* ]]; then
+    runbook_hint=${runbook_hint:-${line#runbook.sh: hint: }}
+  elif [[ $line == 'runbook.sh: '* && -z $runbook_error ]]; then
+    runbook_error=${line#runbook.sh: }
+    if [[ $runbook_error =~ $text_with_code ]]; then
+      runbook_error=${BASH_REMATCH[1]}
+      runbook_code=${BASH_REMATCH[2]}
     fi
   fi
-  until has_changed; do
-    ((SECONDS < until)) || fail 3 "not so after $address_limit s: $what. ${why:-The host does not report it}"
+}
+
+# ------------------------------------------------------------------------------------ manual steps
+
+# The operator does the work. The phase only checks it, and is repeated until the check passes.
+run_manual_step() {
+  local step=$1
+  local host=${STEP_HOST[step]} phase=${STEP_NAME[step]}
+  local deadline=$(($(uptime_seconds) + operator_seconds))
+  local output=all reported=''
+  local -a confirmation=()
+
+  while true; do
+    run_runbook "$host" "$output" apply "$phase" ${confirmation[@]+"${confirmation[@]}"}
+    output=progress
+    case $runbook_status in
+      0) return 0 ;;
+      3) ;;
+      *) fail_for_runbook ;;
+    esac
+
+    # A confirmation replaces only a check that is impossible, never a check that has failed.
+    if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
+      require_confirmation "$step"
+      record_event confirmed "$step" 0
+      confirmation=(--confirm)
+      continue
+    fi
+
+    if [[ $runbook_error != "$reported" ]]; then
+      reported=$runbook_error
+      print_manual_step "$step"
+      print_for "$host" "Checking every few seconds for up to $operator_seconds s."
+    fi
+    if (($(uptime_seconds) >= deadline)); then
+      problem manual-step-not-done "timed out after $operator_seconds s waiting for the manual" \
+        "step $phase: $runbook_error [$runbook_code]"
+      fail_step 3
+    fi
+    sleep 3
+  done
+}
+
+print_manual_step() {
+  local step=$1
+  local host=${STEP_HOST[step]}
+
+  print_for "$host" "NOW: manual step $step, ${STEP_NAME[step]}: ${STEP_INSTRUCTION[step]}"
+  print_for "$host" "     Found: $runbook_error"
+  if [[ -n $runbook_hint ]]; then
+    print_for "$host" "     Hint: $runbook_hint"
+  fi
+}
+
+is_confirmed() {
+  local step=$1
+
+  [[ $confirmed == *" $step "* || $confirmed == *" ${STEP_NAME[step]} "* ]]
+}
+
+require_confirmation() {
+  local step=$1
+
+  if is_confirmed "$step"; then
+    return 0
+  fi
+  print_manual_step "$step"
+  if [[ $assume_yes == no ]] && operator_agrees 'The host cannot check this. Is it done?'; then
+    return 0
+  fi
+  problem confirmation-required "the manual step ${STEP_NAME[step]} needs your confirmation:" \
+    "$runbook_error"
+  fail_step 3 "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$step")" \
+    "--confirm $step"
+}
+
+# require_manual_steps_before STEP
+# --from may pass over an open manual step only if --confirm names it. The evidence records that.
+require_manual_steps_before() {
+  local first=$1
+  local step
+  local -a skipped=()
+
+  for step in $open_steps; do
+    if ((step >= first)) || [[ ${STEP_KIND[step]} != manual ]]; then
+      continue
+    fi
+    if ! is_confirmed "$step"; then
+      problem manual-step-skipped "--from $from_step would skip the manual step $step," \
+        "${STEP_NAME[step]} on ${STEP_HOST[step]}, which has not been checked"
+      hint "Run: $(resume_command "$step"). To skip its check instead, add: --confirm $step"
+      fail 3
+    fi
+    skipped+=("$step")
+  done
+
+  for step in ${skipped[@]+"${skipped[@]}"}; do
+    print_for "${STEP_HOST[step]}" "WARNING: the manual step $step, ${STEP_NAME[step]}," \
+      'is confirmed but not checked. [step-skipped]'
+    record_event passed "$step" 0
+  done
+}
+
+# --------------------------------------------------------------------------------- address changes
+
+# The mapping's address_command changes the address, or else the operator does.
+change_address() {
+  local step=$1
+  local host=${STEP_HOST[step]} action=${STEP_NAME[step]} instruction=${STEP_INSTRUCTION[step]}
+  local deadline
+
+  if ! address_has_changed "$host" "$action"; then
+    case $action in
+      remove) require_old_address_unused "$host" ;;
+      replace) require_etcd_stopped "$host" ;;
+    esac
+    if [[ -n $ADDRESS_COMMAND ]]; then
+      run_address_command "$host" "$action"
+    else
+      print_for "$host" "NOW: $instruction, also in the host's network configuration." \
+        "Waiting for up to $operator_seconds s."
+    fi
+  fi
+
+  deadline=$(($(uptime_seconds) + operator_seconds))
+  until address_has_changed "$host" "$action"; do
+    if (($(uptime_seconds) >= deadline)); then
+      problem address-not-changed "timed out after $operator_seconds s waiting for this change:" \
+        "$instruction${connection_error:+. $connection_error}"
+      fail_step 3
+    fi
     sleep 2
   done
-  say "done: $what"
-}
-has_changed() {
-  local word
-  for word in $known; do [[ ${word##*@} != "$new" ]] || addresses=$word; done # only there, where ssh may use it
-  reach && [[ $has_new == yes && ($did == add || $has_old == no) ]]
+  print_for "$host" "Done: $instruction"
 }
 
-# ============================================================ say it, and stop
-readonly OBEYED=$'[^[:print:]\t]' # by a terminal: what hosts say could clear the screen
-clean() { printf '%s' "${1//$OBEYED/?}"; }
-say() { printf '%-12s | %s\n' "$host" "$(clean "$1")"; }
-stop() { # EXIT WHAT HINT
-  printf '\nrun.sh: %s\nrun.sh: hint: %s\n' "$(clean "$2")" "$(clean "$3")" >&2
-  exit "$1"
-}
-fail() { # EXIT WHY
-  log end "$1"
-  stop "$1" "line $number, $host: $2" "repair the cause, then: bash run.sh apply --from $number. RUNBOOK.md says how to go back; its commands run on $host, in $STATE/folder"
-}
-interrupt() {
-  trap - EXIT
-  stop "$1" "interrupted at line $number. What was started on a host goes on there" "bash run.sh apply --from $number waits for its end"
+# address_has_changed HOST ACTION
+address_has_changed() {
+  local host=$1 action=$2
+
+  connect "$host" "$(targets_after_change "$host")" && address_step_is_done "$host" "$action"
 }
 
-# ============================================================ this folder: as it was reviewed, as it was signed, and what is kept in it
-check_folder() {
-  local said
-  said=$(cd "$HERE" && sha256sum --quiet --check SHA256SUMS 2>&1) && [[ $(sha256sum <"$HERE/change.json") == "$DIGEST"* ]] ||
-    stop 4 "this folder is not as it was rendered: ${said:-change.json belongs to another plan}" 'use the folder that was reviewed'
+# address_step_is_done HOST ACTION
+address_step_is_done() {
+  local host=$1 action=$2
+
+  case $action in
+    add) [[ ${has_new_address[$host]-} == yes ]] ;;
+    remove | replace) [[ ${has_new_address[$host]-} == yes && ${has_old_address[$host]-} == no ]] ;;
+    *) return 1 ;;
+  esac
 }
 
-# check_signatures -- what this machine asks for stands in its own /etc: whoever can change this folder could change it here, too.
-check_signatures() {
-  local allowed=/etc/etcd-renumber/allowed_signers needed=1 file signer said signers=' ' keys=' ' count=0
-  [[ -e $allowed ]] || return 0
-  [[ ! -e ${allowed%/*}/signatures_needed ]] || read -r needed <"${allowed%/*}/signatures_needed" || true # without an end of line
-  [[ $needed =~ ^[1-9][0-9]?$ ]] || stop 4 "${allowed%/*}/signatures_needed: '$needed' is not a number" 'write the number of signatures into it'
-  for file in "$HERE"/signatures/*.sig; do
-    signer=${file##*/} signer=${signer%.sig}
-    if said=$(ssh-keygen -Y verify -f "$allowed" -I "$signer" -n etcd-renumber -s "$file" <"$HERE/SHA256SUMS" 2>&1); then
-      printf 'signed by %s: %s\n' "$signer" "${said##* }"
-      [[ $signers == *" $signer "* || $keys == *" ${said##* } "* ]] || count=$((count + 1)) # one person may have two names, or two keys
-      signers+="$signer " keys+="${said##* } "
-    elif [[ -e $file ]]; then
-      printf 'not valid: signatures/%s.sig: %s\n' "$signer" "$(clean "${said##*$'\n'}")"
+# If ssh may use the new address, prints only that target, so that it is tested in time.
+targets_after_change() {
+  local host=$1
+  local target
+
+  for target in ${SSH_TARGETS[$host]}; do
+    if [[ ${target##*@} == "${NEW_ADDRESS[$host]}" ]]; then
+      printf '%s\n' "$target"
+      return 0
     fi
   done
-  ((count >= needed)) || stop 4 "$count of $needed signatures that this machine requires" "etcd-renumber sign ${HERE##*/} --key KEY, by a person listed in $allowed"
+  all_targets "$host"
 }
 
-copy_folder() { # this host's part of it. Nothing travels that is not in its list
-  [[ $folder_there != "$folder_sum" ]] || return 0
-  say "copying $folder to $STATE/folder"
-  { cut -c 67- "$HERE/$folder/SHA256SUMS" && echo SHA256SUMS; } | tar -C "$HERE/$folder" -cf - -T - | on unpack 2>/dev/null || true
-  wait_for_host
-  [[ $folder_there == "$folder_sum" ]] || fail 4 "$folder did not arrive as it was rendered: the disk there is full, or somebody has changed it here"
+require_old_address_unused() {
+  local host=$1
+
+  wait_for_host "$host" "$(targets_after_change "$host")"
+  run_until_ready "$host" verify "$VERIFY_BEFORE_REMOVE"
 }
 
-log() { # EVENT EXIT: for `etcd-renumber report`
+# A host that does not answer at all may be in the middle of its address change.
+require_etcd_stopped() {
+  local host=$1
+
+  if ! connect "$host"; then
+    return 0
+  fi
+  if ! has_completed "$host" leave && ! has_completed "$host" quiesce; then
+    problem etcd-not-stopped 'etcd has not been stopped for the address change'
+    fail_step 3 'Run "bash run.sh apply" without --from. It continues at the first open step.'
+  fi
+}
+
+# run_address_command HOST ACTION
+run_address_command() {
+  local host=$1 action=$2
+  local status=0
+  local -a command
+
+  read -ra command <<<"$ADDRESS_COMMAND"
+  command+=("$host" "$action" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}")
+  print_for "$host" "# ${command[*]}"
+  "${command[@]}" || status=$?
+  if ((status != 0)); then
+    problem address-command-failed "exit status $status from: ${command[*]}"
+    fail_step 1
+  fi
+}
+
+# -------------------------------------------------------------------------- snapshot for a restore
+
+# The database from which all members are restored.
+snapshot_host='' snapshot_file='' snapshot_checksum=''
+
+# The words after "runbook.sh apply restore".
+restore_arguments=()
+
+# Copies the database to this host. It is piped through this machine, and never stored here.
+deliver_snapshot() {
+  local host=$1
+
+  if [[ -n $own_snapshot ]]; then
+    select_own_snapshot
+    restore_arguments=("$snapshot_checksum" older)
+  else
+    select_newest_snapshot
+    restore_arguments=("$snapshot_checksum")
+  fi
+
+  # Once the source host is restored itself, another database is in that place.
+  wait_for_host "$snapshot_host"
+  on_host "$snapshot_host" keep_snapshot "$snapshot_file" "$snapshot_checksum" 2>/dev/null || true
+
+  for _ in 1 2 3 4 5; do
+    if has_snapshot "$host"; then
+      return 0
+    fi
+    print_for "$host" "Copying the database of $snapshot_host to $STATE/snapshot.db"
+    wait_for_host "$snapshot_host"
+    transfer_snapshot "$snapshot_host" "$host" 2>/dev/null || true
+  done
+  if ! has_snapshot "$host"; then
+    problem snapshot-not-copied "$snapshot_file could not be copied from $snapshot_host." \
+      'A disk may be full, or the file may have changed'
+    fail_step 1
+  fi
+}
+
+select_own_snapshot() {
+  # Matches the start of a line from sha256sum.
+  local checksum_line='^([0-9a-f]{64}) '
+  local answer
+
+  snapshot_host=${own_snapshot%%:*}
+  snapshot_file=${own_snapshot#*:}
+  wait_for_host "$snapshot_host"
+  answer=$(on_host "$snapshot_host" checksum "$snapshot_file" 2>/dev/null) || true
+  if [[ ! $answer =~ $checksum_line ]]; then
+    problem snapshot-missing "$snapshot_file cannot be read on $snapshot_host"
+    fail_step 3
+  fi
+  snapshot_checksum=${BASH_REMATCH[1]}
+}
+
+# Selects the database with the highest revision, from the lines that quiesce has printed.
+select_newest_snapshot() {
+  # Matches "snapshot master1 revision=42 sha256=9f86... file=/var/lib/etcd/member/snap/db".
+  local with_data='^snapshot [^ ]+ revision=([0-9]{1,18}) sha256=([0-9a-f]{64}) file=(/[^ ]+)$'
+  local highest=-1
+  local host line
+
+  for host in "${HOST_NAMES[@]}"; do
+    if ! is_member "$host" || is_left_out "$host"; then
+      continue
+    fi
+    wait_for_host "$host"
+    line=$(on_host "$host" snapshot_line "$host" 2>/dev/null) || true
+    if [[ -z $line ]] || ! has_completed "$host" quiesce; then
+      problem revision-unknown "the revision of $host is unknown, because run.sh has not" \
+        'completed the phase quiesce there'
+      fail_step 3 "Run the quiesce step of $host. If that host is lost, add: --without $host"
+    fi
+    if [[ $line =~ $with_data ]] && ((10#${BASH_REMATCH[1]} > highest)); then
+      highest=$((10#${BASH_REMATCH[1]}))
+      snapshot_host=$host
+      snapshot_checksum=${BASH_REMATCH[2]}
+      snapshot_file=${BASH_REMATCH[3]}
+    fi
+  done
+
+  if ((highest < 0)); then
+    problem no-snapshot 'no member has any data'
+    fail_step 3 'Name a snapshot file of your own with: --snapshot HOST:/FILE'
+  fi
+}
+
+has_snapshot() {
+  local host=$1
+
+  wait_for_host "$host"
+  [[ $(on_host "$host" checksum "$STATE/snapshot.db" 2>/dev/null) == "$snapshot_checksum "* ]]
+}
+
+# transfer_snapshot FROM_HOST TO_HOST
+transfer_snapshot() {
+  local one_day=86400
+
+  on_host_within "$one_day" "$1" send_snapshot | on_host_within "$one_day" "$2" receive_snapshot
+}
+
+# ------------------------------------------------------------------------ this folder and evidence
+
+require_reviewed_folder() {
+  local errors
+
+  if ! errors=$(cd "$HERE" && sha256sum --quiet --check SHA256SUMS 2>&1); then
+    problem folder-changed "this folder has changed since it was rendered: ${errors//$'\n'/; }"
+  elif [[ $(sha256sum <"$HERE/change.json") != "$DIGEST"* ]]; then
+    problem folder-changed 'change.json belongs to another plan than run.sh'
+  else
+    return 0
+  fi
+  hint 'Use the folder that was reviewed.'
+  fail 4
+}
+
+# The policy is in this machine's /etc. In the folder, it could be changed along with the files.
+require_signatures() {
+  local allowed=/etc/etcd-renumber/allowed_signers
+  local needed_file=/etc/etcd-renumber/signatures_needed
+  # Matches 1 to 99.
+  local small_number='^[1-9][0-9]?$'
+  local needed=1 count=0 signers=' ' keys=' '
+  local file signer result key
+
+  if [[ ! -e $allowed ]]; then
+    return 0
+  fi
+  if [[ -e $needed_file ]]; then
+    # read fails if the file does not end with a newline, but it still sets the variable.
+    needed=''
+    read -r needed <"$needed_file" || true
+  fi
+  if [[ ! $needed =~ $small_number ]]; then
+    problem invalid-signature-count "$needed_file: '$needed' is not a number from 1 to 99"
+    hint 'Write the number of required signatures into that file.'
+    fail 4
+  fi
+
+  for file in "$HERE"/signatures/*.sig; do
+    if [[ ! -e $file ]]; then
+      continue
+    fi
+    signer=${file##*/}
+    signer=${signer%.sig}
+    if ! result=$(verify_signature "$allowed" "$signer" "$file" 2>&1); then
+      print_line "not valid: signatures/$signer.sig: ${result##*$'\n'} [invalid-signature]"
+      continue
+    fi
+    key=${result##* }
+    print_line "signed by $signer: $key"
+    # One person can have two names or two keys, and still counts once.
+    if [[ $signers != *" $signer "* && $keys != *" $key "* ]]; then
+      count=$((count + 1))
+    fi
+    signers+="$signer "
+    keys+="$key "
+  done
+
+  if ((count < needed)); then
+    problem too-few-signatures "found $count of $needed signatures that this machine requires"
+    hint "A person listed in $allowed must run: etcd-renumber sign ${HERE##*/} --key KEY"
+    fail 4
+  fi
+}
+
+# verify_signature ALLOWED_SIGNERS SIGNER FILE
+verify_signature() {
+  ssh-keygen -Y verify -f "$1" -I "$2" -n etcd-renumber -s "$3" <"$HERE/SHA256SUMS"
+}
+
+# Copies the host's part of this folder to it, unless an intact copy is already there.
+copy_folder() {
+  local host=$1
+  local folder=${FOLDER[$host]}
+
+  if has_reviewed_copy "$host"; then
+    return 0
+  fi
+  print_for "$host" "Copying $folder to $STATE/folder"
+  # The checksums decide whether the copy has succeeded.
+  pack_listed_files "$HERE/$folder" | on_host "$host" unpack_folder 2>/dev/null || true
+  wait_for_host "$host"
+  if ! has_reviewed_copy "$host"; then
+    problem copy-differs "the copy of $folder on the host is not as it was rendered." \
+      "The host's disk may be full, or the folder was changed on this machine"
+    fail_step 4
+  fi
+}
+
+has_reviewed_copy() {
+  [[ ${copy_checksum[$1]} == "${FOLDER_CHECKSUM[$1]}" ]]
+}
+
+# Writes a tar archive of SHA256SUMS and the files that it lists. Other files stay here.
+pack_listed_files() {
+  local directory=$1
+
+  {
+    cut -c 67- "$directory/SHA256SUMS"
+    echo SHA256SUMS
+  } | tar -C "$directory" -cf - -T -
+}
+
+# record_event begin|end|confirmed|passed STEP STATUS
+# "etcd-renumber report" reads this file.
+record_event() {
+  local event=$1 step=$2 status=$3
+
   mkdir -p "$EVIDENCE"
-  printf '{"at":"%s","event":"%s","line":%d,"host":"%s","what":"%s","exit":%d,"by":"%s"}\n' "$(there_now)" "$1" "$number" "$name" "$did" "$2" "$WHO" >>"$EVIDENCE/run.jsonl"
+  printf '{"at":"%s","event":"%s","line":%d,"host":"%s","what":"%s","exit":%d,"by":"%s"}\n' \
+    "$(timestamp)" "$event" "$step" "${STEP_HOST[step]}" "${STEP_NAME[step]}" "$status" \
+    "$OPERATOR" >>"$EVIDENCE/run.jsonl"
 }
-collect() { # journal and outputs of this host. It could send a link into the operator's own files: then nothing is unpacked
+
+# Copies the host's journal and outputs to evidence/.
+collect_evidence() {
+  local host=$1
   local archive=$HERE/evidence/$host.tar
-  mkdir -p "${archive%/*}"
-  on evidence >"$archive" 2>/dev/null || true # a worker has no before.txt
-  why='its evidence holds something else than plain files'
-  [[ -z $(tar -tvf "$archive" 2>&1 | cut -c 1 | tr -d 'd\n-') || ! -s $archive ]] || return 1
-  [[ ! -s $archive ]] || { mkdir -p "$EVIDENCE/$host" && tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive"; }
+
+  problem evidence-not-collected 'its evidence could not be copied'
+  mkdir -p "$HERE/evidence" || return
+  if ! on_host "$host" pack_evidence >"$archive" 2>/dev/null; then
+    rm -f "$archive"
+    return 1
+  fi
+
+  if [[ -s $archive ]]; then
+    # A link in the archive could make tar overwrite the operator's own files.
+    if ! has_only_plain_files "$archive"; then
+      problem unsafe-evidence "$archive contains more than plain files, and was not unpacked"
+      return 1
+    fi
+    mkdir -p "$EVIDENCE/$host" || return
+    tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive" || return
+  fi
   rm "$archive"
 }
-status() {
-  local line
-  while IFS= read -r line; do say "$line"; done < <(on ask status 2>/dev/null || echo 'no status: apply has not copied its folder there yet')
+
+# In tar's listing, a directory begins with "d" and a plain file with "-". Warnings count too.
+has_only_plain_files() {
+  [[ -z $(tar -tvf "$1" 2>&1 | cut -c 1 | tr -d 'd\n-') ]]
 }
 
-# ============================================================ a host, and the way to it
-host='' folder='' folder_sum='' manifest='' sums='' old='' new='' known='' addresses='' # of HOSTS; known: where ssh may find it
-at='' alias='' why='' reach_exit=255 folder_there='' has_new='' has_old='' phases=''    # what reach has found
-declare -A last_at=()
+# ------------------------------------------------------------------------------------------- hosts
 
-take_host() { # NAME
-  local row
+# The columns of HOSTS, by host name.
+HOST_NAMES=()
+declare -A FOLDER=() FOLDER_CHECKSUM=() MANIFEST=() MANIFEST_CHECKSUMS=()
+declare -A OLD_ADDRESS=() NEW_ADDRESS=() SSH_TARGETS=()
+
+# How each host was last reached, and what it reported then.
+declare -A target_of=() key_alias_of=()
+declare -A copy_checksum=() has_new_address=() has_old_address=() completed_on=()
+
+# Why the latest call of connect has failed, and the exit status for that reason.
+connection_error='' connection_code='' connection_status=255
+
+# The hosts on which the latest call of for_each_host has failed, and the most specific reason.
+failed_hosts='' failed_hosts_code='' failed_hosts_status=255
+
+load_hosts() {
+  local row host folder checksum manifest manifest_checksums old new targets
+
   for row in "${HOSTS[@]}"; do
-    read -r host folder folder_sum manifest sums old new known <<<"$row"
-    addresses="${last_at[$host]-} $known"
-    [[ $host != "$1" ]] || return 0
+    read -r host folder checksum manifest manifest_checksums old new targets <<<"$row"
+    HOST_NAMES+=("$host")
+    FOLDER[$host]=$folder
+    FOLDER_CHECKSUM[$host]=$checksum
+    MANIFEST[$host]=$manifest
+    MANIFEST_CHECKSUMS[$host]=$manifest_checksums
+    OLD_ADDRESS[$host]=$old
+    NEW_ADDRESS[$host]=$new
+    SSH_TARGETS[$host]=$targets
   done
-  return 1
 }
 
-reach() { # finds an address with the right host key, the right etcd, and root
-  local answer said
-  why='' reach_exit=255
-  for at in $addresses; do
-    said=''
-    for alias in '' $known $old; do # a key that is known for one of its addresses is good for all
-      answer=$(on look "$host" "$manifest" "$sums" "$old" "$new" 2>&1) || true
-      if [[ ${answer##*$'\n'} == "is $host "* ]]; then
-        read -r _ _ folder_there has_new has_old phases <<<"${answer##*$'\n'}"
-        last_at[$host]=$at
-        return 0
-      fi
-      [[ $answer == *'Host key verification failed'* ]] || { said=$answer && break; }
-      said=${said:-$answer}
-    done
-    case $said in
-      *'HAS CHANGED'*) reach_exit=4 said='its host key is not the one that is known: another machine, or an attack' ;;
-      *'Host key verification failed'*) said="its host key is not known. Compare ssh-keyscan ${at##*@} with the host's console, then add it to known_hosts" ;;
-      *'this is another host'*) reach_exit=4 ;;
-      *sudo*) reach_exit=2 said="let this user run bash as root without a password: ${said##*$'\n'}" ;;
-    esac
-    why+="${why:+; }$at: ${said##*$'\n'}"
-  done
-  return 1
+is_member() {
+  [[ ${MANIFEST[$1]} != - ]]
 }
-wait_for_host() { # in the middle of a change an address goes, and another one comes
-  local until=$((SECONDS + 900)) said=''
-  until reach; do
-    [[ -n $said ]] || say "not reached: $why. What runs there goes on"
-    said=yes
-    ((SECONDS < until)) || fail "$reach_exit" "$why"
+
+is_left_out() {
+  [[ $left_out == *" $1 "* ]]
+}
+
+is_selected() {
+  [[ -z $only_host || $1 == "$only_host" ]] && ! is_left_out "$1"
+}
+
+# has_completed HOST PHASE
+has_completed() {
+  [[ ${completed_on[$1]-} == *" $2 "* ]]
+}
+
+# for_each_host FUNCTION
+# Connects to each selected host and runs "FUNCTION HOST". Fails if that failed for any host.
+for_each_host() {
+  local function=$1
+  local host
+
+  failed_hosts='' failed_hosts_code='' failed_hosts_status=255
+  for host in "${HOST_NAMES[@]}"; do
+    if ! is_selected "$host"; then
+      continue
+    elif ! connect "$host"; then
+      problem "$connection_code" "$connection_error"
+    elif "$function" "$host"; then
+      continue
+    fi
+    print_for "$host" "$problem_text [$problem_code]"
+    failed_hosts+=" $host"
+    if ((failed_hosts_status == 255)); then
+      failed_hosts_code=$problem_code
+      failed_hosts_status=$connection_status
+    fi
+  done
+  [[ -z $failed_hosts ]]
+}
+
+fail_for_hosts() {
+  problem "$failed_hosts_code" "the command has failed for these hosts:$failed_hosts"
+  hint 'Fix the causes above, then run the same command again.' \
+    'If a host is permanently lost, add: --without NAME'
+  fail "$failed_hosts_status"
+}
+
+show_target() {
+  print_for "$1" "answers on ${target_of[$1]}"
+}
+
+show_status() {
+  local host=$1
+  local report
+
+  if ! has_reviewed_copy "$host"; then
+    print_for "$host" 'No status: "run.sh apply" has not copied the runbook here yet. [no-runbook]'
+    return 0
+  fi
+  report=$(on_host "$host" status 2>/dev/null) || report+=$'\nThe status is incomplete.'
+  print_lines_for "$host" "$report"$'\n'
+}
+
+# ------------------------------------------------------------------------------------- connections
+
+# Prints the ssh targets of a host, beginning with the one that has worked last.
+all_targets() {
+  local host=$1
+  local last=${target_of[$host]-}
+  local target
+
+  printf '%s' "$last"
+  for target in ${SSH_TARGETS[$host]}; do
+    if [[ $target != "$last" ]]; then
+      printf ' %s' "$target"
+    fi
+  done
+}
+
+# wait_for_host HOST [TARGETS]
+# During the change, a host can be unreachable while one address goes and another comes.
+wait_for_host() {
+  local host=$1
+  local deadline=$(($(uptime_seconds) + 900))
+
+  if connect "$@"; then
+    return 0
+  fi
+  print_for "$host" "No connection: $connection_error [$connection_code]." \
+    'A phase that has started continues. Retrying for up to 900 s.'
+  until connect "$@"; do
+    if (($(uptime_seconds) >= deadline)); then
+      problem "$connection_code" "cannot connect to $host: $connection_error"
+      fail_step "$connection_status"
+    fi
     sleep 2
   done
 }
 
-on() { # WHAT WORDS...: there_WHAT on this host, as root. What a login script prints comes before the mark
-  local words=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=10 -o ServerAliveInterval=5) line
-  words+=(${alias:+-o "HostKeyAlias=${alias##*@}"} --)
-  [[ -z ${ETCD_RENUMBER_SSH-} ]] || read -ra words <<<"$ETCD_RENUMBER_SSH"
-  # shellcheck disable=SC2016,SC2046 # the host expands it; words
-  timeout --foreground "${limit:-300}" "${words[@]}" "$at" "$(quoted sh -c '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"' sh \
-    bash -c "set -o errexit -o nounset -o pipefail; umask 077; STATE=$STATE
-export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-$(declare -f $(compgen -A function there_))
-echo '-- run.sh --'; \"there_\$@\"" run.sh "$@")" | {
-    while IFS= read -r line && [[ $line != '-- run.sh --' ]]; do :; done
-    cat
-  }
-}
-quoted() { # WORDS...: for whatever shell the user has there
-  local word quote="'" instead="'\\''"
-  for word; do printf "'%s' " "${word//$quote/$instead}"; done
+# connect HOST [TARGETS]
+# Finds a target that has the right host key, gives root access and is the right host.
+connect() {
+  local host=$1
+  local targets=${2-$(all_targets "$host")}
+  local target
+
+  connection_error='' connection_code=unreachable connection_status=255
+  for target in $targets; do
+    if try_target "$host" "$target"; then
+      connection_error='' connection_status=255
+      return 0
+    fi
+  done
+  return 1
 }
 
-# ============================================================ what runs on a host: these functions are sent there as text
-there_look() { # NAME MANIFEST SUMS OLD NEW: whether it is this host, then one line: its copy of the folder, its addresses, phases that are done
-  local sum on_lo=none
-  if [[ $2 == - ]]; then
-    there_is_node "$1"
-  else # by the reviewed bytes: etcd's manifest may be set aside, or only be in the backup
-    [[ $(sha256sum "$2" "$STATE"/{aside,backup/manifests}/"${2##*/}" 2>/dev/null | grep -cE "^($3)") != 0 ]]
-  fi || { echo "this is another host than $1, or its manifest of etcd was edited since the review" && exit; }
-  sum=$(cd "$STATE/folder" 2>/dev/null && sha256sum --quiet --check SHA256SUMS >/dev/null 2>&1 && sha256sum <SHA256SUMS) || sum=-
-  [[ -z $(ip -4 route show proto 148)$(ip -6 route show proto 148) ]] || on_lo=lo # reconnect.sh keeps the old address there
-  printf 'is %s %s %s %s %s\n' "$1" "${sum%% *}" "$(there_has "$5" none)" "$(there_has "$4" "$on_lo")" "$(there_phases)"
-}
-there_has() { if [[ $(ip -o address show to "$1" 2>/dev/null | grep -cv "^[0-9]*: $2 ") == 0 ]]; then echo no; else echo yes; fi; }
-there_phases() { # by the journal. A failure or an undo opens its phase and what came after it. Exit 2 and 3 have changed nothing
-  awk -F '"' 'function open(phase) { sub(" " phase " .*", " ", done) }
-    BEGIN { done = " " }
-    $18 != "step" || $20 != "" { next }
-    $8 == "begin" { if (runs) open(runs); runs = $16; next }
-    { runs = ""; if (/"exit":[23],/) next; if ($12 == "apply" && /"exit":0,/) done = done $16 " "; else open($12 $16 == "undoprepare" ? "preflight" : $16) }
-    END { if (runs) open(runs); print done }' "$STATE/journal.jsonl" 2>/dev/null || true
+# try_target HOST TARGET
+# A host key that is known for one address of the host is accepted for its other addresses.
+try_target() {
+  local host=$1 target=$2
+  local error=''
+  local alias answer
+
+  for alias in '' ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+    answer=$(run_over_ssh 300 "$target" "$alias" describe_host "$host" "${MANIFEST[$host]}" \
+      "${MANIFEST_CHECKSUMS[$host]}" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}" 2>&1) || true
+    if [[ ${answer##*$'\n'} == "host $host "* ]]; then
+      target_of[$host]=$target
+      key_alias_of[$host]=$alias
+      store_description "$host" "${answer##*$'\n'}"
+      return 0
+    fi
+    if [[ $answer != *'Host key verification failed'* ]]; then
+      error=$answer
+      break
+    fi
+    error=${error:-$answer}
+  done
+  add_connection_error "$host" "$target" "$error"
+  return 1
 }
 
-there_unpack() {
+# store_description HOST LINE
+# The line comes from remote_describe_host.
+store_description() {
+  local host=$1 line=$2
+  local checksum has_new has_old phases
+
+  read -r _ _ checksum has_new has_old phases <<<"$line"
+  copy_checksum[$host]=$checksum
+  has_new_address[$host]=$has_new
+  has_old_address[$host]=$has_old
+  completed_on[$host]=" $phases "
+}
+
+# add_connection_error HOST TARGET OUTPUT
+# ssh exits with status 255 for all of its errors, so only its messages show the cause.
+add_connection_error() {
+  local host=$1 target=$2 output=$3
+  local reason=${output##*$'\n'}
+
+  case $output in
+    *'HAS CHANGED'*)
+      connection_code='host-key-changed'
+      connection_status=4
+      reason='the host key differs from the known one. This is another machine, or an attack'
+      ;;
+    *'Host key verification failed'*)
+      if ((connection_status == 255)); then
+        connection_code='host-key-unknown'
+      fi
+      reason="the host key is unknown. Compare the output of ssh-keyscan ${target##*@} with"
+      reason+=" the key on the host's console, then add it to known_hosts"
+      ;;
+    *wrong-host)
+      connection_code='wrong-host'
+      connection_status=4
+      reason="this is not $host, or its etcd manifest has changed since the review"
+      ;;
+    *sudo*)
+      connection_code='not-root'
+      connection_status=2
+      reason="this user must be allowed to run bash as root without a password: $reason"
+      ;;
+  esac
+  connection_error+="${connection_error:+; }$target: $reason"
+}
+
+# on_host HOST NAME [ARGUMENT...]
+# Runs the function remote_NAME on a host that connect has reached.
+on_host() {
+  on_host_within 300 "$@"
+}
+
+# on_host_within SECONDS HOST NAME [ARGUMENT...]
+on_host_within() {
+  local seconds=$1 host=$2
+
+  run_over_ssh "$seconds" "${target_of[$host]}" "${key_alias_of[$host]}" "${@:3}"
+}
+
+# run_over_ssh SECONDS TARGET KEY_ALIAS NAME [ARGUMENT...]
+run_over_ssh() {
+  local seconds=$1 target=$2 alias=$3
+  # shellcheck disable=SC2016 # The host's shell expands this.
+  local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'
+  local command
+  local -a ssh
+
+  if [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
+    read -ra ssh <<<"$ETCD_RENUMBER_SSH"
+  else
+    ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
+    ssh+=(-o ConnectTimeout=10 -o ServerAliveInterval=5)
+    if [[ -n $alias ]]; then
+      ssh+=(-o "HostKeyAlias=${alias##*@}")
+    fi
+    ssh+=(--)
+  fi
+  command=$(quote_words sh -c "$as_root" sh bash -c "$(script_for_host)" run.sh "${@:4}")
+  timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" | skip_login_messages
+}
+
+# Prints the script that is sent to a host. Its first argument selects the function.
+script_for_host() {
+  local name
+
+  echo 'set -o errexit -o nounset -o pipefail'
+  echo 'umask 077'
+  echo 'export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+  echo "STATE=$STATE"
+  for name in completed_phases timestamp $(compgen -A function remote_); do
+    declare -f "$name"
+  done
+  echo "echo '-- run.sh --'"
+  echo '"remote_$@"'
+}
+
+# Drops what a login script has printed before the marker of script_for_host.
+skip_login_messages() {
+  local line
+
+  while IFS= read -r line; do
+    if [[ $line == '-- run.sh --' ]]; then
+      break
+    fi
+  done
+  cat
+}
+
+# Quotes each word for the login shell of the host, which need not be bash.
+quote_words() {
+  local quote="'" escaped_quote="'\\''"
+  local word
+
+  for word in "$@"; do
+    printf "'%s' " "${word//$quote/$escaped_quote}"
+  done
+}
+
+# ----------------------------------------------------------------- functions that run on the hosts
+# These functions are sent over ssh as text, and run as root. They can use only $STATE, each other,
+# completed_phases and timestamp.
+
+# remote_describe_host NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW
+# Prints "wrong-host", or "host NAME COPY_CHECKSUM HAS_NEW HAS_OLD COMPLETED_PHASE...".
+remote_describe_host() {
+  local name=$1 manifest=$2 manifest_checksums=$3 old=$4 new=$5
+  local has_new=no has_old=no ignored_device=none
+
+  if ! remote_is_host "$name" "$manifest" "$manifest_checksums"; then
+    echo wrong-host
+    return 0
+  fi
+  # While reconnect.sh is on, it keeps the old address on lo. Its routes have protocol 148.
+  if [[ -n $(ip -4 route show proto 148)$(ip -6 route show proto 148) ]]; then
+    ignored_device=lo
+  fi
+  if remote_has_address "$new" none; then
+    has_new=yes
+  fi
+  if remote_has_address "$old" "$ignored_device"; then
+    has_old=yes
+  fi
+  printf 'host %s %s %s %s %s\n' "$name" "$(remote_copy_checksum)" "$has_new" "$has_old" \
+    "$(completed_phases "$STATE/journal.jsonl")"
+}
+
+# remote_is_host NAME MANIFEST MANIFEST_CHECKSUMS
+# A member is identified by its reviewed etcd manifest, and any other host by its Node name.
+remote_is_host() {
+  local name=$1 manifest=$2 manifest_checksums=$3
+  local found
+
+  if [[ $manifest == - ]]; then
+    [[ ,$(remote_kubelet_subject), == *",CN=system:node:$name,"* ]]
+    return
+  fi
+  # While etcd is stopped, its manifest may not be in its usual place.
+  found=$(sha256sum "$manifest" "$STATE"/{aside,backup/manifests}/"${manifest##*/}" 2>/dev/null) ||
+    true
+  grep -qE "^($manifest_checksums)" <<<"$found"
+}
+
+# kubelet.conf contains either the path of kubelet's certificate, or the certificate in base64.
+remote_kubelet_subject() {
+  # Matches "client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem".
+  local setting="^ *client-certificate(-data)?: *[\"']?([^\"' ]*).*"
+  local value
+
+  value=$(sed -nE "s/$setting/\\2/p" /etc/kubernetes/kubelet.conf)
+  { cat "$value" || base64 -d <<<"$value"; } 2>/dev/null |
+    openssl x509 -noout -subject -nameopt RFC2253 |
+    sed 's/^subject= *//'
+}
+
+# remote_has_address ADDRESS IGNORED_DEVICE
+remote_has_address() {
+  local address=$1 ignored_device=$2
+  local devices
+
+  devices=$(ip -o address show to "$address" 2>/dev/null | awk '{ print $2 }') || return
+  [[ -n $devices && $devices != "$ignored_device" ]]
+}
+
+# Prints the checksum of the copy's SHA256SUMS, or "-" if the copy is missing or damaged.
+remote_copy_checksum() {
+  if (cd "$STATE/folder" && sha256sum --quiet --check SHA256SUMS) >/dev/null 2>&1; then
+    sha256sum <"$STATE/folder/SHA256SUMS" | cut -d ' ' -f 1
+  else
+    echo -
+  fi
+}
+
+remote_unpack_folder() {
   rm -rf "$STATE/folder"
   install -d -m 0700 "${STATE%/*/*}" "${STATE%/*}" "$STATE" "$STATE/folder"
   tar --no-same-owner -C "$STATE/folder" -xf -
 }
 
-there_follow() { # RUN LINE WHO WORDS...: starts the words, unless that was done, and shows what they say from that line on
-  local run=$STATE/output/$1
-  status=1
-  trap 'printf "\nexit %s\n" "$status"' EXIT # nothing behind exit: it goes on
-  exec 2>&1
-  if [[ ! -e $run.run ]]; then
-    install -d -m 0700 "$STATE/output"
-    { declare -f there_now there_start && echo 'there_start "$@"'; } >"$run.sh"
-    printf 'at=%s\nby=%s\nwords=%s\n' "$(there_now)" "$3" "${*:4}" >"$run.run"
-    # A unit, since systemd may end all processes of a session with it. A container may have no bus for that.
-    # A unit ignores SIGPIPE by default, and pipelines that end early would then print errors.
-    if [[ ! -d /run/systemd/system ]] ||
-      ! systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-$1" \
-        bash "$run.sh" "$run" "${@:4}"; then
-      setsid bash "$run.sh" "$run" "${@:4}" </dev/null >/dev/null 2>&1 &
-    fi
-  fi
-  for _ in {1..200}; do [[ -e $run.out ]] || sleep 0.1; done
-  if flock -ns "$run.lock" true; then # held until the run ends, however it ends
-    tail -n "+$2" "$run.out" | sed 's/^/| /'
-    status=$(cat "$run.exit" || echo killed)
-  else
-    status=''
-    flock -s "$run.lock" true &>/dev/null &
-    timeout 200 tail -s 0.2 -n "+$2" -f --pid=$! "$run.out" | sed -u 's/^/| /'
-  fi
-}
-there_start() { # RUN WORDS...
-  local status=0
-  exec 8>"$1.lock"
-  flock 8
-  cd "${1%/output/*}/folder" || exit
-  "${@:2}" >"$1.out" 2>&1 8>&- || status=$?
-  grep 'runbook.sh: ' "$1.out" >"$1.err"
-  printf 'end=%s\n' "$(there_now)" >>"$1.run"
-  printf '%s\n' "$status" >"$1.exit"
-}
-there_now() { date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'; } # uutils leaves out the zeros that %N begins with
+# remote_follow RUN FIRST_LINE OPERATOR COMMAND...
+# Starts the command, unless this run has been started before. Prints its output from FIRST_LINE
+# on, with "| " before each line. The last line is "exit STATUS" if the command had already ended.
+remote_follow() {
+  local run=$STATE/output/$1 first_line=$2 operator=$3
 
-there_ask() { cd "$STATE/folder" && bash runbook.sh "$@"; }
-there_evidence() { cd "$STATE" && tar --exclude='*.sh' --exclude='*.lock' -cf - journal.jsonl before.txt output 2>/dev/null; }
+  exec 2>&1
+  # Without this line, run.sh would take an error in this function for a broken connection.
+  trap 'printf "\nexit 1\n"' EXIT
+  if [[ ! -e $run.run ]]; then
+    remote_start_detached "$run" "$operator" "${@:4}"
+  fi
+  for _ in {1..200}; do
+    if [[ -e $run.out ]]; then
+      break
+    fi
+    sleep 0.1
+  done
+
+  # The run keeps its lock until it ends, even if it is killed.
+  if flock -ns "$run.lock" true; then
+    tail -n "+$first_line" "$run.out" | sed 's/^/| /'
+    trap - EXIT
+    printf '\nexit %s\n' "$(cat "$run.exit" 2>/dev/null || echo killed)"
+  else
+    trap - EXIT
+    flock -s "$run.lock" true &>/dev/null &
+    timeout 200 tail -s 0.2 -n "+$first_line" -f --pid=$! "$run.out" | sed -u 's/^/| /'
+  fi
+}
+
+# remote_start_detached RUN_PATH OPERATOR COMMAND...
+remote_start_detached() {
+  local run=$1 operator=$2
+
+  install -d -m 0700 "$STATE/output"
+  {
+    declare -f timestamp remote_run_and_record
+    echo 'remote_run_and_record "$@"'
+  } >"$run.sh"
+  printf 'at=%s\nby=%s\nwords=%s\n' "$(timestamp)" "$operator" "${*:3}" >"$run.run"
+
+  # systemd may kill all processes of an ssh session when it ends, so the run gets its own service.
+  # A service ignores SIGPIPE by default, and pipelines that end early would then print errors.
+  if [[ -d /run/systemd/system ]] &&
+    systemd-run --quiet --property=IgnoreSIGPIPE=no --unit="etcd-renumber-${run##*/}" \
+      bash "$run.sh" "$run" "${@:3}"; then
+    return 0
+  fi
+  # A container may have no systemd, or no D-Bus.
+  setsid bash "$run.sh" "$run" "${@:3}" </dev/null >/dev/null 2>&1 &
+}
+
+# remote_run_and_record RUN_PATH COMMAND...
+# This runs in a shell of its own, without errexit.
+remote_run_and_record() {
+  local run=$1
+  local status=0
+
+  exec 8>"$run.lock"
+  flock 8
+  cd "${run%/output/*}/folder" || exit
+  "${@:2}" >"$run.out" 2>&1 8>&- || status=$?
+  grep 'runbook.sh: ' "$run.out" >"$run.err"
+  printf 'end=%s\n' "$(timestamp)" >>"$run.run"
+  printf '%s\n' "$status" >"$run.exit"
+}
+
+remote_status() {
+  cd "$STATE/folder" || exit
+  bash runbook.sh status 2>&1
+}
+
+# Writes a tar archive, or nothing if this host has no evidence yet.
+remote_pack_evidence() {
+  local status=0
+  local name
+  local -a names=()
+
+  for name in journal.jsonl before.txt output; do
+    if [[ -e $STATE/$name || -L $STATE/$name ]]; then
+      names+=("$name")
+    fi
+  done
+  if ((${#names[@]} > 0)); then
+    tar -C "$STATE" --exclude='*.sh' --exclude='*.lock' -cf - "${names[@]}" || status=$?
+  fi
+  # Status 1 means that a file has grown meanwhile, because a phase is still running.
+  ((status <= 1))
+}
+
+# remote_snapshot_line NAME
+# Prints the line in which the latest quiesce has described this member's database.
+remote_snapshot_line() {
+  grep -h "^snapshot $1 " "$STATE"/output/*-apply-quiesce.out | tail -n 1
+}
+
+remote_checksum() {
+  sha256sum "$1"
+}
+
+# remote_keep_snapshot FILE CHECKSUM
+remote_keep_snapshot() {
+  local file=$1 checksum=$2
+
+  if [[ $(sha256sum "$STATE/snapshot.db" 2>/dev/null) != "$checksum "* ]]; then
+    remote_receive_snapshot <"$file"
+  fi
+}
+
+remote_send_snapshot() {
+  cat "$STATE/snapshot.db"
+}
+
+remote_receive_snapshot() {
+  install -d -m 0700 "$STATE"
+  cat >"$STATE/snapshot.db.part"
+  mv "$STATE/snapshot.db.part" "$STATE/snapshot.db"
+}
+
+# ------------------------------------------------------------------------------- output and errors
+
+# The latest problem. The code is stable across releases; the words are not.
+problem_code='' problem_text='' problem_hint=''
+
+# problem CODE WORDS...
+problem() {
+  problem_code=$1
+  problem_text=${*:2}
+}
+
+# hint WORDS...
+# Records what the operator should do about the latest problem.
+hint() {
+  problem_hint=$*
+}
+
+# fail STATUS
+# Prints the latest problem and exits.
+fail() {
+  print_line '' >&2
+  print_line "run.sh: $problem_text [$problem_code]" >&2
+  print_line "run.sh: hint: $problem_hint" >&2
+  exit "$1"
+}
+
+# Control characters are replaced, because text from a host could clear the screen.
+print_line() {
+  # Matches any character that is neither printable nor a tab, such as ESC.
+  local control_character=$'[^[:print:]\t]'
+
+  printf '%s\n' "${1//$control_character/?}"
+}
+
+# print_for HOST WORDS...
+print_for() {
+  local prefix
+
+  printf -v prefix '%-12s' "$1"
+  print_line "$prefix | ${*:2}"
+}
+
+# print_lines_for HOST TEXT
+# Each line of the text ends with a newline.
+print_lines_for() {
+  local host=$1 text=$2
+  local line
+
+  if [[ -z $text ]]; then
+    return 0
+  fi
+  while IFS= read -r line; do
+    print_for "$host" "$line"
+  done <<<"${text%$'\n'}"
+}
+
+# The clock can jump when NTP corrects it. The uptime cannot, but only Linux has this file.
+uptime_seconds() {
+  local uptime=$SECONDS
+
+  if [[ -r /proc/uptime ]]; then
+    read -r uptime _ </proc/uptime
+  fi
+  printf '%s\n' "${uptime%.*}"
+}
+
+# ------------------------------------------------------------------ shared with the hosts' library
+
+# completed_phases JOURNAL
+# Prints the phases that are complete, in the order in which they ran: " preflight prepare ".
+# A phase that failed, was killed or was undone is open again, and so is every later one.
+completed_phases() {
+  local journal=$1
+
+  if [[ ! -r $journal ]]; then
+    echo ' '
+    return 0
+  fi
+  awk -F '"' '
+    function reopen(name) { sub(" " name " .*", " ", completed) }
+    BEGIN { completed = " " }
+    { event = $8; verb = $12; phase = $16 }
+    event == "begin" {
+      if (running != "") reopen(running)
+      running = phase
+    }
+    event == "end" {
+      running = ""
+      # Exit status 2 or 3 means that nothing was changed.
+      if (/"exit":[23],/) next
+      if (verb == "apply" && /"exit":0,/) completed = completed phase " "
+      else if (verb == "undo" && phase == "prepare") reopen("preflight")
+      else reopen(phase)
+    }
+    END {
+      if (running != "") reopen(running)
+      print completed
+    }
+  ' "$journal"
+}
+
+# Prints the time as 2030-01-02T03:04:05.097Z. The date of uutils omits leading zeros in %N.
+timestamp() {
+  date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'
+}
 
 main "$@"

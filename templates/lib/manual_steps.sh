@@ -285,6 +285,53 @@ all_nodes_are_connected() {
   fi
 }
 
+# A kubelet that still used the old address is cut off now, and its pods would be evicted in five
+# minutes. So every Node must renew its Lease once more, unless it was down before this change.
+require_no_node_cut_off() {
+  local deadline=$(($(uptime_seconds) + 60))
+  local waiting leases
+
+  if ! waiting=$(leases_of_live_nodes); then
+    problem not-checked 'the Leases of the Nodes cannot be read from the API server on this host'
+    refuse 3
+    return 0
+  fi
+  while [[ -n $waiting && $VERB != plan ]]; do
+    if (($(uptime_seconds) >= deadline)); then
+      problem node-cut-off 'these Nodes have not renewed their Lease for 60 s:' \
+        "$(cut -d ' ' -f 1 <<<"$waiting" | paste -sd ' ')"
+      hint "Point their kubelets or load balancers to $NEW. If they have failed for another" \
+        'reason, continue with the next step.'
+      refuse 3
+      return 0
+    fi
+    sleep 1
+    if leases=$(node_leases); then
+      waiting=$(comm -12 <(sort <<<"$waiting") <(sort <<<"$leases"))
+    fi
+  done
+  note 'ok: every Node has renewed its Lease'
+}
+
+# Like node_leases, but without lost members, and without Nodes that have been silent since a
+# minute before this change began.
+leases_of_live_nodes() {
+  local leases began cutoff name time
+
+  leases=$(node_leases) || return 1
+  began=$(awk -F '"' 'NR == 1 { print $4 }' "$STATE/journal.jsonl" 2>/dev/null) || true
+  cutoff=$(date -u -d "@$(($(date -d "${began:-now}" +%s) - 60))" +%FT%T) || return 1
+  while read -r name time; do
+    if [[ $time > $cutoff ]] && ! is_left_out "$name"; then
+      printf '%s %s\n' "$name" "$time"
+    fi
+  done <<<"$leases"
+}
+
+is_left_out() {
+  contains_word "$1" "${MEMBERS[@]}" && ! contains_word "$1" "${active_members[@]}"
+}
+
 require_reconnect_off_elsewhere() {
   local leases
 

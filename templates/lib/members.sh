@@ -132,6 +132,10 @@ members_are_healthy() {
     if [[ $name != "$HOST" || $scope == all ]]; then
       member_is_healthy "$name" || return 1
     fi
+    # An undo must also work if nobody can connect to this host's new address.
+    if [[ $name != "$HOST" && $VERB:$scope != undo:others ]]; then
+      member_is_connected "$name" || return 1
+    fi
   done
 
   # A phase that was killed while etcd was down must be able to continue in a small cluster.
@@ -182,7 +186,6 @@ member_is_healthy() {
   healthy_endpoints+=${healthy_endpoints:+,}https://$(url_host "$address"):$CLIENT_PORT
   if [[ $name != "$HOST" ]]; then
     healthy_peers+="$address "
-    member_is_connected "$name"
   fi
 }
 
@@ -241,15 +244,18 @@ require_all_members_healthy() {
   fi
 }
 
-# This host's etcd is about to stop, so a member that fails now and then is not good enough.
 require_other_members_healthy() {
-  local check=with_retries
-
-  if is_changing && ((${#active_members[@]} > 1)); then
-    check=passes_steadily
-  fi
-  if ! "$check" members_are_healthy others; then
+  if ! other_members_are_steadily_healthy; then
     refuse_for_unhealthy_member
+  fi
+}
+
+# This host's etcd is about to stop, so a member that fails now and then is not good enough.
+other_members_are_steadily_healthy() {
+  if is_changing && ((${#active_members[@]} > 1)); then
+    passes_steadily members_are_healthy others
+  else
+    with_retries members_are_healthy others
   fi
 }
 

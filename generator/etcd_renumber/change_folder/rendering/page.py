@@ -18,7 +18,10 @@ from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.shape import shape_of
 
 # Seconds on a slow machine; see docs/figures.md.
-DURATIONS = {"member": 45, "worker": 15, "api_server": 40, "undo": 24, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
+DURATIONS = {"member": 55, "worker": 15, "api_server": 40, "undo": 24, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
+
+# Matches: image: k8s.gcr.io/etcd:3.4.13-0
+IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[\w-]*:[\w.+-]+)""")
 
 
 def page(change: Change, files: dict[str, str]) -> str:
@@ -46,6 +49,9 @@ def page(change: Change, files: dict[str, str]) -> str:
             shape=shape,
             manifests=sorted({literal(path_of(m)) for each in change.manifests.values() for m in each if m.changes}),
             certificates=sorted({literal(one.certificate) for one in shape.signed}),
+            images=[literal(image) for image in _images(change)],
+            servers=[literal(server) for server in _servers(change)],
+            manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
             contacts=dict(cells(_contacts(mapping))),
             durations=DURATIONS,
             minutes=_minutes(mapping, len(moving)),
@@ -75,6 +81,21 @@ def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
     }
     for key, text in given.items():
         yield key.rpartition(".")[2], literal(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
+
+
+def _images(change: Change) -> list[str]:
+    """Return the images of etcd and kube-apiserver on all members."""
+    texts = (manifest.old for manifests in change.manifests.values() for manifest in manifests)
+    return sorted({image for text in texts for image in IMAGE.findall(text)})
+
+
+def _servers(change: Change) -> list[str]:
+    """Return the URLs in the members' kubeconfigs, as far as `collect` has recorded them."""
+    return sorted({url for facts in change.cluster.facts.values() if facts.about for _, url in facts.about.servers})
+
+
+def _changed_lines(diff: str) -> list[str]:
+    return [line for line in diff.splitlines() if line.startswith(("+", "-"))]
 
 
 def _minutes(mapping: Mapping, moving: int) -> int:

@@ -35,7 +35,7 @@ def _cells(change: Change, line: Line) -> list[str]:
     if step.manual:
         return [f"**Manual.** {description} [How](#manual-step-{step.name})", f"Then: {code(line.command)}", rollback]
     if step.name == PREPARE.name and _takes_snapshot(change, line.host):
-        description += " Also takes an etcd snapshot."
+        description += " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
     return [description, code(line.command), rollback]
 
 

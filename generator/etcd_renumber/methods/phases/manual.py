@@ -10,7 +10,7 @@ CHECK_BALANCERS = Phase(
     hosts="first member",
     manual=True,
     description="Add all new addresses to the API's load balancers and DNS names, beside the old ones.",
-    rollback="Remove them again.",
+    rollback="Put the old addresses back, and remove the new ones.",
     when=lambda topology: topology.may_have_load_balancer and not topology.external_etcd,
 )
 
@@ -29,7 +29,7 @@ CHECK_NETWORK = Phase(
     hosts="members that lose an address",
     manual=True,
     description="Restart the network plugin's pod on {host} at once. Until then, other nodes cannot reach its pods.",
-    rollback="Restart it again at the end of the rollback.",
+    rollback="Nothing yet; see [Rollback](#rollback).",
     when=lambda topology: not topology.external_etcd,
 )
 

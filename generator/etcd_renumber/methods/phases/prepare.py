@@ -10,7 +10,7 @@ PREPARE = Phase(
     "prepare",
     template="member/prepare",
     hosts="moving members",
-    description="Backs up files and adds {new} to the certificates. Nothing restarts.",
+    description="Backs up the manifests and certificates, and adds {new} to the certificates. Nothing restarts.",
     rollback="`bash runbook.sh undo prepare`",
     commands=(
         Command("cp FOLDER/etcdctl {state}/.etcdctl"),

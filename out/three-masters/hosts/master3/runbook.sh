@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=09b6ff381937369c03750f7e3fbd36993dc19f95140510bee8f38d763a8174d5
+readonly LIBRARY_SHA256=3164e7ad4e2729b63a8e22492f60118f4ffeaf8de982ee8c82e01dfe84804409
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 8988b7a07a3d
+this_change three-masters CHG-1042 9f14564a2a00
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -68,7 +68,8 @@ require_reviewed_host() {
   require_independent_kubeconfigs
 }
 
-# Step 6. Backs up files and adds 192.168.110.12 to the certificates. Nothing restarts.
+# Step 6. Backs up the manifests and certificates, and adds 192.168.110.12 to the certificates.
+# Nothing restarts.
 prepare() {
   require_ready
   save_etcdctl
@@ -143,18 +144,17 @@ move() {
   discard_staged_files
 }
 
-# The same in the other direction, with the files that prepare has saved.
+# Moves back: restores the manifests that prepare has saved, and reverses the other edits.
 undo_move() {
   require_reviewed_host
   require_backup
   require_saved_manifest_for 192.168.100.12
   require_certificates_for 192.168.100.12
   require_address 192.168.100.12
-  require_other_members_healthy
-  require_other_api_servers_ready
   require_quorum_without_this_host
 
-  route_traffic_from 192.168.110.12 192.168.100.12
+  # The new address may be the fault, so the other hosts are checked from the old one.
+  route_back_and_require_others_healthy 192.168.110.12 192.168.100.12
   keep_secondary_address 192.168.100.12
   stage_kubeconfigs 192.168.110.12 192.168.100.12 \
     /etc/kubernetes/{admin,super-admin,controller-manager,scheduler,kubelet}.conf
@@ -204,6 +204,7 @@ release() {
 # other nodes cannot reach its pods.
 check_network() {
   require_network_plugin_has_left 192.168.100.12
+  require_no_node_cut_off
 }
 
 # Step 28. Removes the temporary routes and prints a summary for the ticket. If it prints KEPT for a

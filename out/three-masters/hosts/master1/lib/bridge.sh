@@ -16,9 +16,10 @@ is_reconnected() {
   [[ $rules =~ $mark ]]
 }
 
-# Without reconnect.sh, an address on lo is the host's own, as is usual with BGP.
+# Prints the old address on lo if reconnect.sh has added it, which it records with a marker route.
+# Any other address on lo is the host's own, as is usual with BGP.
 reconnect_address_on_lo() {
-  if is_reconnected; then
+  if [[ -n $(ip "-$FAMILY" route show "$OLD" dev lo table all proto 148) ]]; then
     ip -o address show dev lo to "$OLD"
   fi
 }

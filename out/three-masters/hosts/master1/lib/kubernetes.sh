@@ -49,8 +49,8 @@ require_other_api_servers_ready() {
 other_api_servers_are_ready() {
   local address
 
-  # Without quorum, they are waiting for this host's etcd.
-  if ! quorum_is_possible; then
+  # External etcd has no API servers beside it. Without quorum, they wait for this host's etcd.
+  if [[ -z $API_PORT ]] || ! quorum_is_possible; then
     return 0
   fi
   for address in $healthy_peers; do

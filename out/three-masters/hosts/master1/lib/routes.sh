@@ -30,6 +30,29 @@ route_traffic_from() {
   refuse 3
 }
 
+# route_back_and_require_others_healthy FROM TO
+# Makes TO the source address again. If the other hosts are not healthy as seen from there, the
+# routes are reverted and the undo is refused.
+route_back_and_require_others_healthy() {
+  local from=$1 to=$2
+
+  heading "Use $to as the source address again, and check the other hosts"
+  if has_address "$to"; then
+    add_routes_from "$to"
+  fi
+  if other_members_are_steadily_healthy && with_retries other_api_servers_are_ready; then
+    return 0
+  fi
+
+  if is_changing && ! etcd_answers_on "$to"; then
+    revert_routes "$from" "$to"
+  fi
+  problem_text="with $to as the source address: $problem_text"
+  hint "Check that the firewalls and routes still allow $to. Otherwise repair that host." \
+    'If it is permanently lost, add: --without NAME'
+  refuse 3
+}
+
 # revert_routes FROM TO
 # An undo replaces the routes of its move. If the undo is abandoned, they are needed again.
 revert_routes() {

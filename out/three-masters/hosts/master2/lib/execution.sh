@@ -134,7 +134,8 @@ execute() {
   journal_command "$line" "$status"
 
   if ((status != 0)); then
-    problem command-failed "exit status $status from: $line: ${messages##*$'\n'}"
+    messages=$(tail -n 3 <<<"$messages")
+    problem command-failed "exit status $status from: $line: ${messages//$'\n'/; }"
     return 1
   fi
 }

@@ -229,8 +229,23 @@ search_routes() {
   local route
 
   while read -r route; do
-    finding now "Routes that are deleted together with $OLD. Add them with src $NEW" "$route"
-  done < <(ip "-$FAMILY" -o route show | grep -F " src $OLD " | grep -vE ' proto (kernel|147)')
+    finding now "Routes that depend on $OLD. Replace them with routes from $NEW" "$route"
+  done < <(routes_that_need_old_address)
+}
+
+# Prints the routes that have the old address as their source, or that reach their gateway from it.
+routes_that_need_old_address() {
+  # Matches the gateway in "default via 192.0.2.1 dev eth0".
+  local gateway=' via ([0-9a-f.:]+) '
+  local route
+
+  while read -r route; do
+    if [[ "$route " == *" src $OLD "* ]]; then
+      printf '%s\n' "$route"
+    elif [[ $route =~ $gateway ]] && uses_source "${BASH_REMATCH[1]}" "$OLD"; then
+      printf '%s\n' "$route"
+    fi
+  done < <(ip "-$FAMILY" -o route show | grep -vE " proto (kernel|$OUR_ROUTES)")
 }
 
 search_clients() {

@@ -120,7 +120,8 @@ database_is_complete() {
   fi
   problem database-incomplete 'etcd is not running, so its database may lack writes in its log'
   hint "Let it run for a moment: ip address add $OLD dev lo; systemctl restart kubelet." \
-    'If it cannot run and another host has all data:' \
+    "After quiesce, remove that address again: ip address del $OLD dev lo." \
+    'If etcd cannot run and another host has all data:' \
     "mkdir -p $STOPPED_MANIFESTS; mv $MANIFESTS/etcd.yaml $STOPPED_MANIFESTS/"
   return 1
 }
@@ -151,7 +152,7 @@ require_api_closed() {
 
   if [[ -e $MANIFESTS/kube-apiserver.yaml ]]; then
     evidence='kube-apiserver is started on this host'
-  elif [[ -z $API_PORT && $(latest_phase) == reopen ]]; then
+  elif [[ -z $API_PORT ]] && reopen_has_begun; then
     evidence='reopen has run on this host'
   elif [[ -n $API_PORT ]]; then
     for address in "$NEW" $(addresses_of_other_members); do
@@ -162,9 +163,53 @@ require_api_closed() {
   fi
   if [[ -n $evidence ]]; then
     problem api-reopened "$evidence, so an undo would lose what clients have written"
-    hint 'Continue with the remaining steps instead.'
+    hint 'If reopen has run on any host, continue with the remaining steps.' \
+      'If restore has not run on this host, it needs no undo: continue with "undo quiesce".'
     refuse 4
   fi
+}
+
+# With external etcd, only the journal shows this. A reopen that was refused does not count.
+reopen_has_begun() {
+  awk '
+    /"event":"begin","verb":"apply","phase":"reopen"/ { runs++ }
+    /"event":"end","verb":"apply","phase":"reopen".*"exit":[34],/ { runs-- }
+    END { exit (runs <= 0) }
+  ' "$STATE/journal.jsonl" 2>/dev/null
+}
+
+wait_for_restored_etcd() {
+  wait_for_stable 60 "etcd answers on $1" restored_etcd_runs_on "$1"
+}
+
+# restored_etcd_runs_on ADDRESS
+# Until the new cluster has quorum, its members have no names. So this looks for the peer URL.
+restored_etcd_runs_on() {
+  local address=$1
+
+  if [[ $(members_at "$address") != *"$(peer_url "$address")"* ]]; then
+    problem etcd-not-answering "the restored etcd on this host does not answer on $address"
+    hint 'See its log: crictl ps -a; crictl logs ID.'
+    return 1
+  fi
+  kubelet_is_active
+}
+
+# After the last restore, the members need some seconds to elect a leader and publish their names.
+# A host that was restored from another snapshot belongs to another cluster, and fails this check.
+require_all_members_restored() {
+  local deadline=$(($(uptime_seconds) + 20))
+
+  until all_members_have_moved && members_are_healthy all; do
+    if ! is_changing || (($(uptime_seconds) >= deadline)); then
+      problem restore-incomplete "the restored cluster is not ready: $problem_text"
+      hint 'First run the phase restore on every host, with the same SHA256 and the same' \
+        '--without options. "bash check.sh" shows all members.'
+      refuse 3
+      return 0
+    fi
+    sleep 1
+  done
 }
 
 # ------------------------------------------------------------------------------------- static pods
@@ -269,12 +314,17 @@ unpack_snapshot() {
   local -a options=()
 
   aside=$(set_aside_directory)
-  if is_restored || [[ -e $aside/new-$snapshot_id ]]; then
+  if is_restored; then
     return 0
   fi
 
+  # This also applies to data that an earlier attempt has unpacked. If that attempt was rolled
+  # back and the old cluster has run since, the same snapshot now lacks writes.
   file=$(snapshot_file)
   require_snapshot_file "$file"
+  if [[ -e $aside/new-$snapshot_id ]]; then
+    return 0
+  fi
   require_space_for_restore
 
   # A higher revision makes clients that watch start afresh. Old tools cannot raise it.
@@ -316,8 +366,8 @@ require_snapshot_file() {
 
   if [[ ! -s $file || $(checksum_of "$file") != "$snapshot_checksum" ]]; then
     problem snapshot-missing "$file is missing, or its SHA-256 is not '$snapshot_checksum'"
-    hint 'Copy the database with the highest revision there, and run:' \
-      'bash runbook.sh apply restore SHA256'
+    hint 'Copy the database with the highest revision there, and pass its checksum as SHA256.' \
+      'See "Choose and copy the snapshot" in RUNBOOK.md.'
     refuse 3
     return 0
   fi
