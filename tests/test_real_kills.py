@@ -1,4 +1,7 @@
-"""`move` and its undo on a real control plane, killed after each command: the same line goes on, the other goes back."""
+"""Kills `move` and its undo on a real control plane, in each state that matters to Kubernetes.
+
+test_plain_kills.py and test_kills_back.py kill them after every single command, on real etcd.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,15 @@ pytestmark = [pytest.mark.real, ON_BOTH_VERSIONS]
 HOST = "master2"
 OTHER = {"apply": "undo", "undo": "apply"}
 AT_THE_END = {"apply": "new", "undo": "old"}
+LAST_RENAME = "mv /etc/kubernetes/manifests/.etcd.yaml"
+# The phase is killed just before each of these commands.
+KILL_POINTS = [
+    "systemctl stop kubelet",  # The new address is registered, and everything still runs.
+    "kill -TERM",  # kubelet is stopped.
+    "mv /etc/kubernetes/",  # Everything is stopped, and all files are old.
+    LAST_RENAME,  # All files but etcd's manifest are new.
+    "systemctl start kubelet",  # All files are new.
+]
 
 
 @pytest.fixture(scope="module")
@@ -32,28 +44,17 @@ def is_where(real: Real, verb: str) -> None:
     state.no_draft_is_left(real)
 
 
-def killed_then(real: Real, verb: str, after: int, then: str) -> bool:
-    """Killed after that many commands, then the same verb goes on or the other goes back. False: it has no more commands."""
-    ran = real.killed(HOST, verb, "move", after)
-    if ran.exit == 0:
-        is_where(real, verb)
-        if then != verb:
-            real.say(HOST, then, "move")
-        return False
-    assert "Next on " in real.status(HOST)
-    real.say(HOST, then, "move")
-    is_where(real, then)
-    return True
+@pytest.mark.parametrize("command", KILL_POINTS)
+def test_a_killed_move_goes_on_or_back_and_so_does_its_undo(real: Real, command: str) -> None:
+    for verb, then in (("apply", "undo"), ("apply", "apply"), ("undo", "undo")):
+        assert real.killed(HOST, verb, "move", before=command).exit == 137
+        assert "Next on " in real.status(HOST)
+        real.say(HOST, then, "move")
+        is_where(real, then)
 
 
-def test_killed_after_any_command_it_goes_on_or_back(real: Real) -> None:
-    """`apply move`, back and on, then its undo, which goes on; every fourth time that one goes back, too."""
-    last = {"apply": 0, "undo": 0}
-    for after in range(100):
-        ways = [("apply", "undo"), ("apply", "apply"), ("undo", "apply"), ("undo", "undo")]
-        met = {way: killed_then(real, way[0], after, way[1]) for way in ways if way != ways[2] or after % 4 == 0}
-        print(f"after {after} commands: {met}", flush=True)
-        last = {verb: after if met[verb, verb] else last[verb] for verb in last}
-        if not any(met.values()):
-            break
-    assert last["apply"] > 20 and last["undo"] > 15
+def test_a_killed_undo_goes_forward_again(real: Real) -> None:
+    real.apply(HOST, "move")
+    assert real.killed(HOST, "undo", "move", before=LAST_RENAME).exit == 137
+    real.apply(HOST, "move")
+    is_where(real, "apply")
