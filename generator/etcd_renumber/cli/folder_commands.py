@@ -57,7 +57,7 @@ def review(folders: Folders, as_json: AsJson = False, jobs: many.Jobs = None) ->
     else:
         complain(problems)
         if is_fine:
-            say(f"{folder}: {messages.CONSISTENT}")
+            say(f"{folder}: {messages.review_result(problems)}")
     if not is_fine:
         raise typer.Exit(1)
 

@@ -91,7 +91,8 @@ def review(paths: Sequence[Path], jobs: int | None, as_json: bool) -> None:
     _show(results, as_json)
     fine = sum(not r.has("error", "warning") for r in results)
     if not as_json:
-        say(f"{fine} of {len(results)} folders: {messages.CONSISTENT}")
+        passed = [p for r in results if not r.has("error", "warning") for p in r.problems]
+        say(f"{fine} of {len(results)} folders: {messages.review_result(passed)}")
     raise typer.Exit(0 if fine == len(results) else 1)
 
 

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
+from etcd_renumber.change_folder.sign import OTHER_RELEASE
 from etcd_renumber.change_folder.write import SUMS, Written
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.tables.reading import Table
@@ -99,6 +100,13 @@ def fault_tolerance(size: int) -> str:
 
 def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def review_result(problems: Sequence[Problem]) -> str:
+    """Return what a review without errors has established."""
+    if any(p.code == OTHER_RELEASE for p in problems):
+        return "checksums and manifests match the plan; scripts of another release were NOT compared"
+    return CONSISTENT
 
 
 def problem_count(problems: Sequence[Problem]) -> str:

@@ -1,4 +1,4 @@
-"""REPORT.html of a fleet: a row for each cluster, from the archives that were exported and what the playbooks have fetched."""
+"""Writes REPORT.html of a fleet: one row for each cluster, from the exported archives and the fetched evidence."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from etcd_renumber.change_folder.bundle import unpacked
+from etcd_renumber.change_folder.bundle import _read_archive as read_archive
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.write import put, sha256, sums_of
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.planning.change_json import read_change
@@ -17,20 +18,16 @@ from etcd_renumber.reports.change_report import audited, pages
 from etcd_renumber.reports.evidence.collected import folder_sha256
 from etcd_renumber.reports.evidence.journal import plain_text
 
-STATES = (
-    "unreadable",
-    "stopped",
-    "done, with findings",
-    "in progress",
-    "not started",
-    "done",
-)  # what needs a person first
+# Clusters that need attention come first.
+STATES = ("unreadable", "stopped", "done, with findings", "in progress", "not started", "done")
 
 
 @dataclass(frozen=True)
 class Row:
-    """One cluster. `done` of `phases` lines that run a phase have ended well. `gap` is the longest time without a write in the
-    rehearsal of the same files: nobody measures that in the change itself."""
+    """One cluster. Of its `phases` steps that run a phase, `done` have succeeded.
+
+    `gap` is the longest time without a write in the rehearsal of the same files. It is not measured in the real change.
+    """
 
     cluster: str
     state: str
@@ -46,13 +43,13 @@ class Row:
 
 
 def fleet_report(fleet: Path) -> Counter[str]:
-    """Write REPORT.html, and reports/CLUSTER/: the change folder with its evidence. How many clusters are in each state."""
+    """Write REPORT.html and reports/CLUSTER/, a change folder with its evidence. Return the number of clusters by state."""
     rows = []
     for name in (Path(file).stem for file, _ in sums_of(fleet) if file.startswith("changes/")):
         try:
             rows.append(_row(fleet, name))
         except Refused as refused:
-            rows.append(Row(name, "unreadable", findings=tuple(f"{p.place}: {p}" for p in refused.problems)))
+            rows.append(Row(name, "unreadable", findings=tuple(map(_finding, refused.problems))))
     rows.sort(key=lambda row: STATES.index(row.state))
     counts = Counter(row.state for row in rows)
     page = environment(html=True).get_template("pages/REPORT.fleet.html.j2")
@@ -60,9 +57,21 @@ def fleet_report(fleet: Path) -> Counter[str]:
     return counts
 
 
+def _finding(problem: Problem) -> str:
+    return f"{problem.place}: {problem} [{problem.code}]"
+
+
+def _unpack(archive: Path) -> dict[str, bytes]:
+    """Return the files of an archive. Raises Refused if it has an unsafe entry, because the rest may be incomplete."""
+    files, problems = read_archive(archive)
+    if problems:
+        raise Refused(*(replace(problem, hint="export or fetch it again") for problem in problems))
+    return files
+
+
 def _row(fleet: Path, name: str) -> Row:
     folder, archive = fleet / "reports" / name, fleet / "changes" / f"{name}.tar.gz"
-    files = {path.removeprefix(f"{name}/"): content for path, content in unpacked(archive).items()}
+    files = {path.removeprefix(f"{name}/"): content for path, content in _unpack(archive).items()}
     change, problems = read_change(files.get("change.json", b"").decode(errors="replace"), str(archive))
     if change is None:
         raise Refused(*problems)
@@ -79,9 +88,9 @@ def _row(fleet: Path, name: str) -> Row:
 
 
 def _evidence(fetched: Path) -> dict[str, bytes]:
-    """Of clusters.yml and of hosts.yml. Journals only grow: of two the longer one is the later."""
+    """Return what clusters.yml and hosts.yml have fetched. Journals only grow, so the longer copy is the newer one."""
     archive = fetched / "evidence.tar.gz"
-    found = unpacked(archive) if archive.exists() else {}
+    found = _unpack(archive) if archive.exists() else {}
     for file in fetched.glob("hosts/*/*"):
         path = f"{file.parent.name}/{file.name}"
         found[path] = max(found.get(path, b""), plain_text(file).encode(), key=len)
