@@ -1,4 +1,4 @@
-"""Bash as a syntax tree, by shfmt: the commands of templates/ with the functions that they stand in."""
+"""Parses bash with shfmt, and lists its commands and functions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BASH = sorted(TEMPLATES.glob("lib/*.sh"))
 
 @dataclass(frozen=True)
 class Call:
-    """A command as it is written, word by word, the function that it stands in, and where."""
+    """A command as it is written, with the function that contains it and its place."""
 
     text: str
     words: tuple[str, ...]
@@ -38,7 +38,7 @@ def read(file: Path) -> tuple[bytes, object]:
 
 
 def nodes(tree: object, function: str = "") -> Iterator[tuple[dict[str, object], str]]:
-    """Every node of a syntax tree, with the function that it stands in."""
+    """Yield every node of a syntax tree with the name of the function that contains it."""
     if isinstance(tree, list):
         for entry in tree:
             yield from nodes(entry, function)
@@ -54,7 +54,12 @@ def written(source: bytes, node: dict) -> str:  # type: ignore[type-arg]
     return source[node["Pos"]["Offset"] : node["End"]["Offset"]].decode()
 
 
-def calls(file: Path) -> Iterator[Call]:
+@functools.cache
+def calls(file: Path) -> tuple[Call, ...]:
+    return tuple(_calls(file))
+
+
+def _calls(file: Path) -> Iterator[Call]:
     source, tree = read(file)
     for node, function in nodes(tree):
         if node.get("Type") == "CallExpr" and node.get("Args"):
@@ -71,3 +76,15 @@ def functions(files: Iterable[Path] = BASH) -> frozenset[str]:
         for node, _ in nodes(read(file)[1])
         if node.get("Type") == "FuncDecl"
     )
+
+
+def references(file: Path) -> dict[str, set[str]]:
+    """Return the words that each function uses in its commands. The key "" is for commands outside functions.
+
+    A function's name may also be an argument, as in `require 3 has_address` or `trap 'on_signal 1' HUP`.
+    """
+    found: dict[str, set[str]] = {}
+    for call in calls(file):
+        words = call.words[1].strip("'\"").split() if call.name == "trap" else call.words
+        found.setdefault(call.function, set()).update(words)
+    return found

@@ -1,4 +1,4 @@
-"""Evidence on paper (`from tests.paper import made_paper` makes `paper` a fixture there), and what the report says of it."""
+"""Simulated evidence of a change. Import `made_paper` to get the fixture `paper`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ START = datetime(2030, 1, 2, 3, 0, 0, tzinfo=timezone.utc)
 
 
 class Paper:
-    """Evidence as run.sh would have brought it, a minute a line."""
+    """Evidence as run.sh would have collected it, with one step per minute."""
 
     def __init__(self, made: Scenario) -> None:
         self.made = made
@@ -84,6 +84,15 @@ class Paper:
             f"{self.members('old', 'before: ')}{self.members('new', 'after:  ')}----- end -----\n"
         )
 
+    def output(self, host: str, phase: str) -> str:
+        """Return the path of the latest output of a phase, relative to the evidence and without its suffix."""
+        latest = max((self.top / host / "output").glob(f"*-apply-{phase}.run"))
+        return str(latest.relative_to(self.top).with_suffix(""))
+
+    def step(self, host: str, phase: str) -> int:
+        """Return the number of the first step with this phase. It is also the minute in which that step began."""
+        return next(line.line for line in self.made.change.order if (line.host, line.phase) == (host, phase))
+
     def edit(self, name: str, old: str, new: str) -> None:
         path = self.top / name
         text = path.read_text()
@@ -102,7 +111,7 @@ def add(path: Path, line: str) -> None:
 
 @pytest.fixture(name="paper")
 def made_paper(tmp_path: Path) -> Paper:
-    return Paper(scenario(tmp_path, hosts(3), objects="kubeadm"))  # in its order a phase stands twice
+    return Paper(scenario(tmp_path, hosts(3), objects="kubeadm"))  # The phase `cluster` runs twice.
 
 
 def report(paper: Paper) -> str:

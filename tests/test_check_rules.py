@@ -18,6 +18,10 @@ def test_the_example_has_no_problem(tmp_path: Path) -> None:
     assert found(tmp_path) == []
 
 
+def test_spellings_of_true_are_the_same_setting(tmp_path: Path) -> None:
+    assert found(tmp_path, (ETCD, "--peer-client-cert-auth=true", "--peer-client-cert-auth=True")) == []
+
+
 def test_a_name_twice_is_refused(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     shutil.rmtree(tmp_path / "e" / "facts" / "master2")
@@ -67,6 +71,12 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
         Expected("url-address-mismatch", "192.0.2.9", "192.168.100.10", "192.168.110.10"),
     ),
     "ports that disagree": (ETCD, ":2380", ":12380", Expected("etcd-setting-differs", "12380", key="peer port")),
+    "client certificates that one member does not require": (
+        ETCD,
+        "--peer-client-cert-auth=true",
+        "--peer-client-cert-auth=false",
+        Expected("etcd-setting-differs", "false", key="peer-client-cert-auth"),
+    ),
     "a token of its own": (
         ETCD,
         FLAG,

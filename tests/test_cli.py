@@ -1,5 +1,6 @@
 """The command line as a user meets it: what is printed, where, and with which exit code."""
 
+import json
 import os
 import pty
 import re
@@ -211,7 +212,9 @@ def test_a_rendered_runbook_is_called_in_its_own_folder_as_the_order_says(tmp_pa
     assert cli("render", str(EXAMPLE / "mapping.yaml"), cwd=tmp_path)[0] == 0
     here = tmp_path / "out" / "three-masters" / "hosts" / "master1"
     ran = subprocess.run(["bash", "runbook.sh", "phases"], cwd=here, capture_output=True, text=True, check=False)
-    assert (ran.returncode, ran.stderr) == (0, "") and "preflight\nprepare\nmove\n" in ran.stdout
+    order = json.loads((here.parents[1] / "change.json").read_text())["order"]
+    assert (ran.returncode, ran.stderr) == (0, "")
+    assert ran.stdout.split() == [line["phase"] for line in order if line["host"] == "master1" and line["phase"]]
 
 
 @pytest.mark.full

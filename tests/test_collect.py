@@ -86,13 +86,13 @@ def said(status: int, *words: object) -> str:
 
 def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: Path, tmp_path: Path) -> None:
     folder = mapping(tmp_path / "prod")
-    assert "master3: 5 files, 5 new or changed" in said(0, "collect", folder)
+    assert "master3: 6 files, 6 new or changed" in said(0, "collect", folder)
     assert files(folder / "facts") == files(EXAMPLE / "facts")
     (there / "master1/manifests/kube-scheduler.yaml").unlink()
     (folder / "facts/master1/notes.txt").write_text("mine")
     out = said(0, "collect", folder)
-    assert "master1: 4 files, 1 new or changed" in out and "master2: 5 files, 0 new" in out
-    assert {p.name for p in (folder / "facts/master1").iterdir()} == {"manifests", "pki", "notes.txt"}
+    assert "master1: 5 files, 1 new or changed" in out and "master2: 6 files, 0 new" in out
+    assert {p.name for p in (folder / "facts/master1").iterdir()} == {"manifests", "pki", "host.txt", "notes.txt"}
 
 
 @pytest.mark.parametrize(

@@ -108,12 +108,12 @@ def killed(p: Paper) -> None:
 
 
 def other_order(p: Paper) -> None:
-    p.edit("master2/journal.jsonl", "2030-01-02T03:14:00.200Z", "2030-01-02T03:09:00.200Z")
+    p.edit("master2/journal.jsonl", f"2030-01-02T03:{p.step('master2', 'move')}:00.200Z", "2030-01-02T03:09:00.200Z")
 
 
 def only_run_sh(p: Paper) -> None:
     p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"')
-    for path in (p.top / "master1" / "output").glob("005-*"):
+    for path in p.top.glob(p.output("master1", "release") + ".*"):
         path.unlink()
 
 
@@ -137,12 +137,12 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
         lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "invalid-journal-entry", "run.jsonl",
     ),
     "an exit that the journal does not know": (
-        lambda p: (p.top / "master1" / "output" / "003-apply-move.exit").write_text("5\n") and None,
-        "exit-status-mismatch", "master1: 003-apply-move",
+        lambda p: (p.top / f"{p.output('master1', 'move')}.exit").write_text("5\n") and None,
+        "exit-status-mismatch", "-apply-move",
     ),
     "an output that the journal does not know": (
         lambda p: p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"'),
-        "run-not-in-journal", "master1: 005-apply-release",
+        "run-not-in-journal", "-apply-release",
     ),
     "a line that only run.sh saw": (
         only_run_sh,
@@ -150,7 +150,7 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
     ),
     "hosts out of order": (other_order, "steps-out-of-order", "2030-01-02T03:09:00.200Z"),
     "two hosts that disagree about the members": (
-        lambda p: p.edit("master3/output/005-apply-finish.out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"),
+        lambda p: p.edit(p.output("master3", "finish") + ".out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"),
         "member-lists-differ", "master3",
     ),
     "ids that are others than before": (
@@ -204,7 +204,7 @@ def test_a_majority_never_has_other_ids_nor_is_a_member_gone(paper: Paper) -> No
 def test_what_a_host_says_stays_words(paper: Paper) -> None:
     at = START + timedelta(hours=1)
     paper.run("master1", "finish", at, 1)
-    paper.edit("master1/output/008-apply-finish.err", "no disk", "<script>|\x1b[2Jx|")
+    paper.edit(paper.output("master1", "finish") + ".err", "no disk", "<script>|\x1b[2Jx|")
     text = report(paper)
     assert "<script>" not in text and "\x1b" not in text and "&lt;script>" in text
 
@@ -247,13 +247,21 @@ def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper,
 
 def test_a_phase_that_stands_twice_needs_a_run_for_each_of_its_lines(paper: Paper) -> None:
     """The first run is the first line's, whatever comes after it; one alone leaves the second line without."""
-    assert "| 11 | master1 | cluster | ann@jump | 2030-01-02 03:11:00 |" in report(paper)
-    assert "| 20 | master1 | cluster | ann@jump | 2030-01-02 03:20:00 |" in report(paper)
-    for name in ("journal.jsonl",):
-        path = paper.top / "master1" / name
-        kept = [line for line in path.read_text().splitlines() if "T03:20:" not in line]
-        path.write_text("\n".join(kept) + "\n")
-    for path in (paper.top / "master1" / "output").glob("006-*"):
+    first, second = (line.line for line in paper.made.change.order if line.phase == "cluster")
+    for step in (first, second):
+        assert f"| {step} | master1 | cluster | ann@jump | 2030-01-02 03:{step}:00 |" in report(paper)
+    journal = paper.top / "master1" / "journal.jsonl"
+    kept = [line for line in journal.read_text().splitlines() if f"T03:{second}:" not in line]
+    journal.write_text("\n".join(kept) + "\n")
+    for path in paper.top.glob(paper.output("master1", "cluster") + ".*"):
         path.unlink()
     incomplete = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
-    assert len(incomplete) == 1 and "20, master1: cluster" in incomplete[0]
+    assert len(incomplete) == 1 and f"{second}, master1: cluster" in incomplete[0]
+
+
+def test_a_manual_step_that_was_only_confirmed_is_a_note(paper: Paper) -> None:
+    step = paper.step("master1", "check-balancers")
+    paper.entry(step, "master1", "check-balancers", START + timedelta(minutes=step), "confirmed")
+    (note,) = change_report(paper.made.folder)[1]
+    assert (note.code, note.severity) == ("step-confirmed", "note")
+    assert "ann@jump" in note.fact and note.fact in report(paper)

@@ -10,13 +10,13 @@ from tests.paper import Paper, add, made_paper, report  # noqa: F401 -- the fixt
 
 
 def many_digits(p: Paper) -> None:
-    paths = [p.top / "master1" / "output" / f"003-apply-move.{kind}" for kind in ("exit", "out")]
+    paths = [p.top / f"{p.output('master1', 'move')}.{kind}" for kind in ("exit", "out")]
     paths[0].write_text("9" * 5000 + "\n")
     paths[1].write_text(f"done, {'9' * 5000} commands run\n")
 
 
 def other_digits(p: Paper) -> None:
-    (p.top / "master1" / "output" / "003-apply-move.exit").write_text("\u00b2\n")
+    (p.top / f"{p.output('master1', 'move')}.exit").write_text("\u00b2\n")
     p.edit("run.jsonl", "2030-01-02T03:01:00", "\u0662\u0660\u0663\u0660-01-02T03:01:00")
 
 
@@ -33,12 +33,12 @@ def large(p: Paper) -> None:
 
 
 def unfinished(p: Paper) -> None:
-    add(p.top / "master1" / "output" / "007-apply-finish.out", "----- etcd-renumber x -----\n" * 100_000)
+    add(p.top / f"{p.output('master1', 'finish')}.out", "----- etcd-renumber x -----\n" * 100_000)
 
 
 def without_rights(p: Paper) -> None:
-    (p.top / "master1" / "output" / "003-apply-move.exit").unlink()
-    (p.top / "master1" / "output" / "003-apply-move.exit").mkdir()
+    (p.top / f"{p.output('master1', 'move')}.exit").unlink()
+    (p.top / f"{p.output('master1', 'move')}.exit").mkdir()
 
 
 HOSTILE: dict[str, Callable[[Paper], None]] = {

@@ -138,7 +138,7 @@ def test_the_note_on_the_first_member_names_the_member_and_an_action(tmp_path: P
 @pytest.fixture(scope="module")
 def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
     top = tmp_path_factory.mktemp("rendered")
-    shutil.copytree(ROOT / "out/three-masters", top / "out/three-masters")
+    assert cli("render", str(EXAMPLE), cwd=top)[0] == 0
     return top
 
 
@@ -173,7 +173,7 @@ def test_a_failed_rehearsal_of_these_bytes_stops_the_signature(rendered: Path) -
     assert codes(cli(*words, "--despite-failed-rehearsal")[2]) == ["public-key-unreadable"], "it goes on"
 
 
-PAGES = [*(ROOT / "templates/pages").iterdir(), *(ROOT / "generator/etcd_renumber/cli").glob("*.py")]
+PAGES = [*(ROOT / "templates/pages").rglob("*.*"), *(ROOT / "generator/etcd_renumber/cli").glob("*.py")]
 
 
 @pytest.mark.parametrize("path", PAGES, ids=lambda p: p.name)
@@ -191,11 +191,15 @@ def test_the_commands_of_the_first_screen_work_in_an_empty_folder(tmp_path: Path
     assert shown and [line for line in shown if line[4:] not in said[1][1]] == []
 
 
-def test_make_demo_fits_a_screen_and_says_what_to_do_next() -> None:
+def test_make_demo_prints_only_the_steps_and_what_to_do_next(tmp_path: Path) -> None:
+    shutil.copy(ROOT / "Makefile", tmp_path)
+    shutil.copytree(ROOT / "examples", tmp_path / "examples")
     words = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
-    out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    assert "bash runbook.sh apply move" in out
-    assert len(out.splitlines()) <= 30 and "init prod --from" in out.splitlines()[-1]
+    lines = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=True).stdout.splitlines()
+    order = json.loads((tmp_path / "out/three-masters/change.json").read_text())["order"]
+    steps = [line for line in lines if re.match(r" *\d+  ", line)]
+    assert [line.split(maxsplit=2)[2] for line in steps] == [step["text"] for step in order]
+    assert len(lines) - len(steps) < 10 and "init prod --from" in lines[-1]
 
 
 def test_make_demo_installs_the_tool_alone(tmp_path: Path) -> None:

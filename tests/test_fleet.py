@@ -159,8 +159,22 @@ def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
     with tarfile.open(fetched("c10") / "evidence.tar.gz", "w:gz") as archive:
         for name in ("../../outside", f"{tmp_path}/outside"):
             archive.addfile(tarfile.TarInfo(name), io.BytesIO())
-    assert "1 unreadable; 1 stopped; 1 not started" in tool("report", "fleet", expect=1)
+    assert "2 unreadable; 1 stopped" in tool("report", "fleet", expect=1)
+    found = re.findall(r"\[(archive-[a-z-]+)\]", Path("fleet/REPORT.html").read_text())
+    assert sorted(found) == ["archive-unreadable", "archive-unsafe-name", "archive-unsafe-name"]
     assert "not reached: &lt;script&gt;" in Path("fleet/REPORT.html").read_text() and not [*tmp_path.rglob("outside")]
+
+
+@pytest.mark.parametrize("kind", ["export", "evidence"])
+def test_a_link_in_an_archive_is_reported(fleet: None, kind: str) -> None:
+    path = Path("fleet/changes/c1.tar.gz") if kind == "export" else fetched("c1") / "evidence.tar.gz"
+    link = tarfile.TarInfo("master1/journal.jsonl")
+    link.type, link.linkname = tarfile.SYMTYPE, "before.txt"
+    with tarfile.open(path, "w:gz") as archive:
+        archive.addfile(link)
+    assert "1 unreadable; 1 stopped; 1 not started" in tool("report", "fleet", expect=1)
+    page = Path("fleet/REPORT.html").read_text()
+    assert "[archive-link]" in page and link.name in page
 
 
 @pytest.mark.full

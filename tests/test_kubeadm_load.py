@@ -1,5 +1,6 @@
 """The figures that come out of what writers and watcher said."""
 
+import re
 from types import SimpleNamespace
 
 from etcd_renumber_rehearsal.kubeadm.load import Load
@@ -46,7 +47,8 @@ def test_renewals_of_a_lease_are_told_apart() -> None:
         ("lease", 13.0, "kube-scheduler", "t3"),
     ]
     assert made.renewals("kube-scheduler") == [11.0, 13.0]
-    assert "Lease kube-scheduler: 2 renewals, longest time without 7.0 s" in made.summary()
+    (line,) = (line for line in made.summary().splitlines() if "kube-scheduler" in line)
+    assert re.findall(r"[\d.]+", line) == ["2", "7.0"]
 
 
 def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
@@ -58,4 +60,4 @@ def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
     ]
     made.unanswered = made.failed[2:]
     assert made.timeouts == made.failed[1:]
-    assert "3 failed, 2 of them time-outs" in made.summary()
+    assert re.findall(r"[\d.]+", made.summary().splitlines()[0])[2:4] == ["3", "2"]

@@ -56,15 +56,23 @@ def said(status: int, *words: object) -> str:
     return ran.output
 
 
-def test_review_finds_no_fault_in_it_but_its_age(folder: Path) -> None:
-    found = [line for line in said(1, "review", folder).splitlines() if line.startswith(("error", "warning"))]
-    assert found == ["warning: it was rendered by another release of this tool"]
+def test_review_passes_with_a_note_on_the_release(folder: Path) -> None:
+    problems = json.loads(said(0, "review", folder, "--json"))["problems"]
+    assert [p["code"] for p in problems] == ["other-release", "bootstrap-member", "not-rehearsed"]
+    assert {p["severity"] for p in problems} == {"note"}
+
+
+def test_review_and_verify_report_an_edited_file(folder: Path) -> None:
+    said(0, "verify", folder, "--checksums-only")
+    (folder / "RUNBOOK.md").write_text("edited\n")
+    assert "[checksum-mismatch]" in said(1, "review", folder)
+    assert "[checksum-mismatch]" in said(1, "verify", folder, "--checksums-only")
 
 
 @pytest.mark.full  # it needs ssh-keygen
 def test_it_is_signed_verified_and_bundled(folder: Path, tmp_path: Path) -> None:
     (tmp_path / "allowed").write_text(f"ann {key(tmp_path, 'ann')[1]}")
-    said(0, "sign", folder, "--key", tmp_path / "ann")
+    assert "[other-release]" in said(0, "sign", folder, "--key", tmp_path / "ann")
     assert "signed by ann" in said(0, "verify", folder, "--allowed-signers", tmp_path / "allowed")
     said(0, "bundle", folder, "-o", tmp_path / "ticket.tar.gz")
 

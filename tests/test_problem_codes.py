@@ -1,4 +1,4 @@
-"""Every problem with the input has a stable code."""
+"""Every problem has a stable code."""
 
 from __future__ import annotations
 
@@ -8,14 +8,7 @@ from pathlib import Path
 
 import pytest
 
-PACKAGE = Path(__file__).parent.parent / "generator" / "etcd_renumber"
-PATTERNS = (
-    "inputs/**/*.py",
-    "manifests/*.py",
-    "planning/**/*.py",
-    "model/decoding.py",
-    "model/errors.py",
-)
+GENERATOR = Path(__file__).parent.parent / "generator"
 KEBAB_CASE = re.compile(r"[a-z0-9]+(-[a-z0-9]+)+")
 pytestmark = pytest.mark.quick
 
@@ -27,11 +20,10 @@ def has_valid_code(call: ast.Call) -> bool:
     return code is not None
 
 
-def test_every_input_problem_has_a_code() -> None:
+def test_every_problem_has_a_code() -> None:
     calls = [
         (path, node)
-        for pattern in PATTERNS
-        for path in PACKAGE.glob(pattern)
+        for path in GENERATOR.rglob("*.py")
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Problem", "reading.refuse")
     ]

@@ -1,4 +1,4 @@
-"""What a program or a person did with release 0.2.0 (commit d082cde) works with every later one."""
+"""What worked with releases 0.2.0 (commit d082cde) and 0.3.0 (commit 23b425e) works with every later release."""
 
 from __future__ import annotations
 
@@ -17,12 +17,14 @@ from tests.scenario import hosts, scenario
 
 COMMANDS = {
     "init": "folder --cluster --from --columns --group --example",
-    "plan": "mappings --method",
-    "render": "mappings -o --out --method",
-    "review": "folders",
+    "collect": "--host --script",
+    "plan": "mappings --method --json -j --jobs",
+    "render": "mappings -o --out --method -j --jobs",
+    "reconnect": "-o --out --client-port --peer-port",
+    "review": "folders --json -j --jobs",
     "report": "folder",
     "bundle": "folder -o --out",
-    "sign": "folder --key --signer",
+    "sign": "folder --key --signer --despite-failed-rehearsal",
     "verify": "folder --allowed-signers --needed",
     "rehearse": "folder --etcd --snapshot --writers --crash --fail --control-plane --endpoint --keep",
 }
@@ -98,9 +100,13 @@ def test_a_change_folder_has_its_files_scripts_and_words(tmp_path: Path) -> None
         ran = subprocess.run(["bash", script, "--help"], capture_output=True, text=True, check=True)
         assert [word for word in words if word not in ran.stdout] == []
     ran = subprocess.run(["bash", host / "runbook.sh", "phases"], capture_output=True, text=True, check=True)
-    assert ran.stdout.split() == PHASES
+    # Phases may be added; programs read them from change.json.
+    assert ran.stdout.split() == [line["phase"] for line in said["order"] if line["phase"]]
+    assert [phase for phase in ran.stdout.split() if phase in PHASES] == PHASES
     assert subprocess.run(["bash", host / "runbook.sh", "sing"], capture_output=True, check=False).returncode == 2
-    assert "readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST" in (host / "runbook.sh").read_text()
+    words = ["bash", "-c", """trap 'echo "$STATE"' EXIT; source runbook.sh phases"""]
+    state = subprocess.run(words, cwd=host, capture_output=True, text=True, check=True).stdout.splitlines()[-1]
+    assert state == f"/var/lib/etcd-renumber/test/CHG-1-{made.change.digest}"
 
 
 def test_the_version_is_later_than_the_released_one() -> None:

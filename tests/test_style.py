@@ -1,6 +1,7 @@
 """The linters as tests, and the few rules of this project that no linter knows."""
 
 import ast
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -8,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.methods import METHODS
+from tests.topologies import TOPOLOGIES, files_of, runbooks_of
 
 ROOT = Path(__file__).parent.parent
 BIN = Path(sys.executable).parent
@@ -18,11 +20,13 @@ SHELL = [
     "tests/prerequisites.sh",
     ".ci/run",
 ]
+BASH_TEMPLATES = sorted(str(p.relative_to(ROOT)) for p in (ROOT / "templates").rglob("*") if ".sh" in p.suffixes)
+WIDTH = 100
 GENERATOR = ROOT / "generator" / "etcd_renumber"
 REHEARSAL = ROOT / "generator" / "etcd_renumber_rehearsal"
 PYTHON = [*sorted(GENERATOR.rglob("*.py")), *sorted(REHEARSAL.rglob("*.py"))]
-# Floor by floor: a file imports from its own room and from floors below, never from beside or above.
-ROOMS = (
+# A module may import from its own package and from packages in earlier layers.
+LAYERS = (
     ("methods",),
     ("model",),
     ("manifests",),
@@ -42,20 +46,51 @@ LINTERS = [
 
 
 @pytest.mark.parametrize("command", LINTERS, ids=[" ".join(c[:2]) for c in LINTERS])
-def test_a_linter_has_nothing_to_say(command: list[str]) -> None:
+def test_linter_passes(command: list[str]) -> None:
     ran = subprocess.run([str(BIN / command[0]), *command[1:]], cwd=ROOT, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-# What a part means to say to another part: names come from there, and ShellCheck sees one file at a time. The rendered
-# runbook, where all parts are one file, is checked without these.
-ELSEWHERE = "SC2154,SC2034,SC2153,SC2329,SC2317"
+# Each of these files is a part of a larger script, so ShellCheck cannot see where its names are defined or used. These
+# checks are not excluded for lib/ as a whole, below, or for the rendered scripts.
+NEEDS_WHOLE_SCRIPT = "SC2154,SC2034,SC2153,SC2329,SC2317"
+SHELLCHECK = [str(BIN / "shellcheck"), "--norc", "--shell=bash"]
 
 
-def test_shellcheck_has_nothing_to_say_about_the_parts() -> None:
-    command = [str(BIN / "shellcheck"), "--norc", "--shell=bash", f"--exclude={ELSEWHERE}", *SHELL]
+def test_shellcheck_passes_for_each_file_outside_the_library() -> None:
+    files = [name for name in SHELL if not name.startswith("templates/lib/")]
+    command = [*SHELLCHECK, f"--exclude={NEEDS_WHOLE_SCRIPT}", *files]
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stdout
+
+
+def test_shellcheck_passes_for_the_library_as_one_program() -> None:
+    """`render` does not check the library. A runbook is appended, because it passes arguments and uses variables."""
+    parts = {path.name: path.read_text() for path in sorted((ROOT / "templates/lib").glob("*.sh"))}
+    parts["runbook.sh"] = runbooks_of("a member as the endpoint")["hosts/master2/runbook.sh"]
+    places = [f"{name}:{n}" for name, text in parts.items() for n in range(1, text.count("\n") + 1)]
+    command = [*SHELLCHECK, "--format=gcc", "-"]
+    ran = subprocess.run(command, input="".join(parts.values()), capture_output=True, text=True, check=False)
+    findings = re.sub(r"(?m)^-:(\d+)", lambda match: places[int(match[1]) - 1], ran.stdout)
+    assert ran.returncode == 0, findings + ran.stderr
+
+
+@pytest.mark.parametrize("name", BASH_TEMPLATES)
+def test_bash_templates_fit_in_100_columns(name: str) -> None:
+    """Jinja's own syntax does not count. What it inserts is measured in the rendered scripts."""
+    text = (ROOT / name).read_text()
+    if name.endswith(".j2"):
+        text = re.sub(r"\{\{.*?\}\}|\{%.*?%\}|(?<!\$)\{#.*?#\}", "", text, flags=re.DOTALL)
+    assert [line for line in text.splitlines() if len(line) > WIDTH] == []
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_rendered_runbooks_fit_in_100_columns_and_pass_shfmt(topology: str) -> None:
+    for path, text in {**runbooks_of(topology), "reconnect.sh": files_of(topology)["reconnect.sh"]}.items():
+        assert [line for line in text.splitlines() if len(line) > WIDTH] == [], path
+        command = [str(BIN / "shfmt"), "-i", "2", "-ci", "-d"]
+        ran = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+        assert ran.returncode == 0, path + ran.stdout + ran.stderr
 
 
 @pytest.mark.parametrize("name", SHELL)
@@ -80,35 +115,35 @@ def test_only_the_command_line_prints_or_exits(path: Path) -> None:
         assert not calls & {"print", "sys.exit", "exit", "quit", "typer.echo"}
 
 
-def floor(name: str) -> int | None:
-    return next((n for n, rooms in enumerate(ROOMS) if name in rooms), None)
+def layer_of(package: str) -> int | None:
+    return next((n for n, packages in enumerate(LAYERS) if package in packages), None)
 
 
-def room_of(module: str) -> str:
-    """ "model" of "etcd_renumber.model.change"; the rehearsal is one room."""
-    package, *inside = module.split(".")
-    return inside[0] if package == "etcd_renumber" and inside else package
+def package_of(module: str) -> str:
+    """Return "model" for "etcd_renumber.model.change". The rehearsal counts as one package."""
+    top, *inside = module.split(".")
+    return inside[0] if top == "etcd_renumber" and inside else top
 
 
 @pytest.mark.parametrize(
     "path", [p for p in PYTHON if p.parent != GENERATOR], ids=lambda p: str(p.relative_to(GENERATOR.parent))
 )
 def test_imports_run_one_way(path: Path) -> None:
-    room = room_of(".".join(path.relative_to(GENERATOR.parent).parts))
-    here = floor(room)
-    assert here is not None, f"{room} has no place among the rooms"
+    package = package_of(".".join(path.relative_to(GENERATOR.parent).parts))
+    here = layer_of(package)
+    assert here is not None, f"{package} is not in LAYERS"
     for node in ast.walk(ast.parse(path.read_text())):
         module = str(node.module) if isinstance(node, ast.ImportFrom) else ""
-        if module.startswith("etcd_renumber") and (name := room_of(module)) != "etcd_renumber":
-            there = floor(name)
-            assert there is not None and (there < here or name == room), f"{room} imports from {name}"
+        if module.startswith("etcd_renumber") and (name := package_of(module)) != "etcd_renumber":
+            there = layer_of(name)
+            assert there is not None and (there < here or name == package), f"{package} imports from {name}"
 
 
 @pytest.mark.parametrize(
-    "path", [p for p in PYTHON if p.parent.name != "methods"], ids=lambda p: str(p.relative_to(ROOT))
+    "path", [p for p in PYTHON if GENERATOR / "methods" not in p.parents], ids=lambda p: str(p.relative_to(ROOT))
 )
-def test_nobody_but_a_method_asks_which_method_it_is(path: Path) -> None:
-    """What differs is a field of the method's value. A name as a default, in a text or as the mapping's own is no question."""
+def test_only_methods_depend_on_the_name_of_a_method(path: Path) -> None:
+    """Differences between methods are fields of `Method`. Other code must not compare a method's name."""
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Compare | ast.MatchValue):
             words = {n.value for n in ast.walk(node) if isinstance(n, ast.Constant)}
@@ -119,5 +154,5 @@ def test_nobody_but_a_method_asks_which_method_it_is(path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", [n for n in SHELL if n.startswith("templates/")])
-def test_no_bash_asks_which_method_it_is(name: str) -> None:
+def test_no_bash_depends_on_the_name_of_a_method(name: str) -> None:
     assert [line for line in (ROOT / name).read_text().splitlines() if "[[" in line and "$METHOD" in line] == []

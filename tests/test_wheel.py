@@ -41,7 +41,8 @@ def test_the_wheel_holds_templates_example_and_both_commands(dist: Path) -> None
         names = file.namelist()
         (entry,) = (n for n in names if n.endswith("entry_points.txt"))
         points = file.read(entry).decode()
-    assert "etcd_renumber/templates/plain/runbook.sh.j2" in names
+    templates = [p for p in (ROOT / "templates").rglob("*") if p.is_file()]
+    assert templates and {f"etcd_renumber/{p.relative_to(ROOT)}" for p in templates} <= set(names)
     assert "etcd_renumber/examples/three-masters/mapping.yaml" in names
     assert (
         "etcd-renumber = etcd_renumber.cli.main:main" in points

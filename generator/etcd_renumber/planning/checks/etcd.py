@@ -208,12 +208,18 @@ def _twice(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
         )
 
 
+def _setting(etcd: Etcd, flag: str) -> str:
+    """Return the value of a flag. etcd accepts several spellings of true, and Kubespray writes `True`."""
+    value = etcd.flags.get(flag, "")
+    return "true" if flag.endswith("-auth") and value in ("1", "t", "T", "TRUE", "True") else value
+
+
 def _equal(first: Etcd, etcd: Etcd, place: str) -> Iterator[Problem]:
     hint = "use the same value on all hosts of the cluster"
     for what, one, other in (
         ("peer port", first.peer_port, etcd.peer_port),
         ("client port", first.client_port, etcd.client_port),
-        *((f"--{f}", first.flags.get(f, ""), etcd.flags.get(f, "")) for f in EQUAL),
+        *((f"--{f}", _setting(first, f), _setting(etcd, f)) for f in EQUAL),
     ):
         if one != other:
             yield Problem(

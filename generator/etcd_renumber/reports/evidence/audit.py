@@ -108,6 +108,9 @@ def _entries(evidence: Evidence) -> Iterator[Problem]:
         if e.event == "end" and e.exit == 0 and is_phase and not any(e.host in (a.host, "-") for a in good):
             fact = f"step {e.line}, {e.host}: run.sh recorded {e.what} as successful, but the host has no such run"
             yield Problem(fact, code="run-missing-on-host")
+        if e.event == "confirmed":
+            fact = f"step {e.line}, {e.host}: {e.by} confirmed {e.what}, which the host could not check"
+            yield Problem(fact, severity="note", code="step-confirmed")
         if e.event == "passed":
             yield Problem(f"{e.by} skipped step {e.line}, {e.host}: {e.what}", severity="note", code="step-skipped")
 
