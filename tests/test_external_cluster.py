@@ -106,6 +106,8 @@ def test_without_the_phase_it_is_listed(kubectl: bool, tmp_path: Path) -> None:
         if kubectl:
             rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
             put(rig, TEXT, 7)
+        # The rig waits only for API servers on members. One that is not ready is reported as NOT CHECKED too.
+        rig["master1"].wait_for(lambda: rig.runbook("master1", "verify", "check-references").exit == 0, 120, "the API")
         said = rig.apply("master1", "preflight").text
         assert ("configmap kube-system/kubeadm-config: 192.168.100.10" in said.lower()) == kubectl
         assert ("NOT CHECKED" in said) != kubectl
