@@ -1,4 +1,4 @@
-"""A jump host and a real sshd on every host of a bed: what the tests of run.sh handle."""
+"""A jump host, and a real sshd on every test host, for the tests of run.sh and Ansible."""
 
 from __future__ import annotations
 
@@ -22,13 +22,11 @@ from etcd_renumber_rehearsal.testbed.process import Ran, Running
 from tests.rig import Rig
 from tests.scenario import Scenario
 
-# In CI they run in any case, and fail where they cannot.
-AS_ROOT = pytest.mark.skipif(
-    os.geteuid() != 0 and not os.environ.get("CI"), reason="sshd changes users, which needs more than one of them"
-)
+# In CI these tests are never skipped.
+AS_ROOT = pytest.mark.skipif(os.geteuid() != 0 and not os.environ.get("CI"), reason="sshd needs root to switch users")
 JUMP = HostSpec("jump", addresses=("192.168.100.200/24", "192.168.110.200/24"))
 OUT = "/root/out/test"
-ADMIN = "admin"  # no root: has sudo
+ADMIN = "admin"  # an ordinary user with sudo
 SSHD = """Port 22
 HostKey /etc/ssh/host_key
 AuthorizedKeysFile /etc/ssh/keys/%u
@@ -42,7 +40,7 @@ PasswordAuthentication no
 KbdInteractiveAuthentication no
 """
 HOOK = "/root/hook.sh"
-# What a team may have: a script that changes addresses, by ssh again. The last one pulls the address from under itself.
+# An address_command as a team might write it. "replace" removes the address that its own connection uses.
 HOOK_TEXT = """#!/bin/bash
 echo "$*" >>/root/hook.calls
 case $2 in
@@ -58,7 +56,7 @@ PAM = "".join(f"{kind} sufficient pam_permit.so\n" for kind in ("auth", "account
 
 
 def key(folder: Path, name: str) -> tuple[str, str]:
-    """A throwaway key pair: private, public."""
+    """Return the private and the public key of a throwaway key pair."""
     path = folder / name
     if not path.exists():
         words = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", str(path)]
@@ -67,7 +65,7 @@ def key(folder: Path, name: str) -> tuple[str, str]:
 
 
 def serve(host: Host, keys: Path) -> Running:
-    """Start the host's sshd, with what it needs of a root folder."""
+    """Start the host's sshd, and create the users and files that it needs."""
     host.write_text("/etc/ssh/host_key", key(keys, host.name)[0], 0o600)
     host.write_text("/etc/ssh/sshd_config", SSHD)
     people = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
@@ -86,14 +84,14 @@ def serve(host: Host, keys: Path) -> Running:
 
 
 def ssh_config(keys: Path, known: Mapping[str, str], ways: str = "") -> Path:
-    """For an ssh that has this machine's files: the operator's key, and `known`: address to the name of the host with its key."""
+    """Write an ssh configuration with the operator's key. `known` maps each address to the host whose key it has."""
     (keys / "known_hosts").write_text("".join(f"{address} {key(keys, name)[1]}" for address, name in known.items()))
     (keys / "config").write_text(f"IdentityFile {keys}/operator\nUserKnownHostsFile {keys}/known_hosts\n{ways}")
     return keys / "config"
 
 
 def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
-    """What a program of this machine says, run above the folder of that ssh configuration, in the network of that host."""
+    """Run a program of this machine in the host's network with this ssh configuration, and return its output."""
     desk = config.parents[1]
     for program in ("ssh", "sftp", "scp"):
         (config.parent / program).write_text(f'#!/bin/sh\nexec {shutil.which(program)} -F {config} "$@"\n')
@@ -106,7 +104,7 @@ def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
         "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
         "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=10s",
     }
-    with tempfile.TemporaryDirectory() as sockets:  # the path of one has 108 bytes at most
+    with tempfile.TemporaryDirectory() as sockets:  # the path of a socket is limited to 108 bytes
         env |= {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
         argv = [*host.place.enter("net"), *map(str, words)]
         ran = subprocess.run(
@@ -117,7 +115,7 @@ def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
 
 
 class Jump:
-    """A rig with a jump host. `user` is whom ssh logs in as; the jump host knows every host by its old address only."""
+    """A test cluster with a jump host. ssh logs in as `user`, and knows the host keys only by the old addresses."""
 
     def __init__(self, rig: Rig, keys: Path, user: str = "root") -> None:
         self.rig, self.keys, self.user = rig, keys, user
@@ -135,12 +133,12 @@ class Jump:
         self.servers[name] = serve(self.rig[name], self.keys)
 
     def know(self, addresses: Mapping[str, str]) -> None:
-        """Write known_hosts: address to the name of the host whose key it has."""
+        """Write known_hosts. `addresses` maps each address to the host whose key it has."""
         lines = [f"{address} {key(self.keys, name)[1]}" for address, name in addresses.items()]
         self.host.write_text("/root/.ssh/known_hosts", "".join(lines), 0o600)
 
     def connections(self, name: str) -> list[int]:
-        """The sshd processes of a host that serve a connection."""
+        """Return the host's sshd processes that serve a connection."""
         first = self.servers[name].inside
         return [pid for pid in self.rig[name].processes("sshd") if pid != first]
 
@@ -155,17 +153,17 @@ class Jump:
         return ran
 
     def until(self, running: Running, text: str, seconds: float = 180) -> None:
-        """Until it has said this."""
+        """Wait until the process has printed this text."""
         deadline = time.monotonic() + seconds
         while text not in running.text:
-            assert running.first.poll() is None, f"it ended and never said {text!r}:\n{running.text}"
-            assert time.monotonic() < deadline, f"it never said {text!r}:\n{running.text}"
+            assert running.first.poll() is None, f"it exited without printing {text!r}:\n{running.text}"
+            assert time.monotonic() < deadline, f"it has not printed {text!r}:\n{running.text}"
             time.sleep(0.02)
 
 
 @contextmanager
 def people(rig: Rig, running: Running) -> Iterator[None]:
-    """Who changes addresses as run.sh asks for it, until the block ends."""
+    """Act as the operator: make each address change that run.sh prints, until the block ends."""
     over = threading.Event()
     thread = threading.Thread(target=_obey, args=(rig, running, over), daemon=True)
     thread.start()
@@ -190,6 +188,6 @@ def _obey(rig: Rig, running: Running, over: threading.Event) -> None:
 
 @contextmanager
 def jump(made: Scenario, version: str, keys: Path, user: str = "root", **rig: object) -> Iterator[Jump]:
-    """The cluster up, a sshd on every host, the change folder on the jump host."""
+    """Start the cluster with an sshd on every host, and copy the change folder to the jump host."""
     with Rig(made, version, extra=[JUMP], **rig) as running:  # type: ignore[arg-type]
         yield Jump(running, keys, user)

@@ -21,7 +21,7 @@ from tests.scenario import Scenario, hosts, scenario
 ENTER = Path(__file__).parent / "enter.sh"
 # The fake runbook runs /run/PHASE.N on its Nth call, or else /run/PHASE, with its own arguments. By default it succeeds.
 STUB = """#!/usr/bin/env bash
-STATE=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+STATE=@STATE@
 [[ $1 != phases ]] || exit 0
 count=0
 [[ ! -e /run/$2.count ]] || count=$(</run/$2.count)
@@ -154,7 +154,7 @@ def stub_runbooks(made: Scenario) -> None:
     folders = [made.host_folder(member.name) for member in made.members]
     for folder in [*folders, *(p for p in (made.folder / "workers",) if p.is_dir())]:
         before = sha256((folder / "SHA256SUMS").read_bytes())
-        (folder / "runbook.sh").write_text(STUB)
+        (folder / "runbook.sh").write_text(STUB.replace("@STATE@", str(made.state)))
         hash_again(folder)
         text = text.replace(before, sha256((folder / "SHA256SUMS").read_bytes()))
     script.write_text(text)

@@ -1,4 +1,4 @@
-"""What goes wrong between the jump host and the hosts, with a real etcd behind a real sshd."""
+"""Failures between the jump host and the hosts, with a real etcd behind a real sshd."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from etcd_renumber_rehearsal.testbed.process import start
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
 from tests.ssh import ADMIN, AS_ROOT, Jump, jump, key, people
-from tests.stub import ENTER
+from tests.stub import ENTER, error_code, only_step, step_number
 
 pytestmark = AS_ROOT
 
 SWAP = "| ==> Stop kubelet"
 
 
-def all_that_it_said_was_shown_once(j: Jump, host: str, phase: str, text: str) -> None:
-    """What run.sh has shown of a phase is what the runbook has said, line by line."""
+def assert_output_shown_once(j: Jump, host: str, phase: str, text: str) -> None:
+    """Check that run.sh has printed each line of the runbook's output exactly once."""
     (path,) = j.rig[host].path(f"{j.rig.made.state}/output").glob(f"*-apply-{phase}.out")
-    said = [line for line in path.read_text().splitlines() if line]
+    printed = [line for line in path.read_text().splitlines() if line]
     shown = re.findall(rf"^{host} +\| (.+)$", text, re.M)
-    begin = shown.index(said[0])
-    own = [line for line in shown[begin:] if not line.startswith("not reached: ")]
-    assert len(said) > 3 and own[: len(said)] == said
+    begin = shown.index(printed[0])
+    own = [line for line in shown[begin:] if "[unreachable]" not in line]
+    assert len(printed) > 3 and own[: len(printed)] == printed
 
 
 @pytest.mark.chaos
@@ -36,14 +36,14 @@ def test_a_cable_pulled_in_the_middle_of_move_costs_nothing(tmp_path: Path) -> N
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide=True) as j:
         j.rig.prepare_all()
         with j.rig.writer() as writer:
-            running = j.start("apply", "--yes", "--from", "10", "--to", "10")
+            running = j.start("apply", "--yes", *only_step(step_number(j.rig.made, "master1", "move")))
             j.until(running, SWAP)
             j.rig.bed.cut("jump")
-            j.until(running, "| not reached: ")
+            j.until(running, "[unreachable]")
             j.rig.bed.reconnect("jump")
             ran = running.wait(300)
         assert ran.exit == 0, ran.text
-        all_that_it_said_was_shown_once(j, "master1", "move", ran.text)
+        assert_output_shown_once(j, "master1", "move", ran.text)
         j.rig.verify("master1", "move")
         assert writer.lost() == []
 
@@ -59,11 +59,11 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
         with people(j.rig, running):
             j.until(running, "| apply restore on master1")
         j.rig.bed.cut("jump")
-        j.until(running, "| not reached: ")
+        j.until(running, "[unreachable]")
         j.rig.bed.reconnect("jump")
         ran = running.wait(300)
         assert ran.exit == 0, ran.text
-        all_that_it_said_was_shown_once(j, "master1", "restore", ran.text)
+        assert_output_shown_once(j, "master1", "restore", ran.text)
         running = j.start("apply", "--yes")
         with people(j.rig, running):
             ran = running.wait(300)
@@ -76,15 +76,16 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
 def test_connections_killed_again_and_again_and_the_address_gone_from_under_one(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide=True) as j:
         j.rig.prepare_all()
-        running = j.start("apply", "--yes", "--from", "10", "--to", "12")
+        first, last = (str(step_number(j.rig.made, "master1", phase)) for phase in ("move", "release"))
+        running = j.start("apply", "--yes", "--from", first, "--to", last)
         j.until(running, SWAP)
         for pid in j.connections("master1"):
             kill(pid)
-        j.until(running, "ok: kubelet runs, and etcd answers on")
+        j.until(running, "| ==> Start the control plane")
         j.rig.remove_old("master1")
         ran = running.wait(300)
         assert ran.exit == 0, ran.text
-        all_that_it_said_was_shown_once(j, "master1", "move", ran.text)
+        assert_output_shown_once(j, "master1", "move", ran.text)
         assert "NOW: remove" not in ran.text, "it is gone already"
 
 
@@ -99,41 +100,40 @@ def kill(pid: int) -> None:
 def test_run_sh_killed_in_the_middle_of_move_and_started_again(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.4", tmp_path / "keys", ADMIN, wide=True) as j:
         j.rig.prepare_all()
-        running = j.start("apply", "--yes", "--from", "10", "--to", "10")
+        running = j.start("apply", "--yes", *only_step(step_number(j.rig.made, "master1", "move")))
         j.until(running, SWAP)
         running.kill_all(signal.SIGKILL)
-        again = j.run("apply", "--yes", "--from", "10", "--to", "10")
-        assert "done, 0 commands carried out" in again.text, "the first run has ended by itself"
+        again = j.run("apply", "--yes", *only_step(step_number(j.rig.made, "master1", "move")))
+        assert re.findall(r"\|     # .*", again.text) == [], "the first run has completed the phase"
         j.rig.verify("master1", "move")
 
 
-def test_two_run_sh_at_once_are_told_by_the_runbooks_own_lock(tmp_path: Path) -> None:
+def test_a_second_run_sh_waits_for_the_lock_of_the_runbook(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(1), ca_pem()), "3.5", tmp_path / "keys") as j:
-        j.run("apply", "--yes", "--to", "2")
-        first = j.rig["master1"].start(
-            ["flock", f"{j.rig.made.state}/lock", "sleep", "25"]
-        )  # a run that takes its time
+        j.run("apply", "--yes", "--to", str(step_number(j.rig.made, "master1", "prepare")))
+        first = j.rig["master1"].start(["flock", f"{j.rig.made.state}/lock", "sleep", "25"])
         second = j.start("apply", "--yes", "--from", "1", "--to", "1")
-        j.until(second, "another run of this change is active on master1: apply prepare, its last step at 20")
+        j.until(second, "[locked]")
+        assert re.search(r"apply prepare.* 20\d\d-.*\[locked\]", second.text)
         assert first.wait(120).exit == 0, first.text
         assert second.wait(120).exit == 0, second.text
 
 
-def test_host_keys_names_and_sudo_are_looked_at_before_anything_is_copied(tmp_path: Path) -> None:
+def test_host_keys_names_and_sudo_are_checked_before_anything_is_copied(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem())
     with jump(made, "3.5", tmp_path / "keys", ADMIN) as j:
         j.know({})
         ran = j.run("apply", "--yes", expect=255)
-        assert "192.168.100.10: its host key is not known. Compare ssh-keyscan 192.168.100.10 " in ran.text
+        assert error_code(ran) == "host-key-unknown" and "ssh-keyscan 192.168.100.10 " in ran.text
         key(j.keys, "other")
         j.know({"192.168.100.10": "other"})
         j.host.write_text("/root/.ssh/config", f"User {ADMIN}\nStrictHostKeyChecking no\n", 0o600)
         ran = j.run("apply", "--yes", expect=4)
-        assert "192.168.100.10: its host key is not the one that is known" in ran.text
+        assert error_code(ran) == "host-key-changed" and "| 192.168.100.10: " in ran.text
         j.know({"192.168.100.10": "master1"})
         j.rig["master1"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
         ran = j.run("apply", "--yes", expect=2)
-        assert "let this user run bash as root without a password" in ran.text
+        assert error_code(ran) == "not-root"
         j.rig["master1"].write_text(f"/etc/ssh/keys/{ADMIN}", "")
         assert "Permission denied" in j.run("apply", "--yes", expect=255).text
         j.rig["master1"].must(["test", "!", "-e", "/var/lib/etcd-renumber"])
@@ -141,7 +141,7 @@ def test_host_keys_names_and_sudo_are_looked_at_before_anything_is_copied(tmp_pa
 
 @pytest.mark.chaos
 def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: Path) -> None:
-    """A name that leads nowhere, then the other member's host, then the right one."""
+    """The targets are a name that does not resolve, the other member's host, and the right host."""
     ssh = {"master1": ["nowhere.invalid", "192.168.100.11", "root@192.168.100.10"], "master2": "192.168.100.11"}
     made = scenario(tmp_path, hosts(2), ca_pem(), ssh=ssh)
     with jump(made, "3.5", tmp_path / "keys", wide=True) as j:
@@ -149,7 +149,7 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
         assert "master1 | answers on root@192.168.100.10" in text and "master2 | answers on 192.168.100.11" in text
         j.rig.remove_old("master1")
         ran = j.run("apply", "--yes", expect=4)
-        assert "192.168.100.11: this is another host than master1" in ran.text
+        assert error_code(ran) == "wrong-host" and "192.168.100.11: this is not master1" in ran.text
         assert "root@192.168.100.10: ssh: connect" in ran.text
 
 

@@ -11,12 +11,12 @@ from tests.stub import Stubs, error_code, next_step, only_step, three, wait_for 
 from tests.test_run_sh import NAMES, events
 
 NOT_DONE = """[[ ! -e /run/done ]] || { echo 'all is well'; exit 0; }
-echo 'runbook.sh: flannel has the old address [plugin-not-restarted]'
-echo 'runbook.sh: hint: restart flannel'
+echo 'runbook.sh: flannel has the old address [plugin-not-restarted]' >&2
+echo 'runbook.sh: hint: restart flannel' >&2
 exit 3"""
 CANNOT_CHECK = """[[ $3 != --confirm ]] || exit 0
-echo 'runbook.sh: the balancer is elsewhere [external-balancer] [confirmation-required]'
-echo 'runbook.sh: hint: add the backends'
+echo 'runbook.sh: the balancer is elsewhere [external-balancer] [confirmation-required]' >&2
+echo 'runbook.sh: hint: add the backends' >&2
 exit 3"""
 
 

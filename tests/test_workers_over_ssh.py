@@ -1,4 +1,4 @@
-"""The lines of workers in run.sh: whose host it is, what is carried there, what is left behind. With stubs for runbooks."""
+"""How run.sh identifies workers, what it copies to them, and what evidence it keeps. The runbooks are fakes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcd_renumber.change_folder.review import review
 from etcd_renumber.reports.change_report import change_report
 from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
 from tests.scenario import Scenario, hosts, scenario
-from tests.stub import Stubs, hash_again, stubs
+from tests.stub import Stubs, error_code, hash_again, step_states, stubs
 from tests.workers import at, worker
 
 W1, W2 = "192.168.100.50", "192.168.100.51"
@@ -31,41 +31,46 @@ def one(tmp_path: Path) -> Iterator[Stubs]:
         yield s
 
 
-def test_their_folder_is_carried_and_their_lines_come_in_the_order(one: Stubs) -> None:
+def test_workers_get_their_folder_and_run_their_steps(one: Stubs) -> None:
     text = one.run().text
     found = re.findall(r"^ +(\d+) +worker1 +bash runbook.sh apply (\S+)", text, re.M)
-    assert found == [("2", "preflight"), ("7", "move")]
+    assert found == [(str(one.step("worker1", phase)), phase) for phase in ("preflight", "move")]
     one.add_new("master1")
-    one.run("apply", "--yes", "--to", "8")
+    one.apply_through("worker2", "move")
     assert [one.calls(n) for n in ("worker1", "worker2")] == [["apply preflight", "apply move"]] * 2
     state = one.state("worker1")
-    assert sorted(p.name for p in (state / "folder").iterdir()) == ["SHA256SUMS", "runbook.sh"]
+    assert sorted(p.name for p in (state / "folder").iterdir()) == ["SHA256SUMS", "lib", "runbook.sh"]
     evidence = one.made.folder / "evidence" / one.made.change.digest / "worker2"
     (ended,) = (evidence / "output").glob("*-apply-move.exit")
     assert (evidence / "journal.jsonl").is_file() and ended.read_text() == "0\n"
-    assert one.run().text.count(" done\n") == 8
+    done = [step for step, state in step_states(one.run()).items() if state == "done"]
+    assert done == list(range(1, one.step("worker2", "move") + 1))
     files, problems = change_report(one.made.folder)
     assert [p.fact for p in problems if "worker" in p.fact] == []
-    assert "| 7 | worker1 | move |" in files["REPORT.md"] and "worker2 move" in files["REPORT.html"]
+    assert (
+        f"| {one.step('worker1', 'move')} | worker1 | move |" in files["REPORT.md"]
+        and "worker2 move" in files["REPORT.html"]
+    )
 
 
 def test_the_name_of_the_node_decides_which_worker_it_is(tmp_path: Path) -> None:
     made, there = two(tmp_path, W2, W1)
     with stubs(made, there) as s:
-        assert f"{W2}: this is another host than worker1" in s.run("apply", "--yes", "--to", "1", expect=4).text
+        ran = s.run("apply", "--yes", "--to", "1", expect=4)
+        assert error_code(ran) == "wrong-host" and re.search(rf"^worker1 +\| {W2}: ", ran.text, re.M)
     assert not s.bed.hosts
 
 
-def test_a_worker_that_is_gone_can_be_left_out_and_no_runbook_hears_of_it(one: Stubs) -> None:
+def test_a_lost_worker_can_be_left_out_and_is_not_passed_to_runbooks(one: Stubs) -> None:
     one.bed["worker2"].remove_address(f"{W2}/24")
     one.bed["worker2"].remove_address("192.168.110.51/24")
-    one.run("apply", "--yes", "--to", "2", expect=255)
-    one.run("apply", "--yes", "--without", "worker2", "--to", "3")
+    one.apply_through("worker1", "preflight", expect=255)
+    one.apply_through("worker2", "preflight", "--without", "worker2")
     assert one.calls("worker1") == ["apply preflight"] and one.calls("worker2") == []
     assert one.calls("master1") == ["apply preflight"]
 
 
-def test_a_runbook_of_workers_that_was_changed_goes_nowhere(one: Stubs) -> None:
+def test_an_edited_worker_runbook_does_not_run(one: Stubs) -> None:
     path = one.made.folder / "workers" / "runbook.sh"
     path.write_text(path.read_text() + "\n")
     one.run("apply", "--yes", expect=4)
@@ -73,6 +78,6 @@ def test_a_runbook_of_workers_that_was_changed_goes_nowhere(one: Stubs) -> None:
     hash_again(path.parent)
     hash_again(one.made.folder)
     ran = one.run("apply", "--yes", "--only", "worker1", expect=4)
-    assert "workers did not arrive as it was rendered" in ran.text and one.calls("worker1") == []
+    assert error_code(ran) == "copy-differs" and one.calls("worker1") == []
     places = [p.place.rpartition("/workers/")[2] for p in review(one.made.folder) if "/workers/" in p.place]
     assert "runbook.sh" in places

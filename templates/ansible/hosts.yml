@@ -1,52 +1,69 @@
 ---
-# One cluster, for sites where Ansible alone has the keys of its hosts: the lines of its RUNBOOK.md, one after another.
-# The play has one host, the cluster, and delegates each line. So no forks, strategy or --limit can change their order.
+# Changes one cluster, for sites where only Ansible has ssh access to the hosts. It runs the steps of
+# RUNBOOK.md one at a time. The play has a single host, the cluster, and delegates each step, so
+# forks, strategies and --limit cannot change the order.
 #
 #   ansible-playbook -i inventory.yml hosts.yml -e cluster=CLUSTER [--check]
 #
-#   --check             copies the scripts to the hosts, and shows `runbook.sh plan` of each line. Changes nothing else
-#   from_line, to_line  these lines only. A failure says with which one to go on
-#   address_tasks       a file of your tasks that change an address, see tasks/address.yml
+#   --check             Copies the scripts to the hosts and prints "runbook.sh plan" for each step.
+#                       Changes nothing else.
+#   from_line, to_line  Runs only these steps. After a failure, the message has the next from_line.
+#   confirm             Manual steps that you have done and that a host cannot check, by number or
+#                       name: -e confirm=10,check-network
+#   address_tasks       A file with your tasks for changing an address. See tasks/address.yml.
 - name: Give one cluster its new addresses
   hosts: "{{ cluster | default('clusters') }}"
   gather_facts: false
   vars:
     node: "{{ host }}@{{ inventory_hostname }}"
-    copy_there: /root/etcd-renumber/{{ digest }}
-    folder: "{{ copy_there }}/{{ inventory_hostname }}/{{ hostvars[node].part }}"
+    remote_copy: /root/etcd-renumber/{{ digest }}
+    folder: "{{ remote_copy }}/{{ inventory_hostname }}/{{ hostvars[node].part }}"
     chosen: "{{ lines[from_line | default(1) | int - 1 : to_line | default(lines | length) | int] }}"
-    host_names: "{{ chosen | map(attribute='host') | unique }}"
+    confirmed: "{{ [confirm | default([])] | flatten | join(' ') | replace(',', ' ') | split }}"
+    earlier_manual_steps: >-
+      {{ lines[: from_line | default(1) | int - 1] | selectattr('kind', 'eq', 'manual')
+         | rejectattr('what', 'in', confirmed) | rejectattr('number', 'in', confirmed | map('int') | list) }}
+    host_names: "{{ (earlier_manual_steps + chosen) | map(attribute='host') | unique }}"
   tasks:
-    - name: Ask for one cluster
+    - name: Require exactly one cluster
       ansible.builtin.assert:
         that: cluster | default('') | string == inventory_hostname
         fail_msg: Name one cluster, with -e cluster=CLUSTER.
         quiet: true
 
-    - name: Read its order
+    - name: Read its steps
       ansible.builtin.include_vars: changes/{{ inventory_hostname }}.yml
 
     - name: Refuse a restore
       ansible.builtin.assert:
         that: not needs_snapshot
-        fail_msg: A restore carries a database from host to host. Use clusters.yml, or go by RUNBOOK.md.
+        fail_msg: A restore copies a database between hosts. Use clusters.yml, or follow RUNBOOK.md.
         quiet: true
 
-    - name: Refuse lines that the order does not have
+    - name: Refuse step numbers that do not exist
       ansible.builtin.assert:
         that: 1 <= from_line | default(1) | int <= to_line | default(lines | length) | int <= lines | length
         fail_msg: from_line and to_line are numbers from 1 to {{ lines | length }}.
         quiet: true
 
-    - name: Find each host, and bring it its scripts
+    - name: Connect to each host and copy its scripts
       ansible.builtin.include_tasks: tasks/host.yml
       loop: "{{ host_names }}"
       loop_control:
         loop_var: host
 
-    - name: Go by the order
+    - name: Refuse to skip a manual step
+      ansible.builtin.include_tasks: tasks/earlier_manual.yml
+      loop: "{{ earlier_manual_steps }}"
+      loop_control:
+        loop_var: line
+      vars:
+        host: "{{ line.host }}"
+      when: not ansible_check_mode
+
+    - name: Run the steps in order
       block:
-        - name: Carry out each line
+        - name: Run each step
           ansible.builtin.include_tasks: tasks/{{ line.kind }}.yml
           loop: "{{ chosen }}"
           loop_control:

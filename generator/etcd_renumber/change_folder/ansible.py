@@ -1,4 +1,4 @@
-"""Change folders as a fleet for Ansible: the playbooks of templates/ansible/ as they are, and all that differs as data."""
+"""Export change folders for Ansible. The playbooks are copied unchanged; everything that differs is data."""
 
 from __future__ import annotations
 
@@ -21,20 +21,21 @@ from etcd_renumber.model.errors import Refused, refusing
 from etcd_renumber.planning.change_json import read_change
 
 INVENTORY = "inventory.yml"
-PLAYBOOKS = ("clusters.yml", "hosts.yml", "tasks/host.yml", "tasks/phase.yml", "tasks/address.yml")
-TAKEN = ("all", "ungrouped", "localhost", "clusters", "nodes")  # Ansible means something else by these
-HEAD = "---\n# Written by `etcd-renumber export ansible`. Settings of yours belong into group_vars/ and host_vars/.\n"
+TASKS = ("host", "phase", "address", "manual", "earlier_manual")
+PLAYBOOKS = ("clusters.yml", "hosts.yml", *(f"tasks/{name}.yml" for name in TASKS))
+RESERVED_NAMES = ("all", "ungrouped", "localhost", "clusters", "nodes")  # of hosts and groups in the inventory
+HEAD = "---\n# Written by `etcd-renumber export ansible`. Put your own settings in group_vars/ and host_vars/.\n"
 
 
 class Text(str):
-    """A user's words, which Ansible must not take for a template."""
+    """Text from the user, which Ansible must not evaluate as a template."""
 
 
 class Dumper(yaml.SafeDumper):
-    """Lists are indented, as ansible-lint wants them."""
+    """A YAML dumper that indents lists, as ansible-lint requires."""
 
     def increase_indent(self, flow: bool = False, indentless: bool = False) -> None:
-        """Also below a key."""
+        """Indent a list even if it is the value of a key."""
         super().increase_indent(flow, False)
 
 
@@ -42,7 +43,10 @@ Dumper.add_representer(Text, lambda dumper, text: dumper.represent_scalar("!unsa
 
 
 def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
-    """Write the fleet, its clusters in this order; warnings. Raises Refused with all that is wrong, before anything is written."""
+    """Write the fleet with the clusters in this order, and return warnings.
+
+    Raise Refused with every error before anything is written.
+    """
     files = {name: template(f"ansible/{name}") for name in PLAYBOOKS}
     files[".ansible-lint"] = _yaml({"profile": "production", "exclude_paths": ["fetched/", "reports/"]})
     clusters: dict[str, Any] = {}
@@ -52,17 +56,21 @@ def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     changes = []
     for folder in folders:
         try:
-            change = _read(folder, [*TAKEN, *clusters])
+            change = _read(folder, [*RESERVED_NAMES, *clusters])
             name = change["mapping"]["cluster"]
             with refusing(folder):
                 archives[name] = packed(folder, name, without=("evidence",))
         except Refused as refused:
             problems += refused.problems
             continue
-        clusters[name] = {"digest": sha256((folder / CHANGE).read_bytes())[:12], "sha256": _sum(folder)}
+        clusters[name] = {
+            "digest": sha256((folder / CHANGE).read_bytes())[:12],
+            "sha256": _checksum(folder),
+            "has_manual_steps": _has_manual_steps(change),
+        }
         nodes |= _nodes(change["mapping"], folder)
         files[f"changes/{name}.yml"] = _yaml(_order(change, clusters[name]["digest"]))
-        problems += _begun(fleet, name, clusters[name]["digest"])
+        problems += _other_started_plans(fleet, name, clusters[name]["digest"])
         changes.append(change)
     if problems:
         raise Refused(*problems)
@@ -73,47 +81,71 @@ def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     return _warnings(changes, dropped)
 
 
-def _begun(fleet: Path, name: str, digest: str) -> list[Problem]:
-    """Its archive is what a cluster that has stopped half-way goes on with, or back."""
+def _other_started_plans(fleet: Path, name: str, digest: str) -> list[Problem]:
+    """Refuse to replace the archive of a started change, which is needed to continue it or to roll it back."""
     hint = (
-        f"go on, or go back, with changes/{name}.tar.gz. If it has changed nothing, or is undone: move this folder away"
+        f"continue or roll back with changes/{name}.tar.gz. "
+        "If that plan changed nothing or was rolled back, move this folder away"
     )
-    others = [path for path in (fleet / "fetched" / name).glob("*") if path.is_dir() and path.name != digest]
     return [
-        Problem(f"{name} was started with plan {p.name}, and this one is {digest}", str(p), hint=hint) for p in others
+        Problem(
+            f"{name} was started with plan {path.name}, but this export has plan {digest}",
+            str(path),
+            hint=hint,
+            code="other-plan-started",
+        )
+        for path in (fleet / "fetched" / name).glob("*")
+        if path.is_dir() and path.name != digest
     ]
 
 
 def _warnings(changes: list[dict[str, Any]], dropped: list[str]) -> list[Problem]:
-    by_hand, by_hosts = [], defaultdict(list)
+    without_command, with_manual_steps, by_identity = [], [], defaultdict(list)
     for change in changes:
         name = change["mapping"]["cluster"]
-        by_hosts[change.get("ca_fingerprint"), frozenset(m["old"] for m in change["members"])].append(name)
+        by_identity[change.get("ca_fingerprint"), frozenset(m["old"] for m in change["members"])].append(name)
         if not change["mapping"].get("address_command") and any(n["kind"] == "address" for n in change["order"]):
-            by_hand.append(name)
-    twins = [name for names in by_hosts.values() if len(names) > 1 for name in names]
-    found = (
-        (
-            by_hand,
-            f"no address_command in {len(by_hand)} of the mappings",
-            "clusters.yml waits unseen for a person: add that key",
-        ),
-        (
-            twins,
-            "the same CA and old addresses in several clusters",
-            "if one was renamed, remove its former folder; export again",
-        ),
-        (
-            dropped,
-            "no longer in the inventory and the report",
-            "an export names all clusters; choose among them with --limit",
-        ),
-    )
+            without_command.append(name)
+        if _has_manual_steps(change):
+            with_manual_steps.append(name)
+    duplicates = [name for names in by_identity.values() if len(names) > 1 for name in names]
     return [
-        Problem(f"{fact}: {', '.join(names[:10])}{', ...' * (len(names) > 10)}", hint=hint, severity="warning")
-        for names, fact, hint in found
-        if names
+        *_warning(
+            without_command,
+            "the mapping has no address_command for these clusters",
+            hint="add that key; otherwise clusters.yml waits silently until you change each address by hand",
+            code="no-address-command",
+        ),
+        *_warning(
+            with_manual_steps,
+            "clusters.yml waits silently at the manual steps of these clusters",
+            hint="watch for `NOW:` on the jump host: tail -F ~/etcd-renumber/*/progress.log",
+            code="manual-steps-in-fleet",
+        ),
+        *_warning(
+            duplicates,
+            "these clusters have the same CA and the same old addresses",
+            hint="if a cluster was renamed, remove its former folder and export again",
+            code="same-cluster-twice",
+        ),
+        *_warning(
+            dropped,
+            "these clusters are no longer in the inventory or the report",
+            hint="name all clusters in every export, and select among them with --limit",
+            code="cluster-dropped",
+        ),
     ]
+
+
+def _warning(clusters: list[str], fact: str, hint: str, code: str) -> list[Problem]:
+    """Return one warning that names these clusters, or none if there are no clusters."""
+    names = ", ".join(clusters[:10]) + (f" and {len(clusters) - 10} more" if len(clusters) > 10 else "")
+    return [Problem(f"{fact}: {names}", hint=hint, severity="warning", code=code)] if clusters else []
+
+
+def _has_manual_steps(change: dict[str, Any]) -> bool:
+    """Return whether the plan has manual steps. Folders of older releases have none, and no --confirm."""
+    return any(step.get("manual") for step in change["order"])
 
 
 def _read(folder: Path, taken: list[str]) -> dict[str, Any]:
@@ -125,10 +157,9 @@ def _read(folder: Path, taken: list[str]) -> dict[str, Any]:
     if change is None:
         raise Refused(*problems)
     if (name := change["mapping"]["cluster"]) in taken:
+        fact = f"the inventory already has a host or a group named {name}"
         hint = "give the cluster another name in its mapping, and render it again"
-        raise Refused(
-            Problem(f"the inventory has a host or a group called {name} already", str(folder), "cluster", hint)
-        )
+        raise Refused(Problem(fact, str(folder), "cluster", hint, code="inventory-name-taken"))
     return change
 
 
@@ -146,7 +177,7 @@ def _inventory(clusters: dict[str, Any], nodes: dict[str, Any]) -> dict[str, Any
 
 
 def _nodes(mapping: dict[str, Any], folder: Path) -> dict[str, Any]:
-    """For hosts.yml: where ssh finds each host before and after, and its part of the folder."""
+    """Return the inventory for hosts.yml: each host's ssh address before and after the change, and its folder."""
     hosts = [(m, f"hosts/{m['name']}") for m in mapping["members"]]
     hosts += [(host, key) for key in ("workers", "apiservers") for host in mapping.get(key, ())]
     found = {}
@@ -165,7 +196,7 @@ def _nodes(mapping: dict[str, Any], folder: Path) -> dict[str, Any]:
             "later_host": later,
             **{f"{side}_address": host[side] for side in ("old", "new") if side in host},
             "part": part,
-            "sha256": _sum(folder / part),
+            "sha256": _checksum(folder / part),
         }
     return found
 
@@ -177,13 +208,18 @@ def _order(change: dict[str, Any], digest: str) -> dict[str, Any]:
         "needs_snapshot": not METHODS[mapping["method"]].same_cluster,
         "address_command": [Text(word) for word in (mapping.get("address_command") or "").split()],
         "lines": [
-            {"number": n["line"], "host": n["host"], "kind": n["kind"], "what": n["phase"] or n["action"]}
-            for n in change["order"]
+            {
+                "number": step["line"],
+                "host": step["host"],
+                "kind": "manual" if step.get("manual") else step["kind"],
+                "what": step["phase"] or step["action"],
+            }
+            for step in change["order"]
         ],
     }
 
 
-def _sum(folder: Path) -> str:
+def _checksum(folder: Path) -> str:
     return sha256((folder / SUMS).read_bytes())
 
 

@@ -1,30 +1,31 @@
 ---
-# A line that adds, removes or replaces an address: by your address_tasks, else by the mapping's address_command, else by a person.
-# Your tasks have node (for delegate_to), line.what (add, remove, replace), old and new.
+# A step that adds, removes or replaces an address. Your address_tasks make the change if you have
+# defined them. Otherwise the mapping's address_command does, or else you do it by hand.
+# Your tasks get these variables: node (for delegate_to), line.what (add, remove or replace), old, new.
 - name: Change an address
   when: not ansible_check_mode
   vars:
     old: "{{ hostvars[node].old_address }}"
     new: "{{ hostvars[node].new_address }}"
-    question: test -n "$(/sbin/ip -o address show to {{ new }})"{{ '' if line.what == 'add' else old_is_gone }}
+    address_test: test -n "$(/sbin/ip -o address show to {{ new }})"{{ '' if line.what == 'add' else old_is_gone }}
     old_is_gone: ' && test -z "$(/sbin/ip -o address show to {{ old }})"'
   block:
-    - name: Look at line {{ title }}
+    - name: Check step {{ title }}
       ansible.builtin.command:
-        argv: [sh, -c, "{{ question }}"]
+        argv: [sh, -c, "{{ address_test }}"]
       delegate_to: "{{ node }}"
       register: before
       changed_when: false
       failed_when: false
 
-    - name: Leave the address that is about to go
+    - name: Stop using the address that will be removed
       ansible.builtin.set_fact:
         ansible_host: "{{ hostvars[node].later_host }}"
       delegate_to: "{{ node }}"
       delegate_facts: true
       when: line.what == 'remove'
 
-    - name: Verify that nothing needs it any more
+    - name: Verify that nothing needs the old address
       ansible.builtin.command:
         cmd: bash runbook.sh verify {{ 'move' if line.what == 'remove' else 'leave' }}
         chdir: "{{ folder }}"
@@ -33,7 +34,7 @@
       changed_when: false
       when: before.rc != 0 and line.what != 'add'
 
-    - name: Run your tasks
+    - name: Run your address_tasks
       ansible.builtin.include_tasks: "{{ address_tasks }}"
       when: before.rc != 0 and address_tasks is defined
 
@@ -44,25 +45,25 @@
       changed_when: true
       when: before.rc != 0 and address_tasks is undefined and address_command | length > 0
 
-    - name: Ask a person
+    - name: Print what you must do
       ansible.builtin.debug:
-        msg: "NOW, on {{ host }}: {{ {'add': 'add ' ~ new, 'remove': 'remove ' ~ old, 'replace': 'replace ' ~ old ~ ' by ' ~ new}[line.what] }}"
+        msg: "NOW, on {{ host }}: {{ {'add': 'add ' ~ new, 'remove': 'remove ' ~ old, 'replace': 'replace ' ~ old ~ ' with ' ~ new}[line.what] }}"
       when: before.rc != 0 and address_tasks is undefined and address_command | length == 0
 
-    - name: Take the new address
+    - name: Use the new address
       ansible.builtin.set_fact:
         ansible_host: "{{ hostvars[node].later_host }}"
       delegate_to: "{{ node }}"
       delegate_facts: true
 
-    - name: Wait until the host answers there, an hour at most
+    - name: Wait for a connection, for up to an hour
       ansible.builtin.wait_for_connection:
         timeout: 3600
       delegate_to: "{{ node }}"
 
-    - name: Wait until its addresses are so, an hour at most
+    - name: Wait for the address change, for up to an hour
       ansible.builtin.command:
-        argv: [sh, -c, "{{ question }}"]
+        argv: [sh, -c, "{{ address_test }}"]
       delegate_to: "{{ node }}"
       register: after
       until: after.rc == 0
@@ -70,6 +71,6 @@
       delay: 5
       changed_when: false
   rescue:
-    - name: Stop here
+    - name: Stop at the address step
       ansible.builtin.fail:
-        msg: "Repair the cause above. To go on: -e from_line={{ line.number }}"
+        msg: "Fix the cause above. To continue, add: -e from_line={{ line.number }} [address-not-changed]"

@@ -1,5 +1,5 @@
 ---
-# Before the first line: where a host answers, and its part of the change folder.
+# Before the first step: finds the address on which a host answers, and copies its scripts to it.
 - name: Prepare a host
   delegate_to: "{{ node }}"
   become: true
@@ -10,25 +10,25 @@
       ignore_unreachable: true
       register: answer
 
-    - name: Take its later address, where the first one is gone
+    - name: Use the new address if the first one does not answer
       ansible.builtin.set_fact:
         ansible_host: "{{ hostvars[node].later_host }}"
       delegate_facts: true
       when: answer is unreachable
 
-    - name: Make the place of its scripts
+    - name: Create the directory for the scripts
       ansible.builtin.file:
-        path: "{{ copy_there }}"
+        path: "{{ remote_copy }}"
         state: directory
         mode: "0700"
 
-    - name: Unpack them
+    - name: Unpack the scripts
       ansible.builtin.unarchive:
         src: changes/{{ inventory_hostname }}.tar.gz
-        dest: "{{ copy_there }}"
+        dest: "{{ remote_copy }}"
         include: ["{{ inventory_hostname }}/{{ hostvars[node].part }}"]
 
-    - name: Compare them with the inventory
+    - name: Verify the checksums of the scripts
       ansible.builtin.command:
         cmd: sha256sum --quiet --check - SHA256SUMS
         stdin: "{{ hostvars[node].sha256 }}  SHA256SUMS"
