@@ -139,12 +139,8 @@ def test_a_node_that_stops_renewing_its_lease_stops_the_step_unless_it_is_left_o
     assert (": worker2 [node-cut-off]" in ran.stderr) == bool(status)
 
 
-def test_a_route_whose_gateway_is_in_the_old_network_is_listed(tmp_path: Path) -> None:
-    code = """ip() {
-  case $* in
-    *show) printf '%s\\n' 'default via 192.168.100.1 dev eth0' '10.0.0.0/8 via 192.168.110.1 dev eth0' ;;
-    *192.168.100.1) echo '192.168.100.1 dev eth0 src 192.168.100.10 uid 0' ;;
-  esac
-}
-routes_that_need_old_address"""
-    assert call(tmp_path, code).stdout == "default via 192.168.100.1 dev eth0\n"
+@pytest.mark.parametrize(("first_run", "status"), [(":", 3), ("confirmed=yes; {check}", 0)], ids=["passed", "confirmed"])
+def test_only_a_real_confirmation_is_remembered(tmp_path: Path, first_run: str, status: int) -> None:
+    check = "problem address-in-use fake; refuse_unless_confirmed"
+    assert call(tmp_path, first_run.format(check=check)).returncode == 0
+    assert call(tmp_path, check).returncode == status

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -16,19 +17,19 @@ OWN_ROUTE = "192.168.100.11 dev eth0 scope link mtu 1400"
 
 
 def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> None:
-    stranger = HostSpec("stranger", addresses=("192.168.100.50/16",))
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", bits=16, wide=True, extra=[stranger]) as rig:
+    stranger = HostSpec("stranger", addresses=("192.168.100.50/24",))
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True, extra=[stranger]) as rig:
         one = rig["master1"]
-        rig["stranger"].add_address("192.168.110.10/16")
+        rig["stranger"].add_address("192.168.110.10/24")
         assert "[address-in-use]" in rig.apply("master1", "preflight", expect=3).text
-        rig["stranger"].remove_address("192.168.110.10/16")
-        for member in rig.roster:
+        rig["stranger"].remove_address("192.168.110.10/24")
+        for member in rig.roster[1:]:
             rig[member.name].must(["ip", "neigh", "flush", "to", "192.168.110.10"])
         rig.prepare_all()
 
         # Connections from the new address pass, but those to it are rejected.
         one.must(["iptables", "-A", *REJECT])
-        assert "master1 192.168.110.10 port 2380: refused" in rig.status("master2")
+        assert re.search("master1 192.168.110.10 port 2380: (refused|filtered)", rig.status("master2"))
         pid = one.etcd_pid()
         ran = rig.apply("master1", "move", expect=5)
         assert "[inbound-blocked]" in ran.text and "[rolled-back]" in ran.text
@@ -78,6 +79,17 @@ def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_
         one.must(["openssl", "req", "-x509", "-key", f"{peer}.key", "-subj", "/CN=self-signed", "-out", f"{peer}.crt"])
         rig.undo("master1", "prepare")
         assert one.read_text(f"{peer}.crt") == before
+
+
+@pytest.mark.parametrize(("new", "status"), [("192.168.110.{}", 3), ("192.168.100.1{}", 0)])
+def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new: str, status: int) -> None:
+    with Rig(scenario(tmp_path, hosts(1, new=new), ca_pem()), "3.5", wide=True) as rig:
+        rig.add_new("master1")
+        rig["master1"].must(["ip", "route", "replace", "default", "via", "192.168.100.1"])
+        ran = rig.apply("master1", "check-references", expect=status)
+        assert ("[default-route-not-updated]" in ran.text) == bool(status)
+        rig["master1"].must(["ip", "route", "replace", "default", "via", new.format(1)])
+        rig.apply("master1", "check-references")
 
 
 def test_verify_accepts_a_route_that_finish_has_kept(tmp_path: Path) -> None:

@@ -20,6 +20,9 @@ from etcd_renumber.planning.shape import shape_of
 # Seconds on a slow machine; see docs/figures.md.
 DURATIONS = {"member": 55, "worker": 15, "api_server": 40, "undo": 24, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
 
+FIRST_POD_DELAY = 11
+# Matches: kube-apiserver:v1.20.2
+UP_TO_1_20 = re.compile(r"kube-apiserver.*:v1\.(1[0-9]|20)\..*")
 # Matches: image: k8s.gcr.io/etcd:3.4.13-0
 IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[\w-]*:[\w.+-]+)""")
 
@@ -30,6 +33,7 @@ def page(change: Change, files: dict[str, str]) -> str:
     moving = [member for member in mapping.members if not member.stays]
     example = (moving or mapping.members)[0]
     shape = shape_of(change.cluster.facts[example.name])
+    durations = _durations(change)
     steps: dict[str, list[int]] = {}
     for line in change.order:
         steps.setdefault(line.phase or line.action, []).append(line.line)
@@ -53,8 +57,9 @@ def page(change: Change, files: dict[str, str]) -> str:
             servers=[literal(server) for server in _servers(change)],
             manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
             contacts=dict(cells(_contacts(mapping))),
-            durations=DURATIONS,
-            minutes=_minutes(mapping, len(moving)),
+            durations=durations,
+            notes=cells([[literal(mapping.notes)]])[0][0],
+            minutes=_minutes(mapping, len(moving), durations),
             write_pause=silence(RESTART, change.cluster.election_timeouts),
             rows=cells(step_rows(change)),
             steps=steps,
@@ -91,16 +96,24 @@ def _images(change: Change) -> list[str]:
 
 def _servers(change: Change) -> list[str]:
     """Return the URLs in the members' kubeconfigs, as far as `collect` has recorded them."""
-    return sorted({url for facts in change.cluster.facts.values() if facts.about for _, url in facts.about.servers})
+    return sorted({url for network in change.cluster.networks.values() for url in network.servers})
 
 
 def _changed_lines(diff: str) -> list[str]:
     return [line for line in diff.splitlines() if line.startswith(("+", "-"))]
 
 
-def _minutes(mapping: Mapping, moving: int) -> int:
+def _durations(change: Change) -> dict[str, float]:
+    """Return the expected seconds. Up to Kubernetes 1.20, kubelet waits before it starts its first pod."""
+    if not any(UP_TO_1_20.fullmatch(image) for image in _images(change)):
+        return DURATIONS
+    delayed = ("member", "undo", "etcd_down", "api_down")
+    return DURATIONS | {name: DURATIONS[name] + FIRST_POD_DELAY for name in delayed}
+
+
+def _minutes(mapping: Mapping, moving: int, durations: dict[str, float]) -> int:
     hosts = {"member": moving, "worker": len(mapping.workers), "api_server": len(mapping.apiservers or ())}
-    return max(1, round(sum(DURATIONS[kind] * count for kind, count in hosts.items()) / 60 + 0.49))
+    return max(1, round(sum(durations[kind] * count for kind, count in hosts.items()) / 60 + 0.49))
 
 
 def _needs_etcd_upgrade_note(change: Change) -> bool:

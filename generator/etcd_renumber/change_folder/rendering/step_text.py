@@ -5,6 +5,8 @@ from __future__ import annotations
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change, Member
 
+AFTER_ROLLBACK = " If its `move` had begun, then at once restart kubelet and the network plugin's pod."
+
 
 def fill(text: str, change: Change, host: str) -> str:
     """Return the text with the values of this host. Texts for workers and API servers have no fields."""
@@ -19,6 +21,7 @@ def fill(text: str, change: Change, host: str) -> str:
         old_cidr=_address_arguments(member.old, network.old_link),
         new_cidr=_address_arguments(member.new, network.new_link),
         services="etcd" if change.topology.external_etcd else "etcd, the Kubernetes control plane and kubelet",
+        after_rollback="" if change.topology.external_etcd else AFTER_ROLLBACK,
         references=_references(change),
     )
 

@@ -13,7 +13,7 @@ ADD = Action(
     summary="add {new}; keep {old}",
     command="ip address add {new_cidr}",
     description="Add {new} beside {old}. Also write it into the network configuration, without applying that.",
-    rollback="`ip address del {new_cidr}`",
+    rollback="`ip address del {new_cidr}`{after_rollback}",
     when=lambda topology: not topology.one_address_at_a_time,
 )
 

@@ -29,7 +29,7 @@ CHECK_NETWORK = Phase(
     hosts="members that lose an address",
     manual=True,
     description="Restart the network plugin's pod on {host} at once. Until then, other nodes cannot reach its pods.",
-    rollback="Nothing yet; see [Rollback](#rollback).",
+    rollback="Nothing to undo.",
     when=lambda topology: not topology.external_etcd,
 )
 
