@@ -139,7 +139,9 @@ def test_a_node_that_stops_renewing_its_lease_stops_the_step_unless_it_is_left_o
     assert (": worker2 [node-cut-off]" in ran.stderr) == bool(status)
 
 
-@pytest.mark.parametrize(("first_run", "status"), [(":", 3), ("confirmed=yes; {check}", 0)], ids=["passed", "confirmed"])
+@pytest.mark.parametrize(
+    ("first_run", "status"), [(":", 3), ("confirmed=yes; {check}", 0)], ids=["passed", "confirmed"]
+)
 def test_only_a_real_confirmation_is_remembered(tmp_path: Path, first_run: str, status: int) -> None:
     check = "problem address-in-use fake; refuse_unless_confirmed"
     assert call(tmp_path, first_run.format(check=check)).returncode == 0

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.change_folder.review import review
 from etcd_renumber.model.hashes import sha256
 from tests.browser import look
 from tests.conftest import ROOT
@@ -101,6 +102,17 @@ def test_manual_work_is_a_numbered_step_at_the_right_place(made: dict[str, Scena
     assert steps[3:-1] == ["check-balancers", "move", "check-references", "remove", "release", "check-network"]
 
 
+def test_the_notes_and_the_endpoint_are_on_the_page_and_survive_a_review(tmp_path: Path) -> None:
+    about = tmp_path / "facts/master1/host.txt"
+    about.parent.mkdir(parents=True)
+    about.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
+    made = scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
+    rows = dict(tables(page_of(made))[2])
+    assert rows["**Notes by the requester**"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
+    assert rows["**API servers in the kubeconfigs**"] == "https://api.example.com:6443"
+    assert [problem for problem in review(made.folder) if problem.severity == "error"] == []
+
+
 def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> None:
     rows = [row for row in table(page_of(made["one of three stays"]), "Step", "Host") if row[1] == "master3"]
     assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
@@ -131,7 +143,7 @@ def test_html_is_one_file_without_scripts_that_fits_a_phone(made: dict[str, Scen
     "words",
     [
         r"\*\*Duration\*\* \| About \d+ min",
-        r"\*\*Rollback\*\* \| .*\d s for each host",
+        r"\*\*Rollback\*\* \| .*\d s of commands for each host",
         r"\*\*Alerts to silence\*\* \| .* From step 11 to the last step",
         r"If several are lost, remove all of them first",
     ],

@@ -33,16 +33,16 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=c5f09974fe4e
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=74a91f077b5d
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 81827e717f5cb7ed2ee77cb7e0eb4dbdb3a0f0c3c46f065e5230b00299951762 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 14e75594b992836ecbfa245ea807fbe877e8f0516f1c9e96c784a120b637c593 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 94facc347d601702abeb24b8298da88b522779c84fa3253274afe69f6d4dea39 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 2b57ad5ffab3101dc1c8383a36105566c53669abbb78e10e8bbf15cac7db4984 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 d6924a5dae8e799fd1a9b6d223dac5dcbf0512e50951523b4ffdb41b41a336ae /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 a58fdd60ceeed31d4471e0877ef511b560952316238c0fd0abc2bfec70b2b8d2 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER HOST phase|manual|address NAME [INSTRUCTION]
 readonly -a STEPS=(

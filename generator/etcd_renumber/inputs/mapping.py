@@ -62,6 +62,7 @@ SCHEMA: dict[str, Any] = {
             "properties": {"decides": TEXT, "on_call": TEXT},
         },
         "window": TEXT,
+        "notes": TEXT,
     },
 }
 KEPT = SCHEMA["properties"].keys() - {"cluster", "change", "facts", "members", "workers", "apiservers"}

@@ -32,6 +32,7 @@ facts: facts
 
 # Optional free text for RUNBOOK.md, which the reviewers sign.
 # window: Saturday, 22:00 to 23:00 UTC
+# notes: the gateway of the new network, the network plugin, and the workloads on these hosts
 # contacts:
 #   decides: name and phone number of the person who decides on a rollback
 #   on_call: name and phone number of the person on call

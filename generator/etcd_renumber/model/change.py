@@ -99,6 +99,7 @@ class Mapping:
     certificates: str = "wide"
     contacts: Dict[str, str] = field(default_factory=dict, hash=False)  # decides (on a rollback), on_call
     window: str = ""  # when the change is carried out, in people's words
+    notes: str = ""  # what else the reviewers of RUNBOOK.md need to know
     workers: tuple[Worker, ...] = ()
     apiservers: tuple[Apiserver, ...] | None = None
     places: Dict[str, str] = field(default_factory=dict, compare=False)
@@ -140,6 +141,7 @@ class HostNetwork:
     old_link: Link | None = None
     new_link: Link | None = None
     connects_directly: bool = False
+    servers: tuple[str, ...] = ()  # the URLs in its kubeconfigs
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,9 @@ def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> H
         return HostNetwork()
     old, new = _link_for(about, member.old), _link_for(about, member.new)
     addresses = {address for one in mapping.members for address in (one.old, one.new)}
-    servers = [url_of(server).address for _, server in about.servers]
-    return HostNetwork(old or new, new or old, bool(servers) and all(server in addresses for server in servers))
+    servers = tuple(sorted({server for _, server in about.servers}))
+    connects_directly = bool(servers) and all(url_of(server).address in addresses for server in servers)
+    return HostNetwork(old or new, new or old, connects_directly, servers)
 
 
 def _link_for(about: AboutHost, address: Address) -> Link | None:

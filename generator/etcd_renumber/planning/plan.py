@@ -115,7 +115,8 @@ def from_json(text: str) -> Change:
 def _network(data: dict[str, Any]) -> HostNetwork:
     """Read a member's network. Folders of release 0.3.0 and earlier have none."""
     given = dict(data)
-    return HostNetwork(_link(given.get("old_link")), _link(given.get("new_link")), bool(given.get("connects_directly")))
+    links = _link(given.get("old_link")), _link(given.get("new_link"))
+    return HostNetwork(*links, bool(given.get("connects_directly")), tuple(map(str, given.get("servers", ()))))
 
 
 def _link(data: dict[str, Any] | None) -> Link | None:
@@ -171,6 +172,7 @@ def _mapping(cluster: Cluster) -> dict[str, Any]:
         **({} if m.certificates == "wide" else {"certificates": m.certificates}),
         **({"contacts": dict(m.contacts)} if m.contacts else {}),
         **({"window": m.window} if m.window else {}),
+        **({"notes": m.notes} if m.notes else {}),
         "members": [
             {"name": x.name, "old": str(x.old), "new": str(x.new), "stays": x.stays, "ssh": list(x.ssh)}
             | ({"old_stays": True} if x.old_stays else {})

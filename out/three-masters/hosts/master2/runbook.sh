@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=3164e7ad4e2729b63a8e22492f60118f4ffeaf8de982ee8c82e01dfe84804409
+readonly LIBRARY_SHA256=f5fb3844451a8f6b0b30a22cf87e4cc27a4a584ec810d73a6aa76d46c1055bbe
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 c5f09974fe4e
+this_change three-masters CHG-1042 74a91f077b5d
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -186,6 +186,7 @@ undo_move() {
 check_references() {
   require_endpoint_leads_to_new_addresses 6443
   require_configmaps_without 192.168.100.11
+  require_default_route_without_old_address
   show_references 192.168.100.11
 }
 

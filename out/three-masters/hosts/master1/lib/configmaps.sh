@@ -124,6 +124,10 @@ join_json_strings() {
   sed -z 's/\x02\n/\\n/g; s/\x03/\\\\/g'
 }
 
+without_json_marks() {
+  sed 's/\x02$//; s/\x03/\\/g'
+}
+
 # rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
 rewrite_configmaps() {
   local script=$1
@@ -159,8 +163,8 @@ replace_configmap() {
 
   heading "Change these lines in the ConfigMap $name"
   while IFS= read -r line; do
-    note "${line%$'\002'}"
-  done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]')
+    note "$line"
+  done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]' | without_json_marks)
 
   run install -d -m 0700 "$STATE/configmaps"
   if is_changing; then

@@ -121,7 +121,7 @@ missing_programs() {
   local missing=''
 
   for program in "${REQUIRED_PROGRAMS[@]}" "$@"; do
-    if ! type -P "$program" >/dev/null; then
+    if [[ ! -x $(type -P "$program") ]]; then
       missing+=${missing:+ }$program
     fi
   done

@@ -139,8 +139,8 @@ save_snapshot_on_first_of() {
   if ! is_first_active_of "$@"; then
     return 0
   fi
-  # A snapshot from the last 24 hours is kept.
   if [[ -n $(find "$STATE/before.db" -size +0 -mmin -1440 2>/dev/null) ]]; then
+    note "ok: $STATE/before.db is less than 24 hours old. For a newer snapshot, delete it first."
     return 0
   fi
   heading 'Take an etcd snapshot. It contains every Secret: delete it when the change is closed.'

@@ -16,8 +16,14 @@ refuse_unless_confirmed() {
   refuse 3
 }
 
+# An earlier run counts only if the operator confirmed it. One that simply passed does not.
 is_confirmed() {
-  [[ $confirmed == yes || $completed_before == *" $PHASE "* ]]
+  local entry="\"phase\":\"$PHASE\",\"step\":\"\",\"result\":\"confirmed\",\"exit\":0,"
+
+  if [[ $confirmed == yes ]]; then
+    return 0
+  fi
+  [[ $completed_before == *" $PHASE "* ]] && grep -qsF "$entry" "$STATE/journal.jsonl"
 }
 
 # ---------------------------------------------------------------------------------- load balancers
@@ -145,6 +151,22 @@ is_configured_here() {
     done < <(balancer_files)
   done
   return 1
+}
+
+# ------------------------------------------------------------------------------------------ routes
+
+# Without a default route, the host is cut off from everything outside its own networks.
+require_default_route_without_old_address() {
+  local all dependent
+
+  all=$(ip "-$FAMILY" -o route show default | wc -l)
+  dependent=$(routes_that_need_old_address | grep -c '^default') || true
+  if ((all > 0 && all == dependent)); then
+    problem default-route-not-updated "the default route depends on $OLD"
+    hint 'Run: ip route replace default via NEW-GATEWAY. If something else replaces the route' \
+      'when the address is removed, run the same command with --confirm.'
+    refuse_unless_confirmed
+  fi
 }
 
 # -------------------------------------------------------------------------------------- ConfigMaps
@@ -300,8 +322,8 @@ require_no_node_cut_off() {
     if (($(uptime_seconds) >= deadline)); then
       problem node-cut-off 'these Nodes have not renewed their Lease for 60 s:' \
         "$(cut -d ' ' -f 1 <<<"$waiting" | paste -sd ' ')"
-      hint "Point their kubelets or load balancers to $NEW. If they have failed for another" \
-        'reason, continue with the next step.'
+      hint "Point their kubelets or load balancers to $NEW. If a Node has failed for another" \
+        'reason, repair it or delete it with kubectl. Then run the same command again.'
       refuse 3
       return 0
     fi

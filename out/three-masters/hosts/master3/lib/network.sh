@@ -87,6 +87,7 @@ require_address_unused() {
   if has_address "$address"; then
     return 0
   fi
+  solicit_neighbour "$address"
   state=$(port_state "$address" "$PEER_PORT")
   if [[ $state == open ]] || is_neighbour "$address"; then
     problem address-in-use "another machine answers on $address, the new address of this host"
@@ -95,6 +96,20 @@ require_address_unused() {
   elif [[ $state == refused ]]; then
     note "WARNING: connections to $address are refused, by a firewall or by a machine that" \
       'already has this address. Make sure that the address is free. [address-may-be-in-use]'
+  fi
+}
+
+# solicit_neighbour ADDRESS
+# Sends an ARP or NDP request on the old address's link, even if the host has no address in that
+# subnet yet. It touches only the kernel's neighbour cache. iproute2 before 5.x cannot do this.
+solicit_neighbour() {
+  local address=$1
+  local interface
+
+  interface=$(ip -o address show to "$OLD" | awk 'NR == 1 { print $2 }')
+  ip neigh flush to "$address" >/dev/null 2>&1 || true
+  if ip neigh add "$address" dev "$interface" use 2>/dev/null; then
+    sleep 0.3
   fi
 }
 

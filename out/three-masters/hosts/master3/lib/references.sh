@@ -242,10 +242,24 @@ routes_that_need_old_address() {
   while read -r route; do
     if [[ "$route " == *" src $OLD "* ]]; then
       printf '%s\n' "$route"
-    elif [[ $route =~ $gateway ]] && uses_source "${BASH_REMATCH[1]}" "$OLD"; then
+    elif [[ $route =~ $gateway ]] && is_only_in_old_subnet "${BASH_REMATCH[1]}"; then
       printf '%s\n' "$route"
     fi
   done < <(ip "-$FAMILY" -o route show | grep -vE " proto (kernel|$OUR_ROUTES)")
+}
+
+is_only_in_old_subnet() {
+  is_in_subnet_of "$1" "$OLD" && ! is_in_subnet_of "$1" "$NEW"
+}
+
+# is_in_subnet_of ADDRESS OWN_ADDRESS
+is_in_subnet_of() {
+  local address=$1 own=$2
+  local cidr
+
+  # The fourth field of a line of "ip address" is the address with its prefix length.
+  cidr=$(ip -o address show to "$own" | awk 'NR == 1 { print $4 }')
+  [[ $cidr == */* && $(ip -o address show to "$address/${cidr#*/}") == *" $own/"* ]]
 }
 
 search_clients() {
