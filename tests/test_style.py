@@ -65,11 +65,12 @@ def test_shellcheck_passes_for_each_file_outside_the_library() -> None:
 
 
 def test_shellcheck_passes_for_the_library_as_one_program() -> None:
-    """`render` does not check the library. A runbook is appended, because it passes arguments and uses variables."""
+    """`render` does not check the library. A runbook is appended, because it uses functions and variables."""
     parts = {path.name: path.read_text() for path in sorted((ROOT / "templates/lib").glob("*.sh"))}
-    parts["runbook.sh"] = runbooks_of("a member as the endpoint")["hosts/master2/runbook.sh"]
+    parts["runbook.sh"] = runbooks_of("rolling")["hosts/master1/runbook.sh"]
     places = [f"{name}:{n}" for name, text in parts.items() for n in range(1, text.count("\n") + 1)]
-    command = [*SHELLCHECK, "--format=gcc", "-"]
+    # These two report optional arguments that only the runbooks of other topologies pass.
+    command = [*SHELLCHECK, "--exclude=SC2119,SC2120", "--format=gcc", "-"]
     ran = subprocess.run(command, input="".join(parts.values()), capture_output=True, text=True, check=False)
     findings = re.sub(r"(?m)^-:(\d+)", lambda match: places[int(match[1]) - 1], ran.stdout)
     assert ran.returncode == 0, findings + ran.stderr

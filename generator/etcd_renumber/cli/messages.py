@@ -125,8 +125,11 @@ def next_render(mappings: Sequence[Path], method: str | None) -> str:
 def problem(p: Problem) -> str:
     """Return `error: FACT [code]`, then the place and key, then the hint. Control characters are escaped."""
     where = " ".join(part for part in (p.place, f"({p.key})" if p.key else "") if part)
-    code = f" [{p.code}]" if p.code else ""
-    lines = [f"{p.severity}: {p.fact}{code}", f"  at {where}" if where else "", f"  hint: {p.hint}" if p.hint else ""]
+    lines = [
+        f"{p.severity}: {p.fact} [{p.code}]",
+        f"  at {where}" if where else "",
+        f"  hint: {p.hint}" if p.hint else "",
+    ]
     return "\n".join(_visible(line) for line in lines if line)
 
 
@@ -147,7 +150,7 @@ def problem_table(problems: Sequence[tuple[str, Problem]]) -> str:
         (
             cluster,
             p.severity,
-            p.code or "-",
+            p.code,
             p.fact + f"; at {p.place}" * (p.place not in ("", cluster)) + f"; hint: {p.hint}" * bool(p.hint),
         )
         for cluster, p in ordered

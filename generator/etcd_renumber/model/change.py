@@ -32,7 +32,7 @@ class Problem:
     key: str = ""
     hint: str = ""
     severity: Severity = "error"
-    code: str = field(default="", kw_only=True)
+    code: str = field(kw_only=True)
 
     def __str__(self) -> str:
         return f"{self.fact} ({self.hint})" if self.hint else self.fact
