@@ -18,7 +18,7 @@ import pytest
 import yaml
 
 from bench.rendering import example
-from etcd_renumber.change_folder.bundle import unpacked
+from etcd_renumber.change_folder.bundle import read_archive
 from etcd_renumber.cli import many
 from tests.browser import look
 from tests.scenario import hosts, scenario
@@ -105,7 +105,7 @@ def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() 
         Path(name).touch()
     assert re.search(r"(?m)^warning: .*address_command.*c2, c1, c10", tool("export", "ansible", "out/c2", *FOLDERS))
     assert [*yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"]] == ["c2", "c1", "c10"]
-    files = unpacked(Path("fleet/changes/c1.tar.gz"))
+    files, _ = read_archive(Path("fleet/changes/c1.tar.gz"))
     assert "c1/signatures/ann.sig" in files and "c1/evidence/run.jsonl" not in files
     edit("fleet/clusters.yml", "[1, 5]", "[2]")
     said = tool("export", "ansible", *FOLDERS, expect=2)

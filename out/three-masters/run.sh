@@ -33,16 +33,16 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=74a91f077b5d
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=2e7adcfbb8f1
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 2b57ad5ffab3101dc1c8383a36105566c53669abbb78e10e8bbf15cac7db4984 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 d6924a5dae8e799fd1a9b6d223dac5dcbf0512e50951523b4ffdb41b41a336ae /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 a58fdd60ceeed31d4471e0877ef511b560952316238c0fd0abc2bfec70b2b8d2 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 83681b20f464ef676d2d9c14725c740546576449c99fafb421c1fd05c798be11 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 23030a89b9ba8b3f3072569cbaec90b342bfe334b6d0d4348ec655c407bbc9eb /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 202b5a51275cfc8adc795813feda13e24730db4e054054b3f03013ed55f46630 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER HOST phase|manual|address NAME [INSTRUCTION]
 readonly -a STEPS=(
@@ -55,7 +55,7 @@ readonly -a STEPS=(
   '7 master1 address add add 192.168.110.10'
   '8 master2 address add add 192.168.110.11'
   '9 master3 address add add 192.168.110.12'
-  '10 master1 manual check-balancers Add all new addresses to the API'"'"'s load balancers and DNS names, beside the old ones.'
+  '10 master1 manual check-balancers Add all new addresses to the API'"'"'s load balancers and DNS names, beside the old ones. An external load balancer needs `--confirm`.'
   '11 master1 phase move'
   '12 master1 manual check-references Replace 192.168.100.10 with 192.168.110.10 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
   '13 master1 address remove remove 192.168.100.10'

@@ -71,7 +71,7 @@ def as_folder(path: Path) -> Iterator[Source]:
     if not _is_archive(path):
         yield Source(path)
         return
-    files, problems = _read_archive(path)
+    files, problems = read_archive(path)
     prefix = _folder_prefix(files)
     if prefix is None:
         fact = f"the archive does not contain a change folder with {SUMS}"
@@ -116,12 +116,7 @@ def _extract(target: Path, content: bytes, archive: Path, name: str) -> None:
         raise Refused(Problem(fact, str(archive), code="archive-unreadable")) from None
 
 
-def unpacked(path: Path) -> dict[str, bytes]:
-    """Return the regular files of an untrusted .tar.gz, without links and unsafe names. Raises Refused."""
-    return _read_archive(path)[0]
-
-
-def _read_archive(path: Path) -> tuple[dict[str, bytes], list[Problem]]:
+def read_archive(path: Path) -> tuple[dict[str, bytes], list[Problem]]:
     """Return the regular files of an untrusted .tar.gz, and a problem for each entry that a bundle cannot have."""
     files: dict[str, bytes] = {}
     problems, size = [], 0

@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from etcd_renumber.change_folder.bundle import _read_archive as read_archive
+from etcd_renumber.change_folder.bundle import read_archive
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.write import put, sha256, sums_of
 from etcd_renumber.model.change import Problem

@@ -63,6 +63,7 @@ def page(change: Change, files: dict[str, str]) -> str:
             write_pause=silence(RESTART, change.cluster.election_timeouts),
             rows=cells(step_rows(change)),
             steps=steps,
+            manual_count=sum(line.manual or line.kind == "address" for line in change.order),
             knows_links=all(change.cluster.network(member.name).old_link for member in moving),
             has_reconnect="reconnect.sh" in files,
             needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),

@@ -9,6 +9,7 @@ from etcd_renumber.change_folder.rendering.markdown import code
 from etcd_renumber.change_folder.rendering.step_text import fill, snapshot_hosts
 from etcd_renumber.methods.method import Action
 from etcd_renumber.methods.phases.prepare import PREPARE
+from etcd_renumber.methods.phases.release import RELEASE
 from etcd_renumber.model.change import Change, Line
 
 MOST_WORKER_ROWS = 3  # more consecutive workers than this share one row
@@ -36,6 +37,8 @@ def _cells(change: Change, line: Line) -> list[str]:
         return [f"**Manual.** {description} [How](#manual-step-{step.name})", f"Then: {code(line.command)}", rollback]
     if step.name == PREPARE.name and _takes_snapshot(change, line.host):
         description += " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
+    if step.name == RELEASE.name and not change.topology.external_etcd:
+        description += " If it takes more than 30 s, see [If a step fails](#if-a-step-fails)."
     return [description, code(line.command), rollback]
 
 

@@ -22,7 +22,7 @@ REMOVE = Action(
     hosts="members that lose an address",
     summary="if `bash runbook.sh verify move` exits with status 0, remove {old}",
     command="bash runbook.sh verify move && ip address del {old_cidr}",
-    description="Remove {old}, also from the network configuration. Your ssh session must not use it.",
+    description="Remove {old}. In the network configuration, leave only the new address and the new gateway. Your ssh session must not use it.",
     rollback="`ip address add {old_cidr}`",
     when=lambda topology: not topology.one_address_at_a_time,
 )
@@ -32,7 +32,7 @@ REPLACE = Action(
     hosts="moving members",
     summary="change the address from {old} to {new}",
     command="ip address del {old_cidr}; ip address add {new_cidr}",
-    description="Replace {old} with {new}, also in the network configuration. This cuts an ssh session to {old}.",
+    description="Replace {old} with {new}, and the gateway if it changes, also in the network configuration. This cuts an ssh session to {old}.",
     rollback="Change the address back.",
     when=lambda topology: topology.one_address_at_a_time,
 )

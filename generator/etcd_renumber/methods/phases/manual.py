@@ -9,7 +9,7 @@ CHECK_BALANCERS = Phase(
     template="member/check_balancers",
     hosts="first member",
     manual=True,
-    description="Add all new addresses to the API's load balancers and DNS names, beside the old ones.",
+    description="Add all new addresses to the API's load balancers and DNS names, beside the old ones. An external load balancer needs `--confirm`.",
     rollback="Put the old addresses back, and remove the new ones.",
     when=lambda topology: topology.may_have_load_balancer and not topology.external_etcd,
 )

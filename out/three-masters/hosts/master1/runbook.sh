@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 74a91f077b5d
+this_change three-masters CHG-1042 2e7adcfbb8f1
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -94,14 +94,14 @@ undo_prepare() {
 }
 
 # Step 10. Checks this manual step: Add all new addresses to the API's load balancers and DNS names,
-# beside the old ones.
+# beside the old ones. An external load balancer needs `--confirm`.
 check_balancers() {
   require_endpoint_leads_to_new_addresses 6443
   require_external_balancers_confirmed
 }
 
 # Step 11. Restarts etcd, the Kubernetes control plane and kubelet on 192.168.110.10. On this host,
-# the outage lasts some seconds.
+# the outage lasts up to about 30 s.
 move() {
   require_reviewed_host
   require_backup
