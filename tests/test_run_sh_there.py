@@ -111,8 +111,8 @@ QUIESCE = 'echo "snapshot {0} revision={1} sha256=$(sha256sum </root/db | cut -c
 
 @RESTORE
 def test_no_host_is_restored_while_a_revision_is_unknown(three: Stubs) -> None:
-    assert error_code(three.apply_only("master1", "restore", expect=3)) == "revision-unknown"
-    assert three.calls("master1") == []
+    ran = three.apply_only("master1", "restore", "--confirm", "check-balancers", expect=3)
+    assert error_code(ran) == "revision-unknown" and three.calls("master1") == []
     three.apply_through("master3", "quiesce")
     ran = three.apply_only("master1", "restore", expect=3)
     assert error_code(ran) == "revision-unknown", "quiesce has printed no snapshot line"
