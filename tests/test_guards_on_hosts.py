@@ -44,6 +44,7 @@ def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> Non
         assert OWN_ROUTE in one.must(["ip", "route", "show", "192.168.100.11"])
 
 
+@pytest.mark.chaos
 def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
@@ -55,6 +56,17 @@ def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) ->
         rig["master1"].run(["ss", "-Kt", "src", "192.168.110.10", "sport", "=", ":2380"])
         rig.undo("master1", "move")
         assert {name: member[1:] for name, member in rig.members("master2").items()} == rig.urls("old")
+
+
+@pytest.mark.chaos
+def test_a_move_goes_on_if_another_member_fails_while_this_etcd_is_stopped(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        assert rig.killed("master1", "move", before="mv /etc/kubernetes/").exit == 137
+        rig["master3"].down()
+        rig.apply("master1", "move", expect=3)
+        rig.apply("master1", "move", "--without", "master3", "--accept-outage")
+        assert rig["master2"].etcdctl("put", "quorum", "again").exit == 0
 
 
 def test_the_next_member_takes_over_what_a_lost_first_member_would_do(tmp_path: Path) -> None:

@@ -33,16 +33,16 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=2e7adcfbb8f1
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6bb15167b9c2
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 83681b20f464ef676d2d9c14725c740546576449c99fafb421c1fd05c798be11 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 23030a89b9ba8b3f3072569cbaec90b342bfe334b6d0d4348ec655c407bbc9eb /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 202b5a51275cfc8adc795813feda13e24730db4e054054b3f03013ed55f46630 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 e0a5f329b1f9c2c4ee7b8700d23b9b2e412ceb56092f607307188725426ef690 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 b7c8d0cabbe06cecb5e14db60b533123b771cb2b87bef1f6caa3430de6b7e3a0 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 79988343f8775f87e0cb9ef60b46c3b0010da2d174f89f210d3c07f77e2914fe /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER HOST phase|manual|address NAME [INSTRUCTION]
 readonly -a STEPS=(

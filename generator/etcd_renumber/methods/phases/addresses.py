@@ -32,7 +32,10 @@ REPLACE = Action(
     hosts="moving members",
     summary="change the address from {old} to {new}",
     command="ip address del {old_cidr}; ip address add {new_cidr}",
-    description="Replace {old} with {new}, and the gateway if it changes, also in the network configuration. This cuts an ssh session to {old}.",
+    description=(
+        "Replace {old} with {new}, and the gateway if it changes, also in the network configuration. "
+        "This cuts an ssh session to {old}."
+    ),
     rollback="Change the address back.",
     when=lambda topology: topology.one_address_at_a_time,
 )

@@ -9,7 +9,10 @@ CHECK_BALANCERS = Phase(
     template="member/check_balancers",
     hosts="first member",
     manual=True,
-    description="Add all new addresses to the API's load balancers and DNS names, beside the old ones. An external load balancer needs `--confirm`.",
+    description=(
+        "Add all new addresses to the API's load balancers and DNS names, beside the old ones. "
+        "An external load balancer needs `--confirm`."
+    ),
     rollback="Put the old addresses back, and remove the new ones.",
     when=lambda topology: topology.may_have_load_balancer and not topology.external_etcd,
 )
@@ -20,7 +23,7 @@ CHECK_REFERENCES = Phase(
     hosts="members that lose an address",
     manual=True,
     description="Replace {old} with {new} wherever it is still used: {references}.",
-    rollback="Change them back.",
+    rollback="Change them back to {old}, with the gateway and routes that you have saved.",
 )
 
 CHECK_NETWORK = Phase(

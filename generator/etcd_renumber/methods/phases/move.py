@@ -41,7 +41,7 @@ MOVE = Phase(
     "move",
     template="member/move",
     hosts="moving members",
-    description="Restarts {services} on {new}. On this host, the outage lasts up to about 30 s.",
+    description="Restarts {services} on {new}. On this host, the outage normally lasts less than 30 s.",
     rollback="`bash runbook.sh undo move`",
     commands=(*STOP, *START, *AS_NEEDED),
     undo_commands=(*STOP, *START, *AS_NEEDED),

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=f5fb3844451a8f6b0b30a22cf87e4cc27a4a584ec810d73a6aa76d46c1055bbe
+readonly LIBRARY_SHA256=e054f43415372eeb49d07e670edf50d8e727aa75c07d42214c2acdbf5e166f89
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 2e7adcfbb8f1
+this_change three-masters CHG-1042 6bb15167b9c2
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -103,7 +103,7 @@ check_balancers() {
 }
 
 # Step 16. Restarts etcd, the Kubernetes control plane and kubelet on 192.168.110.11. On this host,
-# the outage lasts up to about 30 s.
+# the outage normally lasts less than 30 s.
 move() {
   require_reviewed_host
   require_backup

@@ -239,7 +239,8 @@ require_network_plugin_has_left() {
   if mentions "$published $(tunnel_sources)" "$address"; then
     problem plugin-not-restarted "the network plugin still uses $address." \
       'Pods on this host cannot be reached from other nodes'
-    hint "Restart its pod on this node. For flannel: $(plugin_restart_command)"
+    hint 'Restart its pod on this node, and give the new pod some seconds to start.' \
+      "For flannel: $(plugin_restart_command)"
     refuse 3
   elif [[ -z $published ]]; then
     problem unknown-plugin 'the network plugin is neither flannel nor Calico, and cannot be checked'
