@@ -142,7 +142,7 @@ def test_render_then_review_and_the_digest_of_plan_is_the_one_on_disk(tmp_path: 
     assert f"{files} unchanged" in cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)[1]
     code, out, err = cli("review", "o/three-masters", cwd=tmp_path)
     assert code == 0 and out.startswith("o/three-masters: ")
-    assert codes(err, "note") == ["bootstrap-member", "not-rehearsed"]
+    assert codes(err, "note") == ["library-of-this-release", "bootstrap-member", "not-rehearsed"]
     (tmp_path / "o/three-masters/RUNBOOK.md").write_text("edited")
     code, out, err = cli("review", "o/three-masters", cwd=tmp_path)
     assert (code, out) == (1, "") and "o/three-masters/RUNBOOK.md" in err

@@ -117,7 +117,7 @@ def test_a_problem_has_the_same_code_in_json_on_the_terminal_and_in_the_table(tm
     for name in ("a", "b"):
         assert cli("render", str(EXAMPLE), "-o", name, cwd=tmp_path)[0] == 0
     one, two = "a/three-masters", "b/three-masters"
-    expected = ["bootstrap-member", "not-rehearsed"]
+    expected = ["library-of-this-release", "bootstrap-member", "not-rehearsed"]
     assert [p["code"] for p in json.loads(cli("review", one, "--json", cwd=tmp_path)[1])["problems"]] == expected
     assert codes(cli("review", one, cwd=tmp_path)[2], "note") == expected
     clusters = json.loads(cli("review", one, two, "--json", cwd=tmp_path)[1])["clusters"]

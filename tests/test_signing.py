@@ -20,7 +20,7 @@ from etcd_renumber.model.change import Problem, Severity
 from etcd_renumber.model.errors import Refused
 from tests.scenario import Scenario, hosts, scenario
 from tests.ssh import key
-from tests.stub import hash_again, stubs
+from tests.stub import error_code, hash_again, stubs
 from tests.test_cli import codes
 
 
@@ -114,28 +114,32 @@ def test_run_sh_copies_nothing_before_enough_different_people_have_signed(tmp_pa
         def line(name: str, whose: str = "") -> str:
             return f"{name} {key(keys, whose or name)[1]}"
 
+        def valid_signatures() -> int:
+            """Return how many of the two required signatures run.sh has counted when it refuses."""
+            ran = s.run_on_the_host(*words, expect=4)
+            assert error_code(ran) == "too-few-signatures"
+            return int(re.findall(r"(\d) of 2 .*\[too-few-signatures\]", ran.text)[0])
+
         allow(line("ann"), line("bob"), needed="2\n")
-        assert "0 of 2 signatures" in s.run_on_the_host(*words, expect=4).text
+        assert valid_signatures() == 0
         signed(made, keys, "ann", "ann")
-        assert "1 of 2 signatures" in s.run_on_the_host(*words, expect=4).text
+        assert valid_signatures() == 1
         signed(made, keys, "ann", "bob")
-        text = s.run_on_the_host(*words, expect=4).text
-        assert "not valid: signatures/bob.sig" in text and "1 of 2 signatures" in text
+        assert valid_signatures() == 1
+        assert "bob.sig" in s.run_on_the_host(*words, expect=4).text
         allow(line("ann"), line("bob", "ann"), needed="2\n")
-        assert "1 of 2 signatures" in s.run_on_the_host(*words, expect=4).text, (
-            "one key is one person, under two names too"
-        )
+        assert valid_signatures() == 1, "one key under two names is one person"
         signed(made, keys, "eve", "eve")
-        assert "1 of 2 signatures" in s.run_on_the_host(*words, expect=4).text, "nobody named her"
+        assert valid_signatures() == 1, "eve is not an allowed signer"
         allow(line("ann"), line("bob"), needed="two\n")
-        assert "not a number" in s.run_on_the_host(*words, expect=4).text
+        assert error_code(s.run_on_the_host(*words, expect=4)) == "invalid-signature-count"
         allow(line("ann"), line("bob"), needed="2\n")
         signed(made, keys, "bob", "bob")
         assert not s.state("master1").exists(), "nothing was copied"
         assert "signed by ann" in s.run_on_the_host(*words).text
         (made.folder / "change.json").write_text((made.folder / "change.json").read_text() + "\n")
         hash_again(made.folder)
-        assert "0 of 2 signatures" not in s.run_on_the_host(*words, expect=4).text, "the folder is looked at first"
+        assert error_code(s.run_on_the_host(*words, expect=4)) != "too-few-signatures", "the folder is checked first"
 
 
 def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
@@ -180,7 +184,8 @@ def test_run_sh_may_have_been_edited_and_verify_sees_it(made: Scenario, tmp_path
     signers = allowed(tmp_path, "ann")
     sign(made.folder, tmp_path / "ann", "ann")
     run_sh = made.folder / "run.sh"
-    run_sh.write_text(run_sh.read_text().replace("check_signatures", "true"))
+    assert "\n  require_signatures\n" in run_sh.read_text()
+    run_sh.write_text(run_sh.read_text().replace("\n  require_signatures\n", "\n"))
     assert findings(made, signers) == ["run.sh"]
     hash_again(made.folder)
     assert findings(made, signers) == ["invalid-signature", "too-few-signatures"]
