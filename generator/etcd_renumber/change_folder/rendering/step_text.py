@@ -5,7 +5,10 @@ from __future__ import annotations
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change, Member
 
-AFTER_ROLLBACK = "<br>Your ssh session must not use it. If its `move` had begun, then at once restart kubelet and the network plugin's pod."
+AFTER_ROLLBACK = (
+    "<br>Your ssh session must not use it. "
+    "If its `move` had begun, then at once restart kubelet and the network plugin's pod."
+)
 
 
 def fill(text: str, change: Change, host: str) -> str:

@@ -22,7 +22,10 @@ REMOVE = Action(
     hosts="members that lose an address",
     summary="if `bash runbook.sh verify move` exits with status 0, remove {old}",
     command="bash runbook.sh verify move && ip address del {old_cidr}",
-    description="Remove {old}. In the network configuration, leave only the new address and the new gateway. Your ssh session must not use it.",
+    description=(
+        "Remove {old}. Your ssh session must not use it. "
+        "In the network configuration, leave only the new address and the new gateway."
+    ),
     rollback="`ip address add {old_cidr}`",
     when=lambda topology: not topology.one_address_at_a_time,
 )
