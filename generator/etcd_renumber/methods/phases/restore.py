@@ -57,12 +57,14 @@ RESTORE = Phase(
         Command("install -d -m 0700 {aside}/old-HEX"),
         Command("mv -T {data}/member {aside}/old-HEX"),
         Command("mv -T {aside}/new-HEX {data}/member", required=True),
+        Command("sync {data}"),
         *START_STATIC_PODS,
     ),
     undo_commands=(
         *STOP_STATIC_PODS,
         Command("mv -T {data}/member {aside}/new-HEX"),
         Command("mv -T {aside}/old-HEX {data}/member"),
+        Command("sync {data}"),
     ),
 )
 
