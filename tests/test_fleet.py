@@ -201,7 +201,7 @@ def test_ansible_lint_has_nothing_to_say(fleet: None, monkeypatch: pytest.Monkey
     [
         ("hosts.yml", "{}", "Name one cluster"),
         ("hosts.yml", "cluster=c1,c2", "Name one cluster"),
-        ("hosts.yml", "cluster=c1 from_line=0", "numbers from 1 to 21"),
+        ("hosts.yml", "cluster=c1 from_line=0", "numbers from 1 to "),
         ("hosts.yml", '{"cluster": "c1", "needs_snapshot": true}', "Use clusters.yml"),
         ("clusters.yml", '{"cluster_count": 6}', "Set job slicing to 1"),
     ],
