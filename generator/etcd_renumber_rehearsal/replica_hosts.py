@@ -37,7 +37,7 @@ def apiservers(change: Change) -> list[HostSpec]:
 
 def _host(change: Change, member: Member) -> HostSpec:
     manifests = {m.file: m.old for m in change.manifests[member.name] if not m.path}
-    unit_files = {m.file: m.old for m in change.manifests[member.name] if m.path}
+    unit_files = change.cluster.facts[member.name].unit_files
     addresses = (f"{member.old}/{subnets.bits(member.old)}",)
     alone = change.cluster.mapping.apiservers is not None  # nothing of Kubernetes is there but etcd's kubelet
     links = _links(manifests)
