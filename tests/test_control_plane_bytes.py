@@ -127,10 +127,10 @@ def test_the_runbooks_of_a_second_rendering_are_the_same_but_for_their_values(
     assert ours.digest != planned.change.digest
     one, two = (top / "hosts" / "master2" / "runbook.sh" for top in (planned.folder, folder))
     assert one.read_text() != two.read_text()
-    assert same_but_for_values(one, two, (planned.change.digest, ours.digest))
+    assert same_but_for_values(one, two)
     with two.open("a") as runbook:
-        runbook.write("# one more line\n")
-    assert not same_but_for_values(one, two, (planned.change.digest, ours.digest))
+        runbook.write("  one_more_call\n")
+    assert not same_but_for_values(one, two)
 
 
 def test_a_folder_of_another_release_is_not_rendered_again(planned: Scenario, tmp_path: Path) -> None:

@@ -20,6 +20,7 @@ CHANGES = re.compile(
 # These change only the runbook's own files and processes, or flush a cache of the kernel.
 EXCEPTIONS = {
     ("forget_old_neighbours", "ip"),
+    ("solicit_neighbour", "ip"),
     ("begin_journal", "install"),
     ("write_signing_files", "install"),
     ("close_test_listener", "kill"),

@@ -40,7 +40,7 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 def test_a_drill_is_for_a_line_of_the_order(made: dict[str, Scenario]) -> None:
     asked = drills(["master2:move:3", "master3:down"], made["rolling"].change)
     assert asked.kills == (Kill("master2", "move", 3),)
-    assert asked.downs == (Down("master3", 10),), "the first move is master1's, line 10"
+    assert asked.downs == (Down("master3", next(n.line for n in made["rolling"].change.order if n.phase == "move")),)
     move = next(n for n in made["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
     assert asked.kill(move) == asked.kills[0]
     assert asked.kill(Line(1, "master2", "phase", "preflight")) is None
@@ -53,7 +53,7 @@ def test_a_drill_on_the_source_needs_no_name_of_the_source(made: dict[str, Scena
 WRONG = {
     "master9:move:1": ("drill-unknown-member", "master1, master2, master3"),
     "master1": ("drill-unknown-phase", "''"),
-    "master1:settle:1": ("drill-unknown-phase", "release, finish"),
+    "master1:settle:1": ("drill-unknown-phase", "preflight, prepare"),
     "master1:move": ("drill-invalid-count", "''"),
     "master1:move:-1": ("drill-invalid-count", "'-1'"),
 }

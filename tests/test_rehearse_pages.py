@@ -170,12 +170,12 @@ def rows(html: str) -> list[list[str]]:
 
 def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
     these = sha256((made.folder / "SHA256SUMS").read_text())
-    lines = (Done(10, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
+    lines = (Done(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
     record(made, made_up(folder_sha256=these, lines=lines))
     files, _ = change_report(made.folder)
-    move = next(r for r in rows(files["REPORT.html"]) if r[0] == "10")
+    move = next(r for r in rows(files["REPORT.html"]) if r[0] == "11")
     assert move == [
-        "10", "master1", "move", "ann@jump", "2030-01-02 03:10:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
+        "11", "master1", "move", "ann@jump", "2030-01-02 03:11:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
     ]  # fmt: skip
     assert files["REPORT.html"].count("<figure>") == 2
     assert f"2030-01-02T03:04:05Z: {verdict(made_up())}" in files["REPORT.md"]
@@ -190,7 +190,8 @@ def test_a_rehearsal_of_other_bytes_is_none(made: Scenario) -> None:
 
 def test_a_change_without_a_load_has_a_picture_of_its_phases(made: Scenario) -> None:
     html = change_report(made.folder)[0]["REPORT.html"]
-    assert html.count("<svg") == 2 and html.count('class="block') == 2 * 15 and 'class="area"' not in html
+    phases = sum(line.kind == "phase" for line in made.change.order)
+    assert html.count("<svg") == 2 and html.count('class="block') == 2 * phases and 'class="area"' not in html
     assert page(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
 
 

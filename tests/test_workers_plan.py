@@ -82,7 +82,7 @@ def test_review_names_a_workers_folder_that_lacks_or_is_too_much(tmp_path: Path)
     shutil.copytree(made.folder / "workers", plain.folder / "workers")
     (made.folder / "workers" / "runbook.sh").unlink()
     assert "this file is missing" in [p.fact for p in review(made.folder)]
-    assert "the mapping has no workers" in [p.fact for p in review(plain.folder)]
+    assert "unexpected-host-folder" in [p.code for p in review(plain.folder)]
 
 
 CASES: dict[str, tuple[Expected, str]] = {

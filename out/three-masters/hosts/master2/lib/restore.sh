@@ -428,6 +428,8 @@ swap_data() {
     run install -d -m 0700 "$outgoing"
   fi
   run mv -T "$incoming" "$DATA_DIR/member"
+  # The manifest may be on another disk. After a power failure, it must not be back without data.
+  run sync "$DATA_DIR"
 }
 
 # remove_api_endpoints ADDRESS...
