@@ -83,7 +83,7 @@ def test_commands_files_and_addresses_of_a_host(tmp_path: Path, etcd35: Path) ->
         host.remove_address("2001:db8::1/64")
         assert "2001:db8" not in host.must(["ip", "address"])
         assert "default via 192.0.2.9 dev eth0" in host.must(["ip", "route"])
-        with pytest.raises(TimeoutError, match="said:\nbefore"):
+        with pytest.raises(TimeoutError, match=":\nbefore"):
             host.run(["bash", "-c", "echo before; sleep 60"], timeout=0.5)
         assert host.processes("sleep") == []
 

@@ -41,7 +41,7 @@ def killed(rig: Rig, verb: str, phase: str) -> None:
 
 @pytest.mark.parametrize(
     ("version", "count"),
-    [("3.5", 3), pytest.param("3.4", 1, marks=pytest.mark.chaos), pytest.param("3.3", 2, marks=pytest.mark.chaos)],
+    [("3.4", 1), pytest.param("3.5", 3, marks=pytest.mark.chaos), pytest.param("3.3", 2, marks=pytest.mark.chaos)],
 )
 def test_killed_after_every_command_each_phase_ends_as_if_it_was_not(tmp_path: Path, version: str, count: int) -> None:
     with Rig(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:

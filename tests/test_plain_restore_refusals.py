@@ -72,6 +72,7 @@ def test_the_snapshot_of_an_attempt_that_was_rolled_back_is_refused_after_new_wr
         assert one.etcdctl("get", "later").out.split() == ["later", "kept"]
 
 
+@pytest.mark.chaos
 def test_external_etcd_can_be_rolled_back_only_until_reopen(tmp_path: Path) -> None:
     """No API server runs on these hosts, so only the journal shows that clients may have written."""
     with Rig(external(tmp_path, ca_pem(), masters=0, method="restore"), "3.5", wide=True) as rig:

@@ -14,6 +14,7 @@ import pytest
 from etcd_renumber.cli.messages import rehearsed
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.reports.run_report import verdict, what_was_real
+from etcd_renumber_rehearsal.open_change import opened
 from etcd_renumber_rehearsal.output_folder import SCRATCH
 from etcd_renumber_rehearsal.testbed.namespaces import gone
 from etcd_renumber_rehearsal.testbed.process import children
@@ -31,7 +32,11 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
     run, said = rehearse(folder)
     assert said.splitlines()[0] == verdict(run)
     assert len(said.splitlines()) == 2, "no progress where nobody watches"
-    assert len(lines_of(run)) == 23 and all(d.exit == 0 for d in run.lines)
+    assert all(d.exit == 0 for d in run.lines)
+    # The first move is rolled back and run again.
+    order = opened(folder).order
+    assert len(lines_of(run)) == len(order) + 2
+    runs_of_phases = sum(line.kind == "phase" for line in order) + 2
     moves = [d.note for d in run.lines if (d.host, d.what) == ("master1", "move")]
     assert len(moves) == len(set(moves)) == 3 and moves[0] == "", "run, rolled back and run again"
     assert f"passed: {what_was_real(run)}" in (folder / "rehearsal" / "REPORT.html").read_text()
@@ -40,7 +45,7 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
     assert [s.peer for s in run.after] == [f"https://192.168.110.{10 + n}:2380" for n in range(3)]
     for width, dark in ((390, False), (390, True), (1100, False)):
         seen, console = look(folder / "rehearsal" / "REPORT.html", tmp_path, width, dark)
-        assert seen.wide <= seen.width == width and seen.blocks == [17], (
+        assert seen.wide <= seen.width == width and seen.blocks == [runs_of_phases], (
             "one picture, with a block for every run of a phase"
         )
         assert console == []
@@ -89,7 +94,7 @@ def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_
 
 def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
-    edited(folder, 'for file in "${CERTIFICATES[@]}"; do reissue "$file"; done', ":")
+    edited(folder, "  install_staged_certificates\n", "")
     run, said = rehearse(folder, expect=1)
     last = run.lines[-1]
     assert (last.line, last.host, last.exit, last.expected) == (2, "master1", 5, 0)
@@ -101,7 +106,7 @@ def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_
 
 def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(2), version="3.5").folder
-    edited(folder, "need_ready() {\n", "need_ready() {\n  refuse 3 'not today' 'tomorrow'\n")
+    edited(folder, "require_ready() {\n", "require_ready() {\n  refuse 3\n")
     run, _ = rehearse(folder, expect=1)
     assert [(d.line, d.host, d.what, d.exit) for d in run.lines] == [(n, f"master{n}", "preflight", 3) for n in (1, 2)]
     assert [re.findall(r"master\d", fault)[0] for fault in run.faults] == ["master1", "master2"]

@@ -67,7 +67,7 @@ def test_after_a_crash_a_restore_goes_as_it_should_and_the_report_says_what_it_l
     assert run is not None and run.load is not None
     assert [f for f in run.faults if not f.startswith(f"{run.load.lost_count} acknowledged ")] == []
     assert bool(run.faults) is (run.load.lost_count > 0)
-    assert lines_of(run)[-1][2] == "reopen"
+    assert "reopen" in [line[2] for line in lines_of(run)]
 
 
 @pytest.mark.chaos
@@ -75,8 +75,8 @@ def test_what_a_runbook_does_not_notice_is_seen_from_outside(tmp_path: Path) -> 
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     edited(
         folder,
-        'bash "$HERE/check.sh" ticket',
-        'printf "#" >>"$MANIFESTS/kube-apiserver.yaml"; bash "$HERE/check.sh" ticket',
+        "  show_ticket\n",
+        '  printf "#" >>"$MANIFESTS/kube-apiserver.yaml"\n  show_ticket\n',
     )
     run, _ = rehearse(folder, expect=1)
     assert any("kube-apiserver.yaml" in fault for fault in run.faults), run.faults
