@@ -127,7 +127,7 @@ def test_the_steps_if_no_host_has_both_addresses(keys: dict[str, str], tmp_path:
         assert is_on(rig, "new") and "1 done" in run("etcd-renumber", "report", "fleet")
 
 
-@pytest.mark.full
+@pytest.mark.chaos
 def test_hosts_yml_waits_at_a_manual_step_and_needs_a_confirmation(tmp_path: Path) -> None:
     with stubs(scenario(tmp_path, hosts(1)), [JUMP]) as s:
         (keys := tmp_path / "keys").mkdir()

@@ -16,6 +16,7 @@ REJECT = ["INPUT", "-d", "192.168.110.10", "-p", "tcp", "--dport", "2380", "-j",
 OWN_ROUTE = "192.168.100.11 dev eth0 scope link mtu 1400"
 
 
+@pytest.mark.chaos
 def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> None:
     stranger = HostSpec("stranger", addresses=("192.168.100.50/24",))
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True, extra=[stranger]) as rig:

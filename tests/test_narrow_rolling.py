@@ -45,6 +45,7 @@ def keys(rig: Rig, host: str) -> list[bytes]:
     return [rig[host].path(f"/etc/kubernetes/pki/{c}").with_suffix(".key").read_bytes() for c in CERTIFICATES]
 
 
+@pytest.mark.chaos
 def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: Path) -> None:
     made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
     with Rig(made, "3.5", wide=True) as rig:

@@ -91,6 +91,7 @@ def test_half_of_the_files_and_a_reboot_go_back_whole(tmp_path: Path) -> None:
         assert files(rig, "master1") == before
 
 
+@pytest.mark.chaos
 def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()

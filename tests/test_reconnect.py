@@ -136,7 +136,6 @@ def test_a_dead_cluster_answers_again_too_with(name: str, tmp_path: Path) -> Non
 
 
 @pytest.mark.chaos
-@pytest.mark.full
 def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
     """Writes of the time between are kept."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")

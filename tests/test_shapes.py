@@ -44,9 +44,9 @@ def way_to_the_new_network(rig: Rig) -> None:
 STAYS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
 SHAPES = {
     "one member": Shape("3.4", hosts(1)),
-    "three, never both addresses": Shape("3.5", hosts(3, new=SAME_SUBNET), {"addresses": "replace"}),
 }
 MORE = {
+    "three, never both addresses": Shape("3.5", hosts(3, new=SAME_SUBNET), {"addresses": "replace"}),
     "two members": Shape("3.3", hosts(2), wide=False),
     "three, one of them stays": Shape("3.5", STAYS, before=way_to_the_new_network),
     "three, one of them keeps its old address beside": Shape("3.6", hosts(3), {"old_stays": ["master2"]}),

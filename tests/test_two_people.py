@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.patience import apply_patiently
 from tests.rig import Rig, ca_pem
 from tests.scenario import hosts, scenario
 
 
+@pytest.mark.chaos
 def test_two_moves_in_the_same_moment_never_cost_quorum_and_the_later_one_is_told(
     tmp_path: Path,
 ) -> None:
