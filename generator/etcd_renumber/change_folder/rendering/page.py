@@ -18,7 +18,7 @@ from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.shape import shape_of
 
 # Seconds on a slow machine; see docs/figures.md.
-DURATIONS = {"member": 55, "worker": 15, "api_server": 40, "undo": 24, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
+DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
 
 FIRST_POD_DELAY = 11
 # Matches: kube-apiserver:v1.20.2
