@@ -1,4 +1,4 @@
-"""Which lines of the runbooks that change a host were carried out by some test: a file for people."""
+"""Records which of the library's commands some test has run."""
 
 from __future__ import annotations
 
@@ -68,9 +68,9 @@ def wanted() -> set[str]:
 
 
 def write(folder: Path, *, append: bool) -> str:
-    """Two lists, of the lines that tests have carried out and of the others; how many these are, and where they stand.
+    """Write the lists of commands that tests have and have not run, and return a summary.
 
-    `append`: what an earlier run has carried out counts, too.
+    `append`: also count the commands of an earlier test run.
     """
     done, left = folder / "carried-out.txt", folder / "not-carried-out.txt"
     folder.mkdir(parents=True, exist_ok=True)

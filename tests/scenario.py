@@ -80,8 +80,7 @@ class Scenario:
     @property
     def state(self) -> str:
         """STATE: this change's folder on every host."""
-        mapping = self.change.cluster.mapping
-        return f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{self.change.digest}"
+        return self.change.state_directory
 
     def host_folder(self, name: str) -> Path:
         return self.folder / "hosts" / name

@@ -115,7 +115,7 @@ def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, en
     assert (str(mapping.members[0].new), mapping.window) == ("192.0.2.2", "“Samstag”, 22:00 to 23:00")
 
 
-# what stands in the mapping, what an editor made of it, and the character and the place of the message
+# what is in the mapping, what an editor made of it, and the character and the place of the message
 LOOKS_THE_SAME = {
     "a no-break space behind a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
     "a no-break space as indentation": ("  - {", "\u00a0 - {", "NO-BREAK SPACE", "4:1"),

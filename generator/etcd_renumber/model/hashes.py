@@ -8,7 +8,7 @@ import re
 from functools import lru_cache
 
 
-@lru_cache(maxsize=128)  # a file stands in several lists
+@lru_cache(maxsize=128)  # a file appears in several lists
 def sha256(text: str) -> str:
     """Hex sha256 of the text's UTF-8 bytes: what `sha256sum` prints."""
     return hashlib.sha256(text.encode()).hexdigest()
