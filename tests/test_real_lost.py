@@ -74,3 +74,5 @@ def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
         typed = typed.replace("kubeadm join ... --control-plane ...", f"{join} --ignore-preflight-errors=all")
         ran = real[host].run(["bash", "-c", typed], timeout=300)
         assert ran.exit == 0 or typed.startswith("mv /etc/kubernetes"), f"{typed}\n{ran.text}"
+    # kubeadm taints a control plane node. The lab's nodes have no taint, so that its workload runs on all of them.
+    real.cluster.must_kubectl("patch", "node", host, '--patch={"spec":{"taints":null}}')
