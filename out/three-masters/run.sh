@@ -33,16 +33,16 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=5cf4329ea780
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=87fc17e5f2b9
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 c776918e5565a260d35ea98b8fc66ad2c1a817c1737edf0c312ece4591530095 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 1f81b5475e48e4a771d2586834a3e5d777ceb3ae119fc92ea8cd4e37a91f6a85 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 8cf19392a6fa970dca42ca18e29e0dd85d65d8be112df7ffe86e7855a455358f /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 65d2eced1784a5defe3d2fc52fa0bcea07b9b91a9df30b8e926d6cd6a8fc4b8a /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 9546749a10758df56b62e229f4680ccbbca5de541518594617e348289b977f1a /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 05e8c717ed1bbd1e65c862c9610a124bd734de7b4ad9a63675b3333bf2f161ff /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER HOST phase|manual|address NAME [INSTRUCTION]
 readonly -a STEPS=(
@@ -80,6 +80,7 @@ readonly FIRST_MEMBER_STEPS=10
 readonly -a MANUAL_PHASES=(
   check-balancers
   check-cleanup
+  check-configmaps
   check-network
   check-nodes
   check-references

@@ -2,11 +2,15 @@
 # kubeadm's ConfigMaps. kube-proxy on every node connects to the server in its ConfigMap, and
 # "kubeadm join" and "kubeadm upgrade" read the other two.
 
+readonly -a KUBEADM_CONFIGMAPS=(
+  kube-system/kubeadm-config kube-public/cluster-info kube-system/kube-proxy
+)
 readonly -a ADMIN_OPTIONS=(--kubeconfig=/etc/kubernetes/admin.conf --request-timeout=20s)
 
 # What read_configmaps has found: the text of each ConfigMap, and whether kube-proxy is deployed.
 declare -A configmap_text=()
 has_kube_proxy=no
+kube_proxy_has_changed=no
 
 # update_configmaps NAMESPACE/NAME...
 # Replaces the old address of each member that is registered on its new one.
@@ -44,6 +48,27 @@ revert_configmaps() {
   run rm -r "$STATE/configmaps"
 }
 
+# switch_configmaps DIRECTION NAMESPACE/NAME...
+# In a move of the whole cluster, all new addresses answer before the first member moves. Each node
+# restarts its own kube-proxy when it switches. An undo comes after that, so it restarts them all.
+switch_configmaps() {
+  local direction=$1
+  local script
+
+  # shellcheck disable=SC2046 # One address per word.
+  script=$(configmap_script $(address_pairs "$direction"))
+  if [[ $direction == new ]]; then
+    replace_in_configmaps "$script" "${@:2}"
+  elif [[ -d $STATE/configmaps ]]; then
+    rewrite_configmaps "$script" "${@:2}"
+    if [[ $has_kube_proxy == yes ]]; then
+      run kubectl --kubeconfig=/etc/kubernetes/admin.conf rollout status daemonset/kube-proxy \
+        --namespace=kube-system --timeout=30m
+    fi
+    run rm -r "$STATE/configmaps"
+  fi
+}
+
 require_configmaps_reverted() {
   if [[ -d $STATE/configmaps ]]; then
     problem later-phase-applied "kubeadm's ConfigMaps contain the new addresses"
@@ -63,19 +88,11 @@ configmap_script() {
   # In these settings an address is a name that tokens, images or certificates carry.
   local identities='imageRepository|service-account-|api-audiences|oidc-|-allowed-'
   identities+='|initial-cluster-token|hostname-override'
-  local longer
 
   printf '%s\n' '/^    "metadata"/,/^}/b'
   # kubeadm's v1beta4 has "- name: FLAG" in one line and its value in the next.
   printf '%s\n' "/$identities/ {" '/- name: /n' 'b' '}'
-
-  while (($# > 0)); do
-    # Characters that would make it part of a longer address or name, as in ip-192.0.2.1.nip.io.
-    # A colon counts only for IPv6. A single slash before it would make it part of a path.
-    longer="${1//[^:]/}0-9a-z_.%-"
-    printf 's#(^|//|[^/%s])%s([^%s]|$)#\\1%s\\2#gI\n' "$longer" "${1//./[.]}" "$longer" "$2"
-    shift 2
-  done
+  whole_address_script "$@"
 }
 
 # read_configmaps NAMESPACE/NAME...
@@ -130,28 +147,32 @@ without_json_marks() {
 
 # rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
 rewrite_configmaps() {
-  local script=$1
   local marker=$STATE/configmaps/kube-proxy.json.new
-  local restart=no
+
+  replace_in_configmaps "$@"
+  # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
+  if [[ $has_kube_proxy == yes && ($kube_proxy_has_changed == yes || -e $marker) ]]; then
+    run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
+    run rm "$marker"
+  fi
+}
+
+# replace_in_configmaps SED_SCRIPT NAMESPACE/NAME...
+replace_in_configmaps() {
+  local script=$1
   local name old_text new_text
 
   require_readable_configmaps "${@:2}"
   for name in "${@:2}"; do
     old_text=${configmap_text[$name]-}
-    new_text=$(sed -E "$script" <<<"$old_text")
+    new_text=$(sed -E -f <(printf '%s\n' "$script") <<<"$old_text")
     if [[ $new_text != "$old_text" ]]; then
       replace_configmap "$name" "$old_text" "$new_text"
       if [[ $name == kube-system/kube-proxy ]]; then
-        restart=yes
+        kube_proxy_has_changed=yes
       fi
     fi
   done
-
-  # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
-  if [[ $has_kube_proxy == yes && ($restart == yes || -e $marker) ]]; then
-    run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
-    run rm "$marker"
-  fi
 }
 
 # replace_configmap NAMESPACE/NAME OLD_TEXT NEW_TEXT

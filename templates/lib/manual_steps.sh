@@ -157,16 +157,20 @@ is_configured_here() {
 
 # Without a default route, the host is cut off from everything outside its own networks.
 require_default_route_without_old_address() {
-  local all dependent
-
-  all=$(ip "-$FAMILY" -o route show default | wc -l)
-  dependent=$(routes_that_need_old_address | grep -c '^default') || true
-  if ((all > 0 && all == dependent)); then
+  if default_route_needs_old_address; then
     problem default-route-not-updated "the default route depends on $OLD"
     hint 'Run: ip route replace default via NEW-GATEWAY. If something else replaces the route' \
       'when the address is removed, run the same command with --confirm.'
     refuse_unless_confirmed
   fi
+}
+
+default_route_needs_old_address() {
+  local all dependent
+
+  all=$(ip "-$FAMILY" -o route show default | wc -l)
+  dependent=$(routes_that_need_old_address | grep -c '^default') || true
+  ((all > 0 && all == dependent))
 }
 
 # -------------------------------------------------------------------------------------- ConfigMaps
@@ -181,7 +185,7 @@ require_configmaps_without() {
     refuse 3
     return 0
   fi
-  for name in kube-system/kubeadm-config kube-public/cluster-info kube-system/kube-proxy; do
+  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
     status=0
     json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}") || status=$?
     if ((status == NOT_FOUND)); then

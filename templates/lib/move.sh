@@ -273,7 +273,7 @@ close_connections_from() {
   if [[ -z $found ]]; then
     return 0
   fi
-  if [[ -n $API_PORT ]]; then
+  if [[ $ROLE == member && -n $API_PORT ]]; then
     note_all_leases "$NEW"
   fi
   heading "Close the connections that still use $address"

@@ -4,20 +4,39 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, get_args
 
 from etcd_renumber.methods.command import Command
-from etcd_renumber.methods.topology import Condition, Topology, always
+from etcd_renumber.methods.topology import Condition, Topology, always, never
 
-Hosts = Literal[
+MemberHosts = Literal[
     "all members",
     "moving members",
+    "members with new certificates",
     "members that lose an address",
     "first member",
-    "workers",
-    "api servers",
-    "first api server",
 ]
+ApiServerHosts = Literal["api servers", "first api server"]
+# A node is a member or a worker.
+NodeHosts = Literal[
+    "all nodes",
+    "nodes that switch",
+    "nodes that gain an address",
+    "nodes that lose an address",
+    "nodes with a new gateway",
+    "nodes with a load balancer or VIP",
+    "nodes with the old VIP",
+]
+Hosts = MemberHosts | ApiServerHosts | NodeHosts | Literal["workers"]
+
+
+def folders_of(hosts: Hosts) -> tuple[str, ...]:
+    """Return the parts of the change folder whose runbooks can have a phase for these hosts."""
+    if hosts in get_args(NodeHosts):
+        return ("hosts", "workers")
+    if hosts in get_args(ApiServerHosts):
+        return ("apiservers",)
+    return ("workers",) if hosts == "workers" else ("hosts",)
 
 
 @dataclass(frozen=True)
@@ -57,6 +76,18 @@ Step = Phase | Action
 
 
 @dataclass(frozen=True)
+class InBatches:
+    """Steps that run on one batch of nodes before the next: first on the members, then on the workers.
+
+    `disruptive` steps restart something or can cut a node off. They take one member at a time, and fewer workers.
+    """
+
+    steps: tuple[Step, ...]
+    disruptive: bool = False
+    workers_first: Condition = never
+
+
+@dataclass(frozen=True)
 class Method:
     """A way to give the members new addresses.
 
@@ -65,7 +96,7 @@ class Method:
     """
 
     name: str
-    order: tuple[Step | tuple[Step, ...], ...]
+    order: tuple[Step | tuple[Step, ...] | InBatches, ...]
     meaning: Callable[[int], str]  # what `plan` prints about availability, for a number of members
     gated: tuple[str, ...]  # the phases that check the health of every other member before their first change
     last_change: str = ""  # the phase whose `verify` must pass before an old address is removed
@@ -83,7 +114,12 @@ class Method:
 
     def steps(self, topology: Topology) -> Iterator[Step]:
         """Yield the phases and actions that this topology needs, in order. One may appear twice."""
+        return (step for step in self.all_steps() if step.when(topology))
+
+    def all_steps(self) -> Iterator[Step]:
+        """Yield the phases and actions of every topology, in order."""
         for entry in self.order:
-            for step in entry if isinstance(entry, tuple) else (entry,):
-                if step.when(topology):
-                    yield step
+            if isinstance(entry, InBatches):
+                yield from entry.steps
+            else:
+                yield from entry if isinstance(entry, tuple) else (entry,)

@@ -18,6 +18,13 @@ class Topology:
     one_address_at_a_time: bool = False  # `addresses: replace`
     updates_configmaps: bool = False  # `objects: kubeadm`
     narrows_certificates: bool = False  # `certificates: narrow`
+    moves_cluster: bool = False  # workers, the API's address and the pod network move too
+    moves_api: bool = True  # a member or the API's own address moves
+    automates_network: bool = False  # `host_network: auto`
+    single_api_server: bool = False
+    external_endpoint: bool = False  # a load balancer or DNS name that the operator must change
+    prepares_addons: bool = False  # Calico or kube-proxy must accept both networks during the change
+    server_tls_bootstrap: bool = False
 
 
 Condition = Callable[[Topology], bool]
@@ -26,3 +33,8 @@ Condition = Callable[[Topology], bool]
 def always(topology: Topology) -> bool:
     """Return true for every topology."""
     return True
+
+
+def never(topology: Topology) -> bool:
+    """Return false for every topology."""
+    return False

@@ -7,14 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping as Dict
 from dataclasses import dataclass, field
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Literal
 
-from etcd_renumber.methods.method import Action, Method, Phase
+from etcd_renumber.methods.method import Action, Method, Phase, folders_of
 from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.about_host import AboutHost, Link
 from etcd_renumber.model.etcd_on_host import Address as Address
 from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.nodes import Addons, Node
 
 Severity = Literal["error", "warning", "note"]
 
@@ -55,11 +57,35 @@ class Member:
 
 @dataclass(frozen=True)
 class Worker:
-    """A host whose kubelet calls a member by its old address. `name` is its Node's, `calls` the name of that member."""
+    """A node without a member. `name` is its Node's, and `calls` the member to which its kubelet connects.
+
+    It has addresses only if the mapping moves the whole cluster. `new` equals `old` if it stays.
+    """
 
     name: str
     calls: str
     ssh: tuple[str, ...] = ()
+    old: Address | None = None
+    new: Address | None = None
+    stays: bool = False
+    old_stays: bool = False
+
+
+@dataclass(frozen=True)
+class Network:
+    """An old subnet, the one that replaces it, and the gateway of the new one."""
+
+    old: IPv4Network | IPv6Network
+    new: IPv4Network | IPv6Network
+    gateway: Address | None = None
+
+
+@dataclass(frozen=True)
+class ApiAddress:
+    """The API's own address, which is no node's: a VIP, a load balancer or a public address."""
+
+    old: Address
+    new: Address
 
 
 @dataclass(frozen=True)
@@ -102,11 +128,26 @@ class Mapping:
     notes: str = ""  # what else the reviewers of RUNBOOK.md need to know
     workers: tuple[Worker, ...] = ()
     apiservers: tuple[Apiserver, ...] | None = None
+    networks: tuple[Network, ...] = ()
+    api_address: ApiAddress | None = None
+    host_network: str = "manual"
+    batch_size: int | None = None
     places: Dict[str, str] = field(default_factory=dict, compare=False)
 
     def moves(self) -> dict[Address, Address]:
         """Old address to new one, of every member that does not stay, in the mapping's order."""
         return {m.old: m.new for m in self.members if not m.stays}
+
+    @property
+    def moves_cluster(self) -> bool:
+        """Whether this is a move of the whole cluster, in which every node keeps its old address until all have switched."""
+        has_addresses = any(worker.old for worker in self.workers)
+        return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto")
+
+    def all_moves(self) -> dict[Address, Address]:
+        """Return the new address for each old one: of members, of workers and of the API."""
+        pairs = [(one.old, one.new) for one in (*self.workers, self.api_address) if one]
+        return self.moves() | {old: new for old, new in pairs if old and new and old != new}
 
     def is_worker(self, host: str) -> bool:
         """Whether this host is one of the workers."""
@@ -149,7 +190,9 @@ class Cluster:
     """The mapping with the facts of its hosts, by member name. A host without facts is missing from `facts`.
 
     `apiservers` are the manifests of kube-apiserver on the hosts of that name.
-    `ca_fingerprint` and `networks` are given if the cluster was read from a change.json. Otherwise `plan` derives them.
+    `workers` are the facts of the workers. Only a move of the whole cluster has them, and `nodes` and `addons`.
+    `ca_fingerprint`, `networks`, `nodes` and `addons` are given if the cluster was read from a change.json. Otherwise
+    `plan` derives them.
     """
 
     mapping: Mapping
@@ -157,6 +200,9 @@ class Cluster:
     ca_fingerprint: str = ""
     apiservers: Dict[str, str] = field(default_factory=dict)
     networks: Dict[str, HostNetwork] = field(default_factory=dict)
+    workers: Dict[str, AboutHost] = field(default_factory=dict)
+    nodes: Dict[str, Node] = field(default_factory=dict)
+    addons: Addons = field(default_factory=Addons)
 
     def network(self, member: str) -> HostNetwork:
         """Return what is known about this member's network."""
@@ -206,6 +252,9 @@ class Line:
     text: str = ""
     command: str = ""  # what is run in that host's folder; empty for an action
     manual: bool = False  # the operator does the work, and the phase only checks it
+    batch: int = (
+        0  # steps with the same number, other than 0, are one phase on several hosts and may run at the same time
+    )
 
 
 @dataclass(frozen=True)
@@ -239,10 +288,9 @@ class Change:
 
     def phases_of(self, host: str) -> list[Phase]:
         """Return the phases that a host of this kind can have in this change, in order."""
-        kinds = {"workers": "workers", "api servers": "apiservers", "first api server": "apiservers"}
         own_kind = self.folder_of(host).partition("/")[0]
         phases = (step for step in self.method.steps(self.topology) if isinstance(step, Phase))
-        return list({phase.name: phase for phase in phases if kinds.get(phase.hosts, "hosts") == own_kind}.values())
+        return list({phase.name: phase for phase in phases if own_kind in folders_of(phase.hosts)}.values())
 
     def phase_named(self, host: str, name: str) -> Phase | None:
         """Return this phase of a host. A folder of an older release may have one that no longer exists."""

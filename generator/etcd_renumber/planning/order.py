@@ -2,66 +2,132 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
-from etcd_renumber.methods.method import Action, Method, Phase, Step
+from etcd_renumber.methods.method import Hosts, InBatches, Method, Phase, Step
 from etcd_renumber.methods.phases import addresses, manual
 from etcd_renumber.methods.topology import Topology
-from etcd_renumber.model.change import Apiserver, Line, Mapping, Member, Worker
+from etcd_renumber.model.change import Cluster, Line, Mapping
+from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 
-Host = Member | Worker | Apiserver
-Entry = tuple[Host, Step]
+LARGEST_DEFAULT_BATCH = 10
+
+# A step, and the hosts on which it may run at the same time.
+Entry = tuple[tuple[str, ...], Step]
 
 
-def order_of(mapping: Mapping, method: Method, topology: Topology) -> tuple[Line, ...]:
-    """Return every row of RUNBOOK.md."""
+def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Line, ...]:
+    """Return every step of the plan, one for each host."""
+    mapping = cluster.mapping
     entries: list[Entry] = []
     for item in method.order:
-        if isinstance(item, tuple):
+        if isinstance(item, InBatches):
+            entries += _batch_by_batch(item, cluster, topology)
+        elif isinstance(item, tuple):
             steps = [step for step in item if step.when(topology)]
-            entries += _endpoint_last(list(_member_by_member(steps, mapping)), mapping)
-        elif item.when(topology):
-            entries += [(host, item) for host in _hosts(item, mapping) if not _is_redundant(item, mapping, entries)]
-    return tuple(_line(number, host, step) for number, (host, step) in enumerate(entries, start=1))
+            entries += _endpoint_last(list(_member_by_member(steps, cluster)), mapping)
+        elif item.when(topology) and not _is_redundant(item, mapping, entries):
+            entries += [((host,), item) for host in hosts_of(item.hosts, cluster)]
+
+    lines: list[Line] = []
+    for hosts, step in entries:
+        # A batch is identified by the number of its first step.
+        batch = len(lines) + 1 if len(hosts) > 1 else 0
+        for host in hosts:
+            lines.append(_line(len(lines) + 1, batch, host, step, cluster))
+    return tuple(lines)
 
 
-def _hosts(step: Step, mapping: Mapping) -> Sequence[Host]:
+def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
+    """Return the names of these hosts, in the order of the mapping."""
+    mapping, nodes = cluster.mapping, cluster.nodes.values()
+    members = [member.name for member in mapping.members]
     moving = [member for member in mapping.members if not member.stays]
-    api_servers = mapping.apiservers or ()
-    hosts: dict[str, Sequence[Host]] = {
-        "all members": mapping.members,
-        "moving members": moving,
-        "members that lose an address": [member for member in moving if not member.old_stays],
-        "first member": mapping.members[:1],
-        "workers": mapping.workers,
-        "api servers": api_servers,
-        "first api server": api_servers[:1],
-    }
-    return hosts[step.hosts]
+    api_servers = [server.name for server in mapping.apiservers or ()]
+    # If the API moves, the clients on every node must follow it.
+    api_moves = bool(moving or mapping.api_address)
+    match hosts:
+        case "all members":
+            return members
+        case "moving members":
+            return [member.name for member in moving]
+        case "members with new certificates":
+            return members if mapping.api_address else [member.name for member in moving]
+        case "members that lose an address":
+            return [member.name for member in moving if not member.old_stays]
+        case "first member":
+            return members[:1]
+        case "workers":
+            return [worker.name for worker in mapping.workers]
+        case "api servers":
+            return api_servers
+        case "first api server":
+            return api_servers[:1]
+        case "all nodes":
+            return [node.name for node in nodes]
+        case "nodes that switch":
+            return [node.name for node in nodes if api_moves or node.moves or node.files_of("hosts")]
+        case "nodes that gain an address":
+            return [node.name for node in nodes if node.gains_address]
+        case "nodes that lose an address":
+            return [node.name for node in nodes if node.loses_address]
+        case "nodes with a new gateway":
+            return [node.name for node in nodes if node.new_gateway]
+        case "nodes with a load balancer or VIP":
+            return [node.name for node in nodes if node.files_of(*BALANCER_KINDS, *VIP_KINDS)]
+        case "nodes with the old VIP":
+            return [node.name for node in nodes if mapping.api_address and node.files_of(*VIP_KINDS)]
 
 
-def _member_by_member(steps: list[Step], mapping: Mapping) -> Iterator[Entry]:
+def _batch_by_batch(item: InBatches, cluster: Cluster, topology: Topology) -> Iterator[Entry]:
+    """Yield all steps for one batch of nodes, then all steps for the next."""
+    mapping = cluster.mapping
+    steps = [(step, set(hosts_of(step.hosts, cluster))) for step in item.steps if step.when(topology)]
+    involved = {host for _, hosts in steps for host in hosts}
+    members = [member.name for member in mapping.members if member.name in involved]
+    workers = [worker.name for worker in mapping.workers if worker.name in involved]
+
+    if not item.disruptive:
+        batches = _split(members + workers, mapping.batch_size or LARGEST_DEFAULT_BATCH)
+    elif item.workers_first(topology):
+        batches = _split(workers, disruptive_batch_size(mapping)) + _split(members, 1)
+    else:
+        batches = _split(members, 1) + _split(workers, disruptive_batch_size(mapping))
+    for batch in batches:
+        for step, hosts in steps:
+            if selected := tuple(host for host in batch if host in hosts):
+                yield selected, step
+
+
+def disruptive_batch_size(mapping: Mapping) -> int:
+    """Return how many workers restart kubelet at once. The default is a quarter, so that most replicas stay Ready."""
+    return mapping.batch_size or max(1, min(len(mapping.workers) // 4, LARGEST_DEFAULT_BATCH))
+
+
+def _split(hosts: list[str], size: int) -> list[list[str]]:
+    return [hosts[start : start + size] for start in range(0, len(hosts), size)]
+
+
+def _member_by_member(steps: list[Step], cluster: Cluster) -> Iterator[Entry]:
     """Yield these steps for each member that moves. A worker goes with the member to which it connects."""
-    for member in mapping.members:
-        if member.stays:
-            continue
+    for member in hosts_of("moving members", cluster):
         for step in steps:
             if step.hosts == "workers":
-                yield from ((worker, step) for worker in mapping.workers if worker.calls == member.name)
-            elif member in _hosts(step, mapping):
-                yield member, step
+                yield from (((worker.name,), step) for worker in cluster.mapping.workers if worker.calls == member)
+            elif member in hosts_of(step.hosts, cluster):
+                yield (member,), step
 
 
 def _is_redundant(step: Step, mapping: Mapping, earlier: list[Entry]) -> bool:
     """Return whether a once-per-cluster phase has already run, and no other member has moved since."""
     if step.hosts != "first member" or any(not member.stays for member in mapping.members[1:]):
         return False
-    return (mapping.members[0], step) in earlier
+    return ((mapping.members[0].name,), step) in earlier
 
 
 def _endpoint_last(entries: list[Entry], mapping: Mapping) -> list[Entry]:
     """Postpone the removal of the endpoint's old address, which every kubelet uses until its own host has moved."""
-    own = [entry for entry in entries if entry[0].name == mapping.endpoint]
+    own = [entry for entry in entries if entry[0] == (mapping.endpoint,)]
     steps = [step for _, step in own]
     if addresses.REMOVE not in steps:
         return entries
@@ -69,10 +135,11 @@ def _endpoint_last(entries: list[Entry], mapping: Mapping) -> list[Entry]:
     return [entry for entry in entries if entry not in postponed] + postponed
 
 
-def _line(number: int, host: Host, step: Step) -> Line:
+def _line(number: int, batch: int, host: str, step: Step, cluster: Cluster) -> Line:
     if isinstance(step, Phase):
         command = f"bash runbook.sh apply {step.name}{step.arguments}"
         text = f"manual step, checked by: {command}" if step.manual else command
-        return Line(number, host.name, "phase", phase=step.name, text=text, command=command, manual=step.manual)
-    assert isinstance(host, Member) and isinstance(step, Action), "only members change their address"
-    return Line(number, host.name, "address", action=step.name, text=step.summary.format(old=host.old, new=host.new))
+        return Line(number, host, "phase", step.name, text=text, command=command, manual=step.manual, batch=batch)
+    node = cluster.nodes.get(host) or next(member for member in cluster.mapping.members if member.name == host)
+    text = step.summary.format(old=node.old, new=node.new)
+    return Line(number, host, "address", action=step.name, text=text, batch=batch)

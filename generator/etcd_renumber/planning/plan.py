@@ -8,11 +8,14 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
+from pydantic import TypeAdapter
+
 from etcd_renumber import __version__
 from etcd_renumber.manifests import apiserver, renumber
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.unit import etcd_of_unit, is_unit_file
 from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.about_host import INTERFACE_NAME, Link
 from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import (
@@ -29,7 +32,9 @@ from etcd_renumber.model.change import (
 )
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint, sha256
+from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.host_network import host_network
+from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.order import order_of
 from etcd_renumber.planning.topology import topology_of
 
@@ -44,9 +49,12 @@ def plan(cluster: Cluster) -> Change:
     if not cluster.networks:
         networks = {m.name: host_network(cluster.facts[m.name].about, m, mapping) for m in mapping.members}
         cluster = replace(cluster, networks=networks)
-    method, topology = METHODS[mapping.method], topology_of(cluster)
+    if mapping.moves_cluster and not cluster.nodes:
+        cluster = replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster))
+    method = WHOLE_CLUSTER if mapping.moves_cluster else METHODS[mapping.method]
+    topology = topology_of(cluster)
     apis = {name: apiserver.manifests(text, moves) for name, text in cluster.apiservers.items()}
-    order = order_of(mapping, method, topology)
+    order = order_of(cluster, method, topology)
     data = {
         "format": FORMAT,
         "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
@@ -64,6 +72,7 @@ def plan(cluster: Cluster) -> Change:
             for m in mapping.members
         ],
         **({"apiservers": {name: _api(m) for name, m in apis.items()}} if apis else {}),
+        **(_whole_cluster(cluster) if mapping.moves_cluster else {}),
         "order": [vars(line) for line in order],
     }
     text = json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
@@ -109,7 +118,18 @@ def from_json(text: str) -> Change:
     mapping = Mapping(members=members, workers=workers, apiservers=apiservers, facts=Path("facts"), **given)
     texts = {name: m["old"] for name, m in data.get("apiservers", {}).items()}
     networks = {member["name"]: _network(member.get("network", {})) for member in data["members"]}
-    return plan(Cluster(mapping, facts, data["ca_fingerprint"], texts, networks))
+    cluster = Cluster(mapping, facts, data["ca_fingerprint"], texts, networks)
+    if mapping.moves_cluster:
+        nodes = {node.name: node for node in TypeAdapter(list[Node]).validate_python(data["nodes"])}
+        cluster = replace(cluster, nodes=nodes, addons=TypeAdapter(Addons).validate_python(data["addons"]))
+    return plan(cluster)
+
+
+def _whole_cluster(cluster: Cluster) -> dict[str, Any]:
+    return {
+        "nodes": TypeAdapter(list[Node]).dump_python(list(cluster.nodes.values()), mode="json"),
+        "addons": TypeAdapter(Addons).dump_python(cluster.addons, mode="json"),
+    }
 
 
 def _network(data: dict[str, Any]) -> HostNetwork:

@@ -10,6 +10,8 @@ from etcd_renumber.planning.shape import api_flags
 def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
     """Return the topology of the whole cluster, or as it applies to one member."""
     mapping = cluster.mapping
+    addons, nodes_move = cluster.addons, any(node.moves for node in cluster.nodes.values())
+    api_moves = bool(mapping.moves() or mapping.api_address)
     everywhere = list(cluster.facts.values())
     here = [cluster.facts[member.name]] if member else everywhere
     return Topology(
@@ -21,4 +23,11 @@ def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
         one_address_at_a_time=mapping.addresses == "replace",
         updates_configmaps=mapping.objects != "list",
         narrows_certificates=mapping.certificates != "wide",
+        moves_cluster=mapping.moves_cluster,
+        moves_api=api_moves,
+        automates_network=mapping.host_network == "auto",
+        single_api_server=len(mapping.members) == 1,
+        external_endpoint=addons.external_endpoint and api_moves,
+        prepares_addons=nodes_move and (addons.plugin == "calico" or addons.limits_node_ports),
+        server_tls_bootstrap=nodes_move and addons.server_tls_bootstrap,
     )

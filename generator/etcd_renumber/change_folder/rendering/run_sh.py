@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.rendering.step_text import fill
-from etcd_renumber.methods import METHODS
+from etcd_renumber.methods import ALL_ORDERS
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.assets import template
@@ -34,8 +34,7 @@ def run_script(change: Change, files: dict[str, str]) -> str:
 
 def manual_phase_names() -> list[str]:
     """Return the names of the manual steps of all methods."""
-    entries = (entry for method in METHODS.values() for entry in method.order)
-    steps = (step for entry in entries for step in (entry if isinstance(entry, tuple) else (entry,)))
+    steps = (step for method in ALL_ORDERS for step in method.all_steps())
     return sorted({step.name for step in steps if isinstance(step, Phase) and step.manual})
 
 

@@ -5,11 +5,17 @@ from __future__ import annotations
 from etcd_renumber.change_folder.rendering.bash import Code, bash_environment
 from etcd_renumber.change_folder.rendering.diffs import diff
 from etcd_renumber.change_folder.rendering.library import library_files, release_checksum
-from etcd_renumber.change_folder.rendering.step_text import fill, snapshot_hosts
+from etcd_renumber.change_folder.rendering.node_values import (
+    config_files_text,
+    member_values,
+    worker_values,
+    workers_of,
+)
+from etcd_renumber.change_folder.rendering.step_text import SEVERAL_HOSTS, fill, snapshot_hosts
 from etcd_renumber.manifests.apiserver import FILE, flags_of
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.model.assets import template
-from etcd_renumber.model.change import Change, Manifest, Member
+from etcd_renumber.model.change import Address, Change, Manifest, Member
 from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.plan import ca_fingerprint
 from etcd_renumber.planning.ranges import ranges_left
@@ -28,12 +34,14 @@ def member_files(change: Change, member: Member) -> dict[str, str]:
     # etcd's manifest is installed last: if it is new after a power failure, all files are.
     manifests = list(reversed(change.manifests[member.name]))
     changed = [manifest for manifest in manifests if manifest.changes]
+    node = change.cluster.nodes.get(member.name)
     return {
+        **({"config-files.txt": config_files_text([node])} if node else {}),
         "runbook.sh": _member_runbook(change, member, changed),
         "check.sh": template("runbook/check.sh"),
         **library_files(),
         "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
-        "old-networks.txt": "".join(f"{network}\n" for network in ranges_left(change.cluster)),
+        "old-networks.txt": _old_networks(change),
         **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
         "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
     }
@@ -43,6 +51,13 @@ def worker_files(change: Change) -> dict[str, str]:
     """Return the files of workers/, without SHA256SUMS."""
     mapping = change.cluster.mapping
     title = f"Runbook for the workers of cluster {mapping.cluster}, change {mapping.change}"
+    if mapping.moves_cluster:
+        return {
+            "runbook.sh": _cluster_worker_runbook(change, title),
+            "config-files.txt": config_files_text(workers_of(change)),
+            "old-networks.txt": _old_networks(change),
+            **library_files(),
+        }
     return {"runbook.sh": _shared_runbook(change, "worker", mapping.workers[0].name, title), **library_files()}
 
 
@@ -75,6 +90,10 @@ def path_of(manifest: Manifest) -> str:
     return manifest.path or f"{MANIFESTS}/{manifest.file}"
 
 
+def _old_networks(change: Change) -> str:
+    return "".join(f"{network}\n" for network in ranges_left(change.cluster))
+
+
 def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> str:
     mapping, facts = change.cluster.mapping, change.cluster.facts[member.name]
     assert facts.etcd is not None, "the checks have required it"
@@ -86,23 +105,26 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
     phases = [phase for phase in change.phases_of(member.name) if phase.name in own | (once & planned)]
     endpoint = next((other for other in mapping.members if other.name == mapping.endpoint and other != member), None)
     move = f"keeps {member.old}" if member.stays else f"{member.old} -> {member.new}"
+    addresses: dict[str, object] = {
+        "old": member.old,
+        "new": member.new,
+        "loses_address": not member.stays and not member.old_stays,
+    }
     return _render(
         "member",
         change,
+        **(member_values(change, member.name) if mapping.moves_cluster else addresses),
         title=f"Runbook for {member.name} ({move}), cluster {mapping.cluster}, change {mapping.change}",
         steps=[f"{line.line}:{line.phase or line.action}" for line in lines],
         phases=[(phase, _comment(change, member.name, phase)) for phase in phases],
         standby=[phase.name for phase in phases if phase.name not in own],
         host=member,
-        old=member.old,
-        new=member.new,
-        loses_address=not member.stays and not member.old_stays,
         topology=topology_of(change.cluster, member),
         shape=shape_of(facts),
         service=facts.etcd.unit.name if facts.etcd.unit else "",
         listens_on_loopback=answers_here(facts.etcd, member.old.version),
         ca_fingerprint=ca_fingerprint(change.cluster),
-        endpoint=[endpoint.old, endpoint.new] if endpoint else [],
+        endpoint=[endpoint.old, endpoint.new] if endpoint and not mapping.moves_cluster else [],
         needs_kubectl="cluster" in own,
         snapshot_hosts=snapshot_hosts(change, member),
         restores=restores,
@@ -114,6 +136,28 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
             )
             for manifest in changed
         ],
+    )
+
+
+def _cluster_worker_runbook(change: Change, title: str) -> str:
+    """Render the workers' runbook in a move of the whole cluster. It has every step that any worker has."""
+    mapping = change.cluster.mapping
+    steps_of: dict[str, set[str]] = {worker.name: set() for worker in mapping.workers}
+    for line in change.order:
+        steps_of.get(line.host, set()).add(line.phase or line.action)
+    used = set().union(*steps_of.values())
+    steps = [step for step in change.method.steps(change.topology) if step.name in used]
+    skipped = {name: [step.name for step in steps if step.name not in own] for name, own in steps_of.items()}
+    return _render(
+        "cluster_worker",
+        change,
+        title=title,
+        steps=[f":{step.name}" for step in steps],
+        skipped_steps=[(name, names) for name, names in skipped.items() if names],
+        phases=[(step, _description(change, SEVERAL_HOSTS, step)) for step in steps if isinstance(step, Phase)],
+        topology=change.topology,
+        api_port=shape_of(change.cluster.facts[mapping.members[0].name]).api_port,
+        **worker_values(change),
     )
 
 
@@ -142,13 +186,18 @@ def _render(kind: str, change: Change, **values: object) -> str:
         .render(
             mapping=change.cluster.mapping,
             digest=change.digest,
-            old_addresses=list(change.cluster.mapping.moves()),
+            old_addresses=_old_addresses_in_certificates(change),
             library_sha256=release_checksum(),
             phases_begin=PHASES_BEGIN,
             phases_end=PHASES_END,
             **values,
         )
     )
+
+
+def _old_addresses_in_certificates(change: Change) -> list[Address]:
+    mapping = change.cluster.mapping
+    return [*mapping.moves(), *([mapping.api_address.old] if mapping.api_address else [])]
 
 
 def _comment(change: Change, host: str, phase: Phase) -> str:

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=809f2c08213f7f03a808eb32c814f1ff91d5d71e21c02f0d4b08276a7454b58f
+readonly LIBRARY_SHA256=294472b8c71fbd83d663b822e368cc8a2c72a5ab12728137b94d644d7aadcc46
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 5cf4329ea780
+this_change three-masters CHG-1042 87fc17e5f2b9
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

@@ -20,6 +20,10 @@ main() {
         ;;
       --accept-outage) accept_outage=yes ;;
       --confirm) confirmed=yes ;;
+      --allow-reference)
+        allowed_references+=("${2-}")
+        shift || true
+        ;;
       -h | --help | help) print_help "$HERE/runbook.sh" ;;
       -*) usage_error "unknown option: $1" ;;
       *) words+=("$1") ;;

@@ -11,7 +11,8 @@ worker_node() {
   MEMBER_OF[$1]=$2
 }
 
-# Sets HOST from kubelet's certificate, and OLD and NEW to the addresses of this worker's member.
+# Sets HOST from kubelet's certificate. OLD and NEW become the addresses of this worker's member,
+# or its own in a move of the whole cluster.
 identify_worker() {
   HOST=$(certified_node_name)
   if [[ -z $HOST ]]; then
@@ -23,6 +24,10 @@ identify_worker() {
     problem wrong-host "the Node of this host is '$HOST', which is not a worker in this change"
     hint 'RUNBOOK.md lists the workers.'
     fail 4
+  fi
+  if [[ $MOVES_CLUSTER == yes ]]; then
+    load_worker_row
+    return
   fi
   OLD=${OLD_ADDRESS[${MEMBER_OF[$HOST]}]}
   NEW=${NEW_ADDRESS[${MEMBER_OF[$HOST]}]}
@@ -62,7 +67,9 @@ require_reviewed_worker() {
 
 describe_worker() {
   note "kubelet connects to $(kubelet_server)."
-  note "It follows ${MEMBER_OF[$HOST]}, which moves from $OLD to $NEW."
+  if [[ $MOVES_CLUSTER == no ]]; then
+    note "It follows ${MEMBER_OF[$HOST]}, which moves from $OLD to $NEW."
+  fi
 }
 
 note_indirect_server() {

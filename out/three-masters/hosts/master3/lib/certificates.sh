@@ -10,9 +10,9 @@
 # For each certificate that could not be reissued, the reason.
 certificate_problems=''
 
-# stage_certificate_with_ip CERTIFICATE ADDRESS
+# stage_certificate_with_ip CERTIFICATE ADDRESS...
 stage_certificate_with_ip() {
-  stage_reissued_certificate "$1" "$2" ''
+  stage_reissued_certificate "$1" "${*:2}" ''
 }
 
 # stage_certificate_without_ips CERTIFICATE ADDRESS...
@@ -29,7 +29,7 @@ stage_certificate_without_ips() {
   stage_reissued_certificate "$certificate" "$NEW" "$unwanted"
 }
 
-# stage_reissued_certificate CERTIFICATE WANTED_ADDRESS UNWANTED_PATTERN
+# stage_reissued_certificate CERTIFICATE WANTED_ADDRESSES UNWANTED_PATTERN
 stage_reissued_certificate() {
   local certificate=$1 wanted=$2 unwanted=$3
   local directory=$STATE/reissue/${certificate##*/}
@@ -158,16 +158,18 @@ api_presents_ip() {
 
 # ----------------------------------------------------------------------------------------- signing
 
-# write_signing_request DIRECTORY CERTIFICATE WANTED_ADDRESS UNWANTED_PATTERN
+# write_signing_request DIRECTORY CERTIFICATE WANTED_ADDRESSES UNWANTED_PATTERN
 write_signing_request() {
   local directory=$1 certificate=$2 wanted=$3 unwanted=$4
-  local names
+  local names address
 
   if is_changing; then
     names=$(names_in "$certificate" "$unwanted" | paste -sd ,)
-    if ! contains_ip "$certificate" "$wanted"; then
-      names+=${names:+,}IP:$wanted
-    fi
+    for address in $wanted; do
+      if ! contains_ip "$certificate" "$address"; then
+        names+=${names:+,}IP:$address
+      fi
+    done
     write_signing_files "$directory" "$certificate" "$names"
   fi
   run openssl x509 -x509toreq -in "$certificate" -signkey "${KEY_OF[$certificate]}" \
@@ -242,7 +244,7 @@ sign_request() {
 
 # -------------------------------------------------------------------------------------- inspection
 
-# is_valid_replacement NEW_FILE CERTIFICATE WANTED_ADDRESS UNWANTED_PATTERN
+# is_valid_replacement NEW_FILE CERTIFICATE WANTED_ADDRESSES UNWANTED_PATTERN
 is_valid_replacement() {
   local file=$1 certificate=$2 wanted=$3 unwanted=$4
   local lost_names
@@ -299,12 +301,15 @@ verifies() {
   [[ $(openssl verify -partial_chain -CAfile "$2" -untrusted "$1" "$1" 2>&1) == "$1: OK" ]]
 }
 
-# has_wanted_ips CERTIFICATE WANTED_ADDRESS UNWANTED_PATTERN
+# has_wanted_ips CERTIFICATE WANTED_ADDRESSES UNWANTED_PATTERN
 has_wanted_ips() {
   local certificate=$1 wanted=$2 unwanted=$3
+  local address
 
-  contains_ip "$certificate" "$wanted" &&
-    [[ $(names_in "$certificate") == "$(names_in "$certificate" "$unwanted")" ]]
+  for address in $wanted; do
+    contains_ip "$certificate" "$address" || return 1
+  done
+  [[ $(names_in "$certificate") == "$(names_in "$certificate" "$unwanted")" ]]
 }
 
 # contains_ip CERTIFICATE ADDRESS

@@ -26,10 +26,14 @@ address_pattern() {
     paste -sd '|'
 }
 
-# Prints the old address of each member that moves.
+# Prints the old address of each member that moves, or of everything in a move of the whole cluster.
 moving_old_addresses() {
   local name
 
+  if [[ $MOVES_CLUSTER == yes ]]; then
+    addresses_left new
+    return
+  fi
   for name in "${MEMBERS[@]}"; do
     if [[ ${OLD_ADDRESS[$name]} != "${NEW_ADDRESS[$name]}" ]]; then
       printf '%s\n' "${OLD_ADDRESS[$name]}"
@@ -88,7 +92,7 @@ require_address_unused() {
     return 0
   fi
   solicit_neighbour "$address"
-  state=$(port_state "$address" "$PEER_PORT")
+  state=$(port_state "$address" "${PEER_PORT:-$KUBELET_PORT}")
   if [[ $state == open ]] || is_neighbour "$address"; then
     problem address-in-use "another machine answers on $address, the new address of this host"
     hint 'Choose a free address. If this is only a router with proxy ARP, add --confirm.'

@@ -84,6 +84,9 @@ report_matches() {
     rest=${rest#*"$address"}
     if ! is_handled_by_runbook "${place%:*}" "$address" "$text"; then
       category=$(category_of "${place%:*}" "$text")
+    elif [[ $MOVES_CLUSTER == yes ]]; then
+      # blocking_references.sh checks these at the right time.
+      continue
     elif [[ $place == /* && $(completed_phases "$STATE/journal.jsonl") == *' move '* ]]; then
       category='now Changed back after the move. Run: bash runbook.sh apply move'
     else
@@ -146,7 +149,7 @@ search_configmaps() {
     finding unchecked "kubeadm's ConfigMaps" 'kube-apiserver is not ready on this host'
     return
   fi
-  for name in kube-system/kubeadm-config kube-public/cluster-info kube-system/kube-proxy; do
+  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
     json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")
     case $? in
       0) report_matches "$pattern" "ConfigMap $name" "$json" ;;
@@ -289,6 +292,9 @@ is_handled_by_runbook() {
     [[ $text == *--etcd-servers=* ]]
     return
   fi
+  if [[ $MOVES_CLUSTER == yes ]] && is_edited_in_cluster_move "$place"; then
+    return 0
+  fi
   case $place in
     'ConfigMap kube-system/kubeadm-config' | 'ConfigMap kube-public/cluster-info' | \
       'ConfigMap kube-system/kube-proxy')
@@ -307,6 +313,18 @@ is_handled_by_runbook() {
   esac
 }
 
+is_edited_in_cluster_move() {
+  local place=$1
+
+  case $place in
+    /etc/hosts) [[ $UPDATES_HOSTS_FILE == yes ]] ;;
+    *.conf | /var/lib/kubelet/* | /etc/default/kubelet)
+      has_config "$place" || is_rewritten_by_move "$place"
+      ;;
+    *) has_config "$place" ;;
+  esac
+}
+
 # new_version_lacks FILE ADDRESS
 new_version_lacks() {
   local new_version=$HERE/manifests/${1##*/}
@@ -317,9 +335,9 @@ new_version_lacks() {
 is_rewritten_by_move() {
   local file=$1
 
-  case $ROLE in
-    worker) [[ $file == "$KUBERNETES/kubelet.conf" ]] ;;
-    member)
+  case $ROLE:$MOVES_CLUSTER in
+    worker:no) [[ $file == "$KUBERNETES/kubelet.conf" ]] ;;
+    member:* | worker:yes)
       # shellcheck disable=SC2046 # One file per word.
       contains_word "$file" "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler}.conf \
         "$KUBERNETES/kubelet.conf" /var/lib/kubelet/{kubeadm-flags.env,config.yaml} \

@@ -1,0 +1,41 @@
+"""The method `rolling` for a whole cluster. Every node has both addresses until nothing uses an old one."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcd_renumber.methods.method import InBatches
+from etcd_renumber.methods.phases import addons, endpoint, host_network, nodes
+from etcd_renumber.methods.phases.move import MOVE
+from etcd_renumber.methods.phases.narrow import NARROW
+from etcd_renumber.methods.rolling import ROLLING
+
+WHOLE_CLUSTER = replace(
+    ROLLING,
+    order=(
+        # Add the new addresses beside the old ones.
+        InBatches((nodes.PREFLIGHT,)),
+        nodes.PREPARE,
+        addons.WIDEN,
+        InBatches((host_network.ADD_ADDRESS, host_network.ADD_BY_HAND)),
+        InBatches((endpoint.OPEN,), disruptive=True),
+        endpoint.CHECK_BALANCERS,
+        InBatches((nodes.TEST_PATHS,)),
+        # Switch everything to them. A single API server already answers on its new address, so its clients go first.
+        nodes.CLUSTER,
+        nodes.CHECK_CONFIGMAPS,
+        InBatches((MOVE, nodes.SWITCH), disruptive=True, workers_first=lambda topology: topology.single_api_server),
+        addons.APPROVE_CERTIFICATES,
+        InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
+        InBatches((nodes.CHECK_REFERENCES,)),
+        # Remove the old addresses.
+        InBatches((endpoint.CLOSE,)),
+        InBatches((host_network.REMOVE_ADDRESS, host_network.REMOVE_BY_HAND, nodes.RELEASE), disruptive=True),
+        addons.RESTORE,
+        InBatches((nodes.FINISH,)),
+        NARROW,
+        nodes.VERIFY_CLUSTER,
+    ),
+    last_change="check-references",
+    page="whole_cluster",
+)

@@ -1,0 +1,93 @@
+"""What a move of the whole cluster needs to know about each node, and about the cluster's add-ons.
+
+`planning/nodes.py` derives these values from the mapping and the facts, and change.json stores them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.etcd_on_host import Address
+
+EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
+NetworkKind = Literal["netplan", "networkd", "networkmanager", "ifupdown"]
+FileKind = Literal["hosts"] | EndpointKind | NetworkKind
+
+BALANCER_KINDS = ("haproxy", "nginx")
+VIP_KINDS = ("keepalived", "kube-vip")
+NETWORK_KINDS = ("netplan", "networkd", "networkmanager", "ifupdown")
+
+Plugin = Literal["", "flannel", "calico", "cilium", "antrea", "kube-router", "kube-ovn", "weave", "unknown"]
+
+
+@dataclass(frozen=True)
+class ConfigFile:
+    """A file that contains an address which moves. It may contain secrets, so its text stays on the host.
+
+    `lines` are the lines with such an address. In them, "..." replaces every word that could be a secret.
+    """
+
+    kind: FileKind
+    path: str
+    sha256: str
+    lines: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Node:
+    """A member or a worker. `new` equals `old` if it keeps its address."""
+
+    name: str  # as in the mapping
+    node_name: str  # as in the API
+    old: Address
+    new: Address
+    old_link: Link | None = None
+    new_link: Link | None = None
+    # Both gateways are set only if the default route must change.
+    old_gateway: Address | None = None
+    new_gateway: Address | None = None
+    has_new_address: bool = False  # the host had it before the change
+    old_stays: bool = False
+    files: tuple[ConfigFile, ...] = ()
+
+    @property
+    def moves(self) -> bool:
+        """Whether Kubernetes uses another address of this node after the change."""
+        return self.old != self.new
+
+    @property
+    def gains_address(self) -> bool:
+        """Whether the change adds the new address to the host."""
+        return self.moves and not self.has_new_address
+
+    @property
+    def loses_address(self) -> bool:
+        """Whether the change removes the old address from the host."""
+        return self.moves and not self.old_stays
+
+    def files_of(self, *kinds: str) -> list[ConfigFile]:
+        """Return the files of these kinds."""
+        return [file for file in self.files if file.kind in kinds]
+
+
+@dataclass(frozen=True)
+class Addons:
+    """What runs in the cluster and depends on the nodes' addresses."""
+
+    plugin: Plugin = ""  # empty if there is no network plugin; Canal counts as flannel
+    plugin_selector: str = ""  # the label of its pod on each node, such as "app=flannel"
+    flannel_takes_annotation: bool = False  # flannel 0.25.3 or later, without --iface or --public-ip
+    calico_operator: bool = False
+    kube_proxy_mode: Literal["", "iptables", "ipvs", "nftables"] = ""  # empty if there is no kube-proxy
+    limits_node_ports: bool = False  # NodePorts do not answer on every address of a node
+    server_tls_bootstrap: bool = False  # kubelets request their serving certificates from the API
+    external_endpoint: bool = False  # a load balancer or DNS name that no file on a node configures
+    service_address: Address | None = None  # of the Service `kubernetes`
+    pods_with_node_address: tuple[str, ...] = ()  # "NAMESPACE/NAME" of pods that took it from the downward API
+
+    @property
+    def switches_plugin_early(self) -> bool:
+        """Whether the plugin can take a node's new address while the node still has the old one."""
+        return bool(self.plugin_selector) and (self.plugin != "flannel" or self.flannel_takes_annotation)

@@ -1,0 +1,187 @@
+# shellcheck shell=bash
+# References to an old address that the cluster depends on. They stop the change before that address
+# is removed. references.sh lists all others.
+#
+# Each has an ID. "--allow-reference ID" turns it into a warning, in later phases too.
+
+# The IDs from the command line.
+allowed_references=()
+
+# What the current check has found.
+blocking_references=''
+
+# blocking_reference ID TEXT
+blocking_reference() {
+  local id=$1 text=$2
+
+  if contains_word "$id" ${allowed_references[@]+"${allowed_references[@]}"}; then
+    note "WARNING: allowed by the operator: $text [$id]"
+    phase_result=confirmed
+    if is_changing; then
+      printf '%s\n' "$id" >>"$STATE/allowed-references"
+    fi
+  elif grep -qsFx -- "$id" "$STATE/allowed-references"; then
+    note "WARNING: allowed by the operator earlier: $text [$id]"
+  else
+    blocking_references+="${blocking_references:+; }$text (ID $id)"
+  fi
+}
+
+# refuse_blocking_references ADVICE
+refuse_blocking_references() {
+  if [[ -n $blocking_references ]]; then
+    problem blocking-reference "$blocking_references"
+    hint "$1 To continue in spite of one, add: --allow-reference ID"
+    blocking_references=''
+    refuse 3
+  fi
+}
+
+# require_no_blocking_reference CHECK...
+# Each check gets the old addresses that stop working in this change.
+require_no_blocking_reference() {
+  local check
+  local -a departing
+
+  mapfile -t departing < <(departing_addresses)
+  if ((${#departing[@]} == 0)); then
+    return 0
+  fi
+  for check in "$@"; do
+    "$check" "${departing[@]}"
+  done
+  if [[ -z $blocking_references ]]; then
+    note 'ok: nothing that the cluster depends on uses an old address on this node'
+  fi
+  refuse_blocking_references 'Point each of them to the new address.'
+}
+
+# first_mentioned TEXT ADDRESS...
+# Prints the first of these addresses that is in the text, or fails.
+first_mentioned() {
+  local text=$1
+  local found
+
+  found=$(grep -owiE "$(address_pattern "${@:2}")" <<<"$text") || return 1
+  printf '%s\n' "${found%%$'\n'*}"
+}
+
+# ------------------------------------------------------------------------------------------ checks
+
+in_kubeconfigs() {
+  local file server address
+
+  for file in "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler,kubelet}.conf; do
+    for server in $(kubeconfig_hosts "$file"); do
+      if address=$(first_mentioned "$(resolve "$server")" "$@"); then
+        blocking_reference "kubeconfig:${file##*/}" "the server in $file leads to $address"
+      fi
+    done
+  done
+}
+
+in_hosts_file() {
+  local address
+
+  if address=$(first_mentioned "$(without_comments /etc/hosts)" "$@"); then
+    blocking_reference hosts "/etc/hosts contains $address"
+  fi
+}
+
+in_connections() {
+  local process servers address
+
+  for process in kubelet kube-proxy kube-controller kube-scheduler; do
+    if ! servers=$(api_connections_of "$process"); then
+      blocking_reference connections 'ss has failed, so the connections were not checked'
+      return 0
+    fi
+    if address=$(first_mentioned "$servers" "$@"); then
+      blocking_reference "connection:$process" "$process is connected to $address"
+    fi
+  done
+}
+
+# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
+in_load_balancers() {
+  local file text name
+
+  while IFS= read -r file; do
+    text=$(without_comments "$file")
+    for name in "${active_members[@]}"; do
+      if contains_word "${OLD_ADDRESS[$name]}" "$@" && mentions "$text" "${OLD_ADDRESS[$name]}" \
+        "$API_PORT" && ! mentions "$text" "${NEW_ADDRESS[$name]}" "$API_PORT"; then
+        blocking_reference "balancer:$file" "$file lacks the backend ${NEW_ADDRESS[$name]}"
+        break
+      fi
+    done
+  done < <(balancer_files)
+}
+
+in_node_and_pods() {
+  local pod
+
+  if ! contains_word "$OLD" "$@"; then
+    return 0
+  fi
+  if ! with_retries node_is_off "$OLD"; then
+    blocking_reference node "$problem_text"
+  fi
+  for pod in $(pods_that_report "$OLD"); do
+    blocking_reference "pod:$pod" "the pod $pod reports $OLD"
+  done
+}
+
+in_network_plugin() {
+  if contains_word "$OLD" "$@" && ! with_retries network_plugin_is_off "$OLD"; then
+    blocking_reference network-plugin "$problem_text"
+  fi
+}
+
+in_default_route() {
+  if contains_word "$OLD" "$@" && default_route_needs_old_address; then
+    blocking_reference default-route "the default route depends on $OLD"
+  fi
+}
+
+in_configmaps() {
+  local name json
+
+  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
+    if ! json=$(admin_api GET \
+      "/api/v1/namespaces/${name%/*}/configmaps?fieldSelector=metadata.name%3D${name#*/}"); then
+      blocking_reference "configmap:$name" "the ConfigMap $name cannot be read"
+    elif has_server_setting_with "$json" "$@"; then
+      blocking_reference "configmap:$name" "the ConfigMap $name contains an old address"
+    fi
+  done
+}
+
+# The old address would come back at the next boot.
+in_network_configuration() {
+  local file
+
+  if ! contains_word "$OLD" "$@"; then
+    return 0
+  fi
+  while IFS= read -r file; do
+    if ! is_backup_file "$file" && mentions "$(without_comments "$file")" "$OLD"; then
+      blocking_reference "network:$file" "$file contains $OLD"
+    fi
+  done < <(grep -rslwF "$OLD" /etc/{netplan,network,NetworkManager,systemd/network} \
+    /etc/sysconfig/network*)
+}
+
+# ------------------------------------------------------------------------------- stale connections
+
+# A connection to an address that another node has removed is dead, but nothing tells this host.
+close_connections_to_departed_addresses() {
+  local peers address
+
+  peers=$(connections | awk '{ print $4 }' | without_ports | sort -u)
+  for address in $(departing_addresses); do
+    if [[ $VERB != verify && $'\n'$peers$'\n' == *$'\n'$address$'\n'* ]]; then
+      run ss -Kt state established dst "$(url_host "$address")"
+    fi
+  done
+}

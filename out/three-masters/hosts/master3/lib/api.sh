@@ -1,0 +1,172 @@
+# shellcheck shell=bash
+# Requests to the Kubernetes API from any node, without kubectl.
+#
+# They go straight to the API servers, so they work whatever state the load balancer is in. A node
+# uses its kubelet's certificate, which may annotate its own Node and delete its own pods.
+
+# node_api METHOD PATH [JSON]
+node_api() {
+  any_api_server kubelet_credential "$@"
+}
+
+# admin_api METHOD PATH [JSON]
+# Only members have the administrator's certificate.
+admin_api() {
+  any_api_server admin_credential "$@"
+}
+
+# any_api_server CREDENTIAL_FUNCTION METHOD PATH [JSON]
+# Prints the body of a successful response. Otherwise it prints the status line to stderr and fails.
+any_api_server() {
+  local credential=$1 method=$2 path=$3
+  local status_line='no API server has answered'
+  local address response
+
+  for address in $(api_server_addresses); do
+    response=$(api_exchange "$credential" "$address" "$address" "$API_PORT" "${@:2}")
+    case $method:${response%%$'\r\n'*} in
+      GET:*' 200 '*)
+        printf '%s\n' "${response#*$'\r\n\r\n'}"
+        return 0
+        ;;
+      # What is already gone need not be deleted.
+      *:*' 20'[0-2]' '* | DELETE:*' 404 '*) return 0 ;;
+      *:*' 4'[0-9][0-9]' '*)
+        status_line=${response%%$'\r\n'*}
+        break
+        ;;
+    esac
+  done
+  printf '%s %s: %s\n' "$method" "$path" "$status_line" >&2
+  return 1
+}
+
+# Prints the addresses of the API servers. Those that this node should be using come first.
+api_server_addresses() {
+  local name
+  local -a old=() new=()
+
+  for name in "${active_members[@]}"; do
+    old+=("${OLD_ADDRESS[$name]}")
+    new+=("${NEW_ADDRESS[$name]}")
+  done
+  if [[ $VERB == undo || $(remembered switched old) == old ]]; then
+    printf '%s\n' "${old[@]}" "${new[@]}"
+  else
+    printf '%s\n' "${new[@]}" "${old[@]}"
+  fi | awk '!seen[$0]++'
+}
+
+# api_exchange CREDENTIAL_FUNCTION NAME ADDRESS PORT METHOD PATH [JSON]
+# Prints the whole response, or nothing if there is none. The certificate must be valid for NAME.
+api_exchange() {
+  local credential=$1 name=$2 address=$3 port=$4 method=$5 path=$6 json=${7-}
+  local request='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
+  request+='Content-Length: %d\r\n\r\n%s'
+  local verify=-verify_hostname
+  local seconds=5
+
+  if is_address "$name"; then
+    verify=-verify_ip
+  fi
+  # A list of all nodes or pods can be long.
+  if [[ $credential == admin_credential ]]; then
+    seconds=30
+  fi
+  # shellcheck disable=SC2059 # The format is the constant above.
+  timeout -k 1 "$seconds" openssl s_client -quiet -connect "$(url_host "$address"):$port" \
+    -verify_return_error "$verify" "$name" -CAfile "$API_CA" \
+    -cert <("$credential" client-certificate) -key <("$credential" client-key) \
+    < <(printf "$request" "$method" "$path" "${#json}" "$json") 2>/dev/null 9>&- || true
+}
+
+is_address() {
+  [[ $1 == *:* || $1 != *[^0-9.]* ]]
+}
+
+# api_table API_FUNCTION PATH FIELD...
+# Prints one line for each object of a list, with one word for each field. See json_table.
+api_table() {
+  local api=$1 path=$2
+  local json
+
+  if [[ $path != *'?'* ]]; then
+    path+='?'
+  fi
+  json=$("$api" GET "$path&pretty=true" 2>/dev/null) || return 1
+  # A response that was cut off must not pass for a shorter list.
+  [[ $json == *$'\n}' ]] || return 1
+  json_table "${@:3}" <<<"$json"
+}
+
+# json_table FIELD...
+# Reads a list as the API prints it with pretty=true: one value per line, indented by its depth.
+# A field is a path such as metadata.name. An entry of an array that has a "type" is named by it,
+# as in status.conditions.Ready.status. Commas join several values, and "-" stands for none.
+json_table() {
+  awk -v fields="$*" '
+    function print_object(  line, i) {
+      for (i = 1; i <= count; i++) {
+        line = line (i > 1 ? " " : "") (wanted[i] in found ? found[wanted[i]] : "-")
+      }
+      print line
+      split("", found)
+    }
+    BEGIN { count = split(fields, wanted, " ") }
+    /^    }/ && path[1] == "items." { print_object(); next }
+    {
+      match($0, /^ */)
+      depth = RLENGTH / 2
+      value = substr($0, RLENGTH + 1)
+      key = ""
+      # Matches the key in: "name": "master1",
+      if (match(value, /^"([^"\\]|\\.)*": /)) {
+        key = substr(value, 2, RLENGTH - 4)
+        value = substr(value, RLENGTH + 1)
+      }
+      if (value == "{" || value == "[") {
+        path[depth] = key == "" ? "" : key "."
+        next
+      }
+      if (depth < 3 || value ~ /^[]}]/) next
+      gsub(/^"|"?,?$/, "", value)
+      gsub(/[ \t]/, "_", value)
+      if (key == "type" && path[depth - 1] == "") path[depth - 1] = value "."
+
+      name = ""
+      for (i = 3; i < depth; i++) name = name path[i]
+      name = name key
+      sub(/[.]$/, "", name)
+      if (name in found) value = found[name] "," value
+      if (value != "") found[name] = value
+    }
+  '
+}
+
+# own_node FIELD...
+own_node() {
+  api_table node_api "/api/v1/nodes?fieldSelector=metadata.name%3D$(node_name)" "$@"
+}
+
+# own_pods LABEL_SELECTOR FIELD...
+# With an empty selector, it lists all pods of this node.
+own_pods() {
+  local selector=${1//=/%3D}
+
+  api_table node_api \
+    "/api/v1/pods?labelSelector=$selector&fieldSelector=spec.nodeName%3D$(node_name)" "${@:2}"
+}
+
+api_has_failed() {
+  problem not-checked "$1 cannot be read from any API server"
+  hint "Check that this host reaches port $API_PORT of the control plane nodes."
+}
+
+# annotate_node NAME VALUE
+# An empty value removes the annotation.
+annotate_node() {
+  local name=$1 value=${2:+\"$2\"}
+
+  run node_api PATCH "/api/v1/nodes/$(node_name)" \
+    "{\"metadata\":{\"annotations\":{\"$name\":${value:-null}}}}"
+}
