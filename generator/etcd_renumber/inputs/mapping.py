@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import difflib
+from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
 import jsonschema
+from pydantic import TypeAdapter, ValidationError
 
 from etcd_renumber.inputs import apiservers, located_yaml, unfit
 from etcd_renumber.inputs.facts import facts_of
 from etcd_renumber.inputs.workers import NAME, SSH, WORKERS, ssh_of, workers_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.change import Cluster, Mapping, Member, Problem
+from etcd_renumber.model.change import ApiAddress, Cluster, Mapping, Member, Network, Problem, Worker
 from etcd_renumber.model.errors import Refused
 
 FILE = "mapping.yaml"
@@ -46,6 +48,17 @@ SCHEMA: dict[str, Any] = {
             },
         },
         "workers": WORKERS,
+        "networks": {
+            "type": "array",
+            "items": {
+                "type": "object",
+                "additionalProperties": False,
+                "properties": {"old": TEXT, "new": TEXT, "gateway": TEXT},
+            },
+        },
+        "api_address": {"type": "object", "additionalProperties": False, "properties": {"old": TEXT, "new": TEXT}},
+        "host_network": {"enum": ["manual", "auto"]},
+        "batch_size": {"type": "integer", "minimum": 1},
         "apiservers": apiservers.APISERVERS,
         "snapshots": {"enum": ["one", "each", "none"]},
         "objects": {"enum": ["list", "kubeadm"]},
@@ -65,7 +78,16 @@ SCHEMA: dict[str, Any] = {
         "notes": TEXT,
     },
 }
-KEPT = SCHEMA["properties"].keys() - {"cluster", "change", "facts", "members", "workers", "apiservers"}
+KEPT = SCHEMA["properties"].keys() - {
+    "cluster",
+    "change",
+    "facts",
+    "members",
+    "workers",
+    "apiservers",
+    "networks",
+    "api_address",
+}
 # The code and the hint for each keyword of the schema that a value can fail.
 SCHEMA_PROBLEMS = {
     "pattern": (
@@ -140,12 +162,35 @@ def _mapping(path: Path, method: str | None) -> tuple[Mapping, list[str], list[P
         data.get("change", ""),
         tuple(m for m in members if m is not None) if all(members) else (),
         path.parent / data.get("facts", "facts"),
-        workers=workers_of(data, members),
+        workers=_workers(data, members, places, problems),
+        networks=_typed(tuple[Network, ...], data, "networks", places, problems) or (),
+        api_address=_typed(ApiAddress, data, "api_address", places, problems),
         apiservers=apiservers.apiservers_of(data, places, problems),
         places=places,
         **{k: data[k] for k in KEPT if k in data},
     )
     return mapping, [m["name"] for m in data["members"]], problems
+
+
+def _workers(
+    data: dict[str, Any], members: list[Member | None], places: dict[str, str], problems: list[Problem]
+) -> tuple[Worker, ...]:
+    workers = list(workers_of(data, members))
+    for number, given in enumerate(data.get("workers", [])):
+        has_addresses = any(given.get(key) for key in ("old", "new", "stays", "old_stays"))
+        if has_addresses and (one := _member(given, f"workers.{number}", places, problems)):
+            workers[number] = replace(
+                workers[number], old=one.old, new=one.new, stays=one.stays, old_stays=one.old_stays
+            )
+    return tuple(workers)
+
+
+def _typed(kind: Any, data: dict[str, Any], key: str, places: dict[str, str], problems: list[Problem]) -> Any:
+    try:
+        return TypeAdapter(kind).validate_python(data[key]) if key in data else None
+    except ValidationError as error:
+        problems += [Problem(e["msg"], places[key], key, code="invalid-value") for e in error.errors()]
+        return None
 
 
 def raw(path: Path, method: str | None = None) -> tuple[Path, Any, dict[str, str], list[Problem]]:

@@ -19,6 +19,10 @@ WORKERS: dict[str, Any] = {
         "properties": {
             "name": {"type": "string", "pattern": NAME},
             "calls": {"type": "string", "pattern": NAME},
+            "old": {"type": "string"},
+            "new": {"type": "string"},
+            "stays": {"type": "boolean"},
+            "old_stays": {"type": "boolean"},
             "ssh": {"anyOf": [SSH, {"type": "array", "minItems": 1, "items": SSH}]},
         },
     },

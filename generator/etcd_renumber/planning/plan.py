@@ -19,6 +19,7 @@ from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.about_host import INTERFACE_NAME, Link
 from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import (
+    ApiAddress,
     ApiManifests,
     Apiserver,
     Change,
@@ -28,6 +29,7 @@ from etcd_renumber.model.change import (
     Manifest,
     Mapping,
     Member,
+    Network,
     Worker,
 )
 from etcd_renumber.model.errors import Refused
@@ -112,7 +114,9 @@ def from_json(text: str) -> Change:
         )
         for m in given.pop("members")
     )
-    workers = tuple(Worker(w["name"], w["calls"], tuple(w["ssh"])) for w in given.pop("workers", []))
+    workers = TypeAdapter(tuple[Worker, ...]).validate_python(given.pop("workers", []))
+    given["networks"] = TypeAdapter(tuple[Network, ...]).validate_python(given.get("networks", []))
+    given["api_address"] = TypeAdapter(ApiAddress | None).validate_python(given.get("api_address"))
     apis = given.pop("apiservers", None)
     apiservers = None if apis is None else tuple(_apiserver(a) for a in apis)
     mapping = Mapping(members=members, workers=workers, apiservers=apiservers, facts=Path("facts"), **given)
@@ -198,13 +202,17 @@ def _mapping(cluster: Cluster) -> dict[str, Any]:
             | ({"old_stays": True} if x.old_stays else {})
             for x in m.members
         ],
-        **(
-            {"workers": [{"name": w.name, "calls": w.calls, "ssh": list(w.ssh)} for w in m.workers]}
-            if m.workers
-            else {}
-        ),
+        **({"workers": [{"ssh": []} | _dumped(w) for w in m.workers]} if m.workers else {}),
+        **({"networks": [_dumped(network) for network in m.networks]} if m.networks else {}),
+        **({"api_address": _dumped(m.api_address)} if m.api_address else {}),
+        **({} if m.host_network == "manual" else {"host_network": m.host_network}),
+        **({"batch_size": m.batch_size} if m.batch_size else {}),
         **({} if m.apiservers is None else {"apiservers": [_of_apiserver(a) for a in m.apiservers]}),
     }
+
+
+def _dumped(entry: Any) -> Any:
+    return TypeAdapter(type(entry)).dump_python(entry, mode="json", exclude_defaults=True)
 
 
 def _facts(facts: Facts) -> dict[str, Any]:
