@@ -8,7 +8,10 @@ from functools import cache, partial
 from pathlib import Path
 
 from etcd_renumber.change_folder.rendering.render import render
+from etcd_renumber.change_folder.write import write
 from etcd_renumber.methods import METHODS
+from etcd_renumber.model.change import Change
+from tests import cluster_moves
 from tests.checked_example import EXAMPLE
 from tests.external import external, members, only_etcd
 from tests.scenario import Host, Scenario, hosts, manifests, rendered, scenario
@@ -50,6 +53,16 @@ def with_options(method: str, tmp: Path) -> Scenario:
     )
 
 
+def written(planner: Callable[[Path], Change], tmp: Path) -> Scenario:
+    """Write the change folder of a plan that was built from nodes instead of facts."""
+    change = planner(tmp)
+    folder = tmp / "whole" / "test"
+    write(folder, render(change), change.digest)
+    return Scenario(
+        [Host(one.name, str(one.old), str(one.new)) for one in change.cluster.mapping.members], folder, change
+    )
+
+
 TOPOLOGIES: dict[str, Callable[[Path], Scenario]] = {
     **{method: partial(scenario, members=THREE, method=method) for method in METHODS},
     **{f"{method} with workers and options": partial(with_options, method) for method in METHODS},
@@ -73,6 +86,7 @@ TOPOLOGIES: dict[str, Callable[[Path], Scenario]] = {
             Host(name, host.old, host.new) for name, host in zip(("lib", "manifests", "workers"), THREE, strict=True)
         ],
     ),
+    **{name: partial(written, planner) for name, planner in cluster_moves.PLANS.items()},
 }
 
 
