@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import sys
 
-from bench import change, control_plane, crash, phases, pod_network, rehearsal, rendering, rolling
+from bench import change, control_plane, crash, phases, pod_network, rehearsal, rendering, rolling, whole_cluster
 
 TABLES = {
+    "whole-cluster": whole_cluster.beside_kubeadm,
+    "workers": whole_cluster.workers,
     "change": change.table,
     "pod-network": pod_network.table,
     "rendering": rendering.table,

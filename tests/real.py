@@ -50,9 +50,9 @@ def lab_cluster(spec: Spec) -> Iterator[Cluster]:
         yield made
 
 
-def on_workstation(cluster: Cluster, directory: Path, *words: object) -> str:
+def on_workstation(cluster: Cluster, directory: Path, *words: object, timeout: float = 900) -> str:
     """Run a command in this directory with ssh access to the nodes, and return its output. It must succeed."""
-    ran = cluster.workstation.run(["env", "--chdir", directory, *words])
+    ran = cluster.workstation.run(["env", "--chdir", directory, *words], timeout)
     assert ran.exit == 0, f"{words}: exit {ran.exit}\n{ran.text[-8000:]}"
     return ran.text
 

@@ -17,7 +17,7 @@ from tests.real import COMPLETE, collect_and_render, lab_cluster, on_workstation
 from tests.versions import NOW
 
 
-@pytest.mark.sample
+@pytest.mark.real
 def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path) -> None:
     with lab_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, tmp_path)

@@ -7,6 +7,7 @@ import shutil
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
+from ipaddress import ip_interface, ip_network
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
 from etcd_renumber_rehearsal.testbed.process import Ran
 
 ADMIN = "/etc/kubernetes/admin.conf"
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 KUBEADM_SECONDS = 300.0
 
 
@@ -51,7 +53,7 @@ class Cluster:
 
     def kubernetes_nodes(self) -> list[Node]:
         """Return the machines that are Nodes of the cluster by now."""
-        joined = [node for node in self.spec.joining if self[node.name].path(ADMIN).exists()]
+        joined = [node for node in self.spec.joining if self[node.name].path(KUBELET_CONF).exists()]
         return [*self.spec.nodes, *joined, *self.spec.workers]
 
     # -- power
@@ -67,6 +69,12 @@ class Cluster:
         for name in names:
             self[name].down()
         self.boot(names)
+
+    def retire_subnet(self, subnet: str) -> None:
+        """Remove the router and the external load balancer from a subnet, as the network team does after a move."""
+        for interface in (*self.spec.gateways, *self.spec.balancer):
+            if ip_interface(interface).network == ip_network(subnet):
+                self.gateway.remove_address(interface)
 
     # -- kubeadm
 

@@ -61,7 +61,8 @@ class Load:
             pem.flush()
             common["client"] = pem.name
             self._begin("watching", common | {"hosts": hosts})
-            self._begin("writing", common | {"writers": self.writers, "pause": self.pause, "limit": LIMIT})
+            writing = {"writers": self.writers, "pause": self.pause, "limit": LIMIT, "vip_moves": bool(spec.new_vip)}
+            self._begin("writing", common | writing)
         self.began = time.monotonic()
         try:
             self.wait_for(self.writers)

@@ -28,6 +28,7 @@ from etcd_renumber_rehearsal.kubeadm.spec import Node
 from etcd_renumber_rehearsal.testbed.host_spec import url_host
 
 OUTSIDE = "outside"
+KUBELET_FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
 REFRESH_SECONDS = 0.5
 # An attempt is recorded when it ends. After this time, an attempt to connect has succeeded or timed out.
 SETTLE_SECONDS = 1.2
@@ -101,10 +102,13 @@ class Probes:
                 path.with_suffix(".new").replace(path)
 
     def _current_address(self, node: Node) -> str:
-        """Return the address that an outside client uses: the new one as soon as the node has it."""
+        """Return the address that an outside client uses: the new one once kubelet has it, or the old one is gone."""
+        machine = self.cluster[node.name]
         # The node may lose power between the check and the command.
         with suppress(RuntimeError, OSError):
-            if node.new != node.old and self.cluster[node.name].has_address(str(node.new)):
+            if node.new != node.old and (
+                f"--node-ip={node.new}" in machine.read_text(KUBELET_FLAGS) or not machine.has_address(str(node.old))
+            ):
                 return str(node.new)
         return str(node.old)
 

@@ -29,7 +29,8 @@ TAR = ("tar", "--numeric-owner", "--xattrs", "--xattrs-include=trusted.overlay.o
 
 def name_of(cluster: spec.Spec, programs: Programs) -> str:
     """Return the cache entry's name. It changes with the topology, the programs and the lab's own source."""
-    checksum = hashlib.sha256(f"{spec.to_json(cluster)} {programs.key}".encode())
+    topology = f"{spec.to_json(cluster.as_installed())} {cluster.gateways} {cluster.balancer} {cluster.vip}"
+    checksum = hashlib.sha256(f"{topology} {programs.key}".encode())
     for path in sorted(HERE.rglob("*")):
         if path.suffix in (".py", ".sh", ".yaml"):
             checksum.update(path.read_bytes())

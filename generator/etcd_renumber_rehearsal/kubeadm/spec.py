@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Literal
 
@@ -46,10 +46,10 @@ def staying(first: int, last: int) -> tuple[Node, ...]:
     return tuple(Node(f"master{n}", address, address) for n, address in ends)
 
 
-def worker(number: int) -> Node:
-    """Return worker1, which stays on 192.168.100.51, and so on."""
-    address = ip_address("192.168.100.50") + number
-    return Node(f"worker{number}", address, address)
+def worker(number: int, moves: bool = False) -> Node:
+    """Return worker1, which stays on 192.168.100.51 or moves to 192.168.110.51, and so on."""
+    old, new = (ip_address(f"192.168.{subnet}.50") + number for subnet in (100, 110))
+    return Node(f"worker{number}", old, new if moves else old)
 
 
 @dataclass(frozen=True)
@@ -61,6 +61,8 @@ class Spec:
 
     `endpoint` is an external load balancer ("lb", with `name` and `port`), a VIP on keepalived with HAProxy ("vip"),
     a DNS name of the first node ("dns"), its address ("first"), or "none", which allows only one control plane node.
+
+    `new_vip` is the VIP after the change, if it moves.
 
     `arguments` maps a component ("etcd", "kube-apiserver", "kubelet" and so on) to further flags, without dashes.
     `etcd` is a minor version such as "3.6". `docker` replaces containerd and needs a version before 1.24.
@@ -82,6 +84,7 @@ class Spec:
     etcd_hosts: tuple[Node, ...] = ()
     etcd_service: bool = False
     docker: bool = False
+    new_vip: str = ""
 
     @property
     def members(self) -> tuple[Node, ...]:
@@ -144,7 +147,7 @@ class Spec:
         if self.endpoint == "lb":
             return [bare(self.balancer[0])], self.port
         if self.endpoint == "vip":
-            return [self.vip], VIP_PORT
+            return [self.vip, *filter(None, [self.new_vip])], VIP_PORT
         return [str(self.nodes[0].old), str(self.nodes[0].new)], 6443
 
     @property
@@ -173,6 +176,13 @@ class Spec:
         """The VIP: the fifth address of the first subnet, or the next one that is free."""
         taken = self.node_addresses | {ip_interface(self.gateways[0]).ip}
         return bare(first_free(self.subnets[0], taken, start=5))
+
+    def as_installed(self) -> Spec:
+        """Return the cluster without the addresses of its change. Only an external load balancer has them from the start."""
+        if self.endpoint == "lb":
+            return self
+        staying = {key: tuple(Node(n.name, n.old, n.old) for n in getattr(self, key)) for key in NODE_FIELDS}
+        return replace(self, new_vip="", **staying)  # type: ignore[arg-type]
 
     def known_as(self) -> dict[str, str]:
         """Return the names in /etc/hosts at the start, each with its address."""

@@ -12,9 +12,11 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import socket
 import ssl
 import sys
 import threading
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -63,6 +65,15 @@ def create(connection: http.client.HTTPSConnection, name: str) -> tuple[str, str
     return ("acked", name) if answer.status == 201 else ("failed", f"{name} {answer.status} {said[:200]!r}")
 
 
+def follow_vip(work: Work, old: str, new: str) -> None:
+    """Use the new VIP while it answers, like a client whose owner has updated its kubeconfig in time."""
+    while not work.done.wait(0.5):
+        for address in (new, old):
+            with suppress(OSError), socket.create_connection((address, work.port), timeout=1):
+                work.addresses = [address]
+                break
+
+
 def write(work: Work, prefix: str) -> None:
     """One thread's life."""
     turn = count = 0
@@ -73,6 +84,9 @@ def write(work: Work, prefix: str) -> None:
                 connection.close()
             connection = None
             continue
+        if connection and connection.host not in work.addresses:
+            connection.close()
+            connection = None
         connection = connection or connect(work, work.addresses[turn % len(work.addresses)])
         if connection is None:
             turn += 1
@@ -92,6 +106,10 @@ def main(options: dict[str, Any]) -> None:
     os.write(1, b"ready\n")
     prefixes = [f"w{os.getpid()}-{n}" for n in range(options["writers"])]
     threads = [threading.Thread(target=write, args=(work, p), daemon=True) for p in prefixes]
+    if options["vip_moves"]:
+        old, new = work.addresses
+        work.addresses = [old]
+        threads.append(threading.Thread(target=follow_vip, args=(work, old, new), daemon=True))
     for thread in threads:
         thread.start()
     for line in sys.stdin:

@@ -1,0 +1,165 @@
+"""Moves of the whole cluster on the lab, over ssh: everything at once, and each part alone."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcd_renumber_rehearsal.kubeadm import acceptance
+from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber_rehearsal.kubeadm.spec import Node
+from tests import real_state
+from tests.real import lab_cluster
+from tests.real_move import (
+    SINGLE,
+    WHOLE,
+    accept_without_old_subnet,
+    addresses_of,
+    assert_cluster_is_on,
+    collect,
+    join_newcomer,
+    unnoticed,
+    without_moves,
+)
+from tests.versions import NOW, OLD
+
+LOCAL_HAPROXY = """defaults
+  mode tcp
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+listen api
+  bind 127.0.0.1:7443
+  server master1 192.168.100.10:6443 check inter 500ms
+"""
+
+
+@pytest.mark.sample
+def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
+    with lab_cluster(WHOLE) as cluster:
+        move = collect(cluster, tmp_path)
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        accept_without_old_subnet(cluster)
+        real_state.kubeadm_works(cluster, "master2")
+        join_newcomer(cluster)
+
+
+@pytest.mark.real
+@pytest.mark.parametrize("version", [NOW, OLD])
+def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path: Path) -> None:
+    with lab_cluster(replace(SINGLE, version=version)) as cluster:
+        move = collect(cluster, tmp_path)
+        assert [line.host for line in move.lines("switch")] == ["worker1", "worker2", "master1"]
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        accept_without_old_subnet(cluster)
+
+
+@pytest.mark.real
+def test_only_the_workers_move_and_get_new_serving_certificates(tmp_path: Path) -> None:
+    spec = replace(SINGLE, nodes=without_moves(SINGLE.nodes), node_ip=False)
+    with lab_cluster(spec) as cluster:
+        request_serving_certificates(cluster)
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        assert not move.lines("move")
+        with unnoticed(cluster) as (probes, _):
+            move.run_sh("apply")
+        assert probes.traffic().failed == 0
+        move.report()
+        for node in spec.workers:
+            real_state.wait_for(f"a certificate for {node.new}", 60, lambda n=node: serves_certificate(cluster, n))
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+@pytest.mark.real
+def test_only_the_vip_moves(tmp_path: Path) -> None:
+    spec = replace(
+        WHOLE, nodes=without_moves(WHOLE.nodes), workers=without_moves(WHOLE.workers), new_vip="192.168.100.6"
+    )
+    with lab_cluster(spec) as cluster:
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        with unnoticed(cluster) as (probes, _):
+            move.run_sh("apply")
+        assert probes.traffic().failed == 0
+        move.report()
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+@pytest.mark.real
+def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
+    nodes, workers = (tuple(replace(n, new=n.old + 100) for n in some) for some in (SINGLE.nodes, SINGLE.workers))
+    spec = replace(SINGLE, nodes=nodes, workers=workers)
+    with lab_cluster(spec) as cluster:
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        assert not move.lines("gateway")
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+@pytest.mark.real
+def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_path: Path) -> None:
+    with lab_cluster(SINGLE) as cluster:
+        put_haproxy_on(cluster, "worker1")
+        use_nftables(cluster)
+        move = collect(cluster, tmp_path)
+        assert [line.host for line in move.lines("open-endpoint")] == ["worker1"]
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert not kube_proxy_settings(cluster).get("nodePortAddresses")
+        accept_without_old_subnet(cluster)
+
+
+def put_haproxy_on(cluster: Cluster, name: str) -> None:
+    """Make kubelet connect to a load balancer on its own node, as Kubespray and kubeasz do."""
+    machine = cluster[name]
+    machine.write_text("/etc/haproxy/haproxy.cfg", LOCAL_HAPROXY)
+    machine.write_text("/etc/hosts", machine.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
+    machine.must(["systemctl", "enable", "--now", "haproxy"])
+    machine.must(["sed", "-i", "s#192.168.100.10:6443#kubernetes:7443#", "/etc/kubernetes/kubelet.conf"])
+    machine.must(["systemctl", "restart", "kubelet"])
+
+
+def kube_proxy_settings(cluster: Cluster) -> dict:
+    return yaml.safe_load(cluster.get("configmap", "kube-proxy", "--namespace=kube-system")["data"]["config.conf"])
+
+
+def use_nftables(cluster: Cluster) -> None:
+    """The reboot removes the rules of the other mode."""
+    settings = yaml.safe_dump(kube_proxy_settings(cluster) | {"mode": "nftables"})
+    patch = json.dumps({"data": {"config.conf": settings}})
+    cluster.must_kubectl("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
+    cluster.reboot()
+    acceptance.wait_until_working(cluster)
+    assert "kube-proxy" in cluster["worker2"].must(["nft", "list", "tables"])
+
+
+def request_serving_certificates(cluster: Cluster) -> None:
+    """Switch serverTLSBootstrap on for the workers, and approve their first requests."""
+    for node in cluster.spec.workers:
+        path = "/var/lib/kubelet/config.yaml"
+        cluster[node.name].write_text(path, cluster[node.name].read_text(path) + "serverTLSBootstrap: true\n")
+        cluster[node.name].must(["systemctl", "restart", "kubelet"])
+
+    def pending() -> list[str]:
+        return [item["metadata"]["name"] for item in cluster.get("csr")["items"] if not item.get("status")]
+
+    real_state.wait_for("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
+    cluster.must_kubectl("certificate", "approve", *pending())
+
+
+def serves_certificate(cluster: Cluster, node: Node) -> bool:
+    connect = ["openssl", "s_client", "-connect", f"{node.new}:10250", "-CAfile", "/etc/kubernetes/pki/ca.crt"]
+    return cluster["master1"].run([*connect, "-verify_return_error", "-verify_ip", str(node.new)], stdin="").exit == 0
