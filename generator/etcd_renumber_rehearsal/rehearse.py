@@ -89,6 +89,7 @@ def carried_out(
     before, (id_before, term_before) = seats(replica), cluster(replica)
     stage = Stage(replica, writer, asked, tell, api)
     try:
+        replica.add_addresses_that_hosts_had()
         writer.wait_for(options.writers * 5)
         if options.crash or replica.change.method.begins_down:
             stage.everybody_stops(options.crash)

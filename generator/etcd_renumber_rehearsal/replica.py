@@ -163,6 +163,14 @@ class Replica:
         if action in ("add", "replace") and not self.has(host, member.new):
             self.add_new(host)
 
+    def add_addresses_that_hosts_had(self) -> None:
+        """Add each new address that the real host had before the change. The plan has no step for it."""
+        change = self.change
+        if change.method.needs_quorum and not change.topology.one_address_at_a_time:
+            for member in self.roster:
+                if change.cluster.network(member.name).has_new_address:
+                    self.person(member.name, "add")
+
     def everybody_moves(self, crash: bool) -> None:
         """All hosts die, or are asked to end; every address changes; they come up while no API answers anywhere."""
         for m in self.roster:

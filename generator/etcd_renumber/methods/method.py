@@ -13,6 +13,7 @@ MemberHosts = Literal[
     "all members",
     "moving members",
     "members with new certificates",
+    "members that gain an address",
     "members that lose an address",
     "first member",
 ]

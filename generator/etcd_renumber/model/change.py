@@ -183,6 +183,7 @@ class HostNetwork:
     new_link: Link | None = None
     connects_directly: bool = False
     servers: tuple[str, ...] = ()  # the URLs in its kubeconfigs
+    has_new_address: bool = False  # the host had it before the change
 
 
 @dataclass(frozen=True)

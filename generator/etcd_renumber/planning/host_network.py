@@ -15,7 +15,8 @@ def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> H
     addresses = {address for one in mapping.members for address in (one.old, one.new)}
     servers = tuple(sorted({server for _, server in about.servers}))
     connects_directly = bool(servers) and all(url_of(server).address in addresses for server in servers)
-    return HostNetwork(old or new, new or old, connects_directly, servers)
+    has_new_address = not member.stays and any(own.ip == member.new for own, _ in about.addresses)
+    return HostNetwork(old or new, new or old, connects_directly, servers, has_new_address)
 
 
 def _link_for(about: AboutHost, address: Address) -> Link | None:

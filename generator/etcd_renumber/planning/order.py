@@ -53,6 +53,8 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
             return [member.name for member in moving]
         case "members with new certificates":
             return members if mapping.api_address else [member.name for member in moving]
+        case "members that gain an address":
+            return [member.name for member in moving if not cluster.network(member.name).has_new_address]
         case "members that lose an address":
             return [member.name for member in moving if not member.old_stays]
         case "first member":

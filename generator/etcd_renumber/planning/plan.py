@@ -140,7 +140,8 @@ def _network(data: dict[str, Any]) -> HostNetwork:
     """Read a member's network. Folders of release 0.3.0 and earlier have none."""
     given = dict(data)
     links = _link(given.get("old_link")), _link(given.get("new_link"))
-    return HostNetwork(*links, bool(given.get("connects_directly")), tuple(map(str, given.get("servers", ()))))
+    servers = tuple(map(str, given.get("servers", ())))
+    return HostNetwork(*links, bool(given.get("connects_directly")), servers, bool(given.get("has_new_address")))
 
 
 def _link(data: dict[str, Any] | None) -> Link | None:

@@ -9,7 +9,7 @@ from etcd_renumber.methods.topology import always
 
 ADD = Action(
     "add",
-    hosts="moving members",
+    hosts="members that gain an address",
     summary="add {new}; keep {old}",
     command="ip address add {new_cidr}",
     description="Add {new} beside {old}. Also write it into the network configuration, without applying that.",
