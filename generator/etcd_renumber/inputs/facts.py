@@ -12,8 +12,8 @@ from etcd_renumber.inputs.which_etcd import owned, the_etcd
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.manifests.unit import etcd_of_unit, files_of_etcd, is_unit_file
-from etcd_renumber.model.about_host import about_host
-from etcd_renumber.model.change import Facts, Problem
+from etcd_renumber.model.about_host import AboutHost, about_host
+from etcd_renumber.model.change import Facts, Mapping, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 
@@ -45,6 +45,9 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
     problems = []
     there = {p.name for p in folder.iterdir() if p.is_dir()}
     for name in sorted(there - {*members, *beside}):
+        # `collect` also finds workers that the mapping does not need to list.
+        if _is_of_worker(folder / name):
+            continue
         hint = "add the member to the mapping (with `stays: true` if it keeps its address), or remove this folder"
         problems.append(
             Problem(
@@ -70,6 +73,27 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
         except Refused as refused:
             problems += refused.problems
     return facts, problems
+
+
+def worker_facts(mapping: Mapping) -> tuple[dict[str, AboutHost], list[Problem]]:
+    """Return the host.txt of each worker that has one. Only a move of the whole cluster reads them."""
+    found: dict[str, AboutHost] = {}
+    problems: list[Problem] = []
+    for worker in mapping.workers if mapping.moves_cluster else ():
+        path = mapping.facts / worker.name / ABOUT
+        try:
+            if path.is_file():
+                found[worker.name] = about_host(located_yaml.read_text(path))
+        except Refused as refused:
+            problems += refused.problems
+    return found, problems
+
+
+def _is_of_worker(folder: Path) -> bool:
+    try:
+        return b"role\tworker" in (folder / ABOUT).read_bytes().splitlines()
+    except OSError:
+        return False
 
 
 def keys_in(folder: Path) -> list[Problem]:

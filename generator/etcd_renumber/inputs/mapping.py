@@ -12,7 +12,7 @@ import jsonschema
 from pydantic import TypeAdapter, ValidationError
 
 from etcd_renumber.inputs import apiservers, located_yaml, unfit
-from etcd_renumber.inputs.facts import facts_of
+from etcd_renumber.inputs.facts import facts_of, worker_facts
 from etcd_renumber.inputs.workers import NAME, SSH, WORKERS, ssh_of, workers_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import ApiAddress, Cluster, Mapping, Member, Network, Problem, Worker
@@ -133,10 +133,11 @@ def read(path: Path, method: str | None = None) -> tuple[Cluster, list[Problem]]
                 code="change-id-missing",
             )
         )
-    facts, found = facts_of(mapping.facts, names, {a.name for a in mapping.apiservers or ()})
+    facts, found = facts_of(mapping.facts, names, {a.name for a in (*mapping.workers, *(mapping.apiservers or ()))})
     of_apis, missing = apiservers.manifests_of(mapping) if mapping.facts.is_dir() else ({}, [])
-    problems += [*found, *missing]
-    return Cluster(mapping, {} if problems else facts, apiservers=of_apis), problems
+    workers, unreadable = worker_facts(mapping)
+    problems += [*found, *missing, *unreadable]
+    return Cluster(mapping, {} if problems else facts, apiservers=of_apis, workers=workers), problems
 
 
 def load_mapping(path: Path, method: str | None = None) -> Mapping:

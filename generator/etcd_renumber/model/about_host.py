@@ -1,17 +1,27 @@
-"""What a host said of itself when its facts were collected: host.txt."""
+"""What a host reported about itself when its facts were collected: host.txt."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
+from functools import lru_cache
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from itertools import pairwise
 
+from etcd_renumber.model.about_cluster import OBJECT_NAME, AboutCluster, about_cluster
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of
 
 INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
+# An absolute path of printable ASCII characters, without blanks and without "..". Example: /etc/netplan/50-a.yaml
+FILE_PATH = re.compile(r"(?:/(?!\.\.(?:/|$))[!-.0-~]+)+")
+SHA256 = re.compile(r"[0-9a-f]{64}")
+
+Interface = IPv4Interface | IPv6Interface
 
 
 @dataclass(frozen=True)
@@ -23,62 +33,137 @@ class Link:
 
 
 @dataclass(frozen=True)
+class DefaultRoute:
+    """A default route with one gateway."""
+
+    gateway: Address
+    interface: str
+    source: Address | None = None
+    protocol: str = ""  # such as "static", "dhcp" or "ra"
+
+
+@dataclass(frozen=True)
+class HostFile:
+    """A configuration file that is in use. It may contain secrets, so its text stays on the host.
+
+    `lines` are all its lines with an address, without comments. "..." replaces every word that could be a secret.
+    """
+
+    kind: str  # a FileKind of model/nodes.py
+    path: str
+    sha256: str
+    lines: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
 class AboutHost:
-    """`addresses`: interface address to whether it is leased. `resolves`: where its own name leads. `networks`: (address, file of
-    the network configuration that has it). Sizes in KiB; 0 where nothing was said. `reached`: where ssh has arrived.
-    `servers`: (kubeconfig, URL). `members`: (name, peer URL), as its etcd has them. `callers`: the clients of that etcd.
-    `virtual`: (address, file) of keepalived."""
+    """The facts of one host. A field has its default if the host did not report it, as older releases do not."""
 
     collected: datetime | None = None
-    kubelet: str = ""
-    addresses: tuple[tuple[IPv4Interface | IPv6Interface, bool], ...] = ()
-    resolves: str = ""
+    kubelet: str = ""  # its version
+    addresses: tuple[tuple[Interface, bool], ...] = ()  # each address, and whether it is a lease (DHCP or SLAAC)
+    resolves: str = ""  # the addresses of its own name
     has_ca_key: bool = True
-    free: int = 0
-    data: int = 0
-    networks: tuple[tuple[str, str], ...] = ()
-    etcd: str = ""
-    reached: str = ""
-    servers: tuple[tuple[str, str], ...] = ()
-    members: tuple[tuple[str, str], ...] = ()
-    callers: tuple[Address, ...] = ()
-    virtual: tuple[tuple[str, str], ...] = ()
-    interfaces: tuple[tuple[IPv4Interface | IPv6Interface, str], ...] = ()  # each address, with its interface's name
+    free: int = 0  # KiB in /var/lib
+    data: int = 0  # KiB of etcd's database
+    networks: tuple[tuple[str, str], ...] = ()  # (address, any network configuration file that contains it)
+    etcd: str = ""  # its version
+    reached: str = ""  # the address at which ssh arrived
+    servers: tuple[tuple[str, str], ...] = ()  # (kubeconfig, URL)
+    members: tuple[tuple[str, str], ...] = ()  # (name, peer URL), as registered in its etcd
+    callers: tuple[Address, ...] = ()  # the clients of its etcd
+    virtual: tuple[tuple[str, str], ...] = ()  # (address, file) of keepalived, even if that file is not in use
+    interfaces: tuple[tuple[Interface, str], ...] = ()  # each address, with its interface's name
+
+    role: str = ""  # "control-plane" or "worker". It is empty in facts of releases that have none of the fields below.
+    node_name: str = ""  # the name of its Node
+    node_ips: tuple[Address, ...] = ()  # kubelet's --node-ip
+    cloud_provider: str = ""  # kubelet's --cloud-provider
+    server_tls_bootstrap: bool = False
+    cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
+    default_routes: tuple[DefaultRoute, ...] = ()  # the preferred one first
+    # (interface, manager). The manager is a NetworkKind of model/nodes.py, "network-scripts", "wicked" or "unknown".
+    managers: tuple[tuple[str, str], ...] = ()
+    cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
+    cloud_init_hosts: bool = False  # cloud-init writes /etc/hosts at every boot
+    # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: as "service", "static-pod" or "container".
+    # The configuration of a container that is not a static pod was not found.
+    programs: tuple[tuple[str, str], ...] = ()
+    vips: tuple[tuple[Address, str], ...] = ()  # (address, file) of a keepalived or kube-vip that is in use
+    server_names: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # each name in a kubeconfig, and its addresses
+    files: tuple[HostFile, ...] = ()
+    refused_files: tuple[
+        tuple[str, str], ...
+    ] = ()  # (kind, path) of files with blanks or control characters in the path
+    not_checked: tuple[tuple[str, str], ...] = ()  # (query, reason)
+    cluster: AboutCluster = field(default_factory=AboutCluster)
+
+    def interface_of(self, address: Address) -> tuple[Interface, str] | None:
+        """Return this address with its prefix, and the name of its interface, if the host has it."""
+        return next(((own, name) for own, name in self.interfaces if own.ip == address), None)
+
+    def is_leased(self, address: Address) -> bool:
+        """Return whether the host has this address from DHCP or SLAAC."""
+        return any(is_lease and own.ip == address for own, is_lease in self.addresses)
+
+    def manager_of(self, address: Address) -> str:
+        """Return the program that configures the interface with this address, or "unknown"."""
+        found = self.interface_of(address)
+        return dict(self.managers).get(found[1], "unknown") if found else "unknown"
+
+    def default_route(self, version: int) -> DefaultRoute | None:
+        """Return the preferred default route of this IP version."""
+        return next((route for route in self.default_routes if route.gateway.version == version), None)
 
 
 def about_host(text: str) -> AboutHost:
-    """Lines that cannot be read count as missing: a host may say anything."""
-    lines = [line.split("\t") for line in text.splitlines()]
-    said = {words[0]: words[1:] for words in lines if len(words) > 1}
-    sizes = [int(size) if size.isdecimal() and len(size) < 16 else 0 for size in (*said.get("space", ()), "", "")]
+    """Read host.txt. A line that cannot be read counts as missing, because a host may send anything."""
+    lines = FactLines(text)
+    space = next(reversed(lines.all_fields("space")), [])
+    sizes = [int(size) if size.isdecimal() and len(size) < 16 else 0 for size in (*space, "", "")]
+    addresses = [(own, fields) for fields in lines.all_fields("address") if (own := _interface(fields[0]))]
+    files = tuple(_files(lines))
+    in_use = {file.path for file in files}
+    vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
     return AboutHost(
-        collected=_time(said.get("collected", [""])[0]),
-        kubelet=said.get("kubelet", [""])[0].removeprefix("v"),
-        addresses=tuple(_addresses(words[1:] for words in lines if words[0] == "address")),
-        resolves=said.get("resolves", [""])[0],
-        has_ca_key=said.get("ca-key") != ["elsewhere"],
+        collected=_time(lines.value("collected")),
+        kubelet=lines.value("kubelet").removeprefix("v"),
+        addresses=tuple((own, fields[-1] == "lease") for own, fields in addresses),
+        resolves=lines.value("resolves"),
+        has_ca_key=lines.value("ca-key") != "elsewhere",
         free=sizes[0],
         data=sizes[1],
-        networks=_pairs(lines, "network"),
-        etcd=said.get("etcd", [""])[0],
-        reached=said.get("reached", [""])[0],
-        servers=_pairs(lines, "server"),
-        virtual=_pairs(lines, "virtual"),
+        networks=lines.pairs("network"),
+        etcd=lines.value("etcd"),
+        reached=lines.value("reached"),
+        servers=lines.pairs("server"),
+        members=lines.pairs("member"),
+        callers=tuple(address for fields in lines.all_fields("caller") for address, _ in addresses_in(fields[-1])),
+        virtual=lines.pairs("virtual"),
         interfaces=tuple(
-            (address, name)
-            for text, name in _pairs(lines, "address")
-            for address, _ in _addresses([[text]])
-            if INTERFACE_NAME.fullmatch(name)
+            (own, fields[1]) for own, fields in addresses if len(fields) > 1 and INTERFACE_NAME.fullmatch(fields[1])
         ),
-        members=_pairs(lines, "member"),
-        callers=tuple(address for words in lines if words[0] == "caller" for address, _ in addresses_in(words[-1])),
+        role=lines.value("role"),
+        node_name=name if OBJECT_NAME.fullmatch(name := lines.value("node-name")) else "",
+        node_ips=tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified),
+        cloud_provider=lines.value("cloud-provider"),
+        server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
+        cni=lines.value("cni"),
+        default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
+        managers=lines.pairs("manager"),
+        cloud_init_network=tuple(path for what, path in lines.pairs("cloud-init") if what == "network"),
+        cloud_init_hosts=any(what == "hosts" for what, _ in lines.pairs("cloud-init")),
+        programs=lines.pairs("program"),
+        vips=tuple((address, path) for vip, path in vips if path in in_use and (address := address_or_none(vip))),
+        server_names=tuple((name, addresses_of(found)) for name, found in lines.pairs("server-name")),
+        files=files,
+        refused_files=tuple(_refused_files(lines)),
+        not_checked=lines.pairs("not-checked"),
+        cluster=about_cluster(lines),
     )
 
 
-def _pairs(lines: list[list[str]], kind: str) -> tuple[tuple[str, str], ...]:
-    return tuple((words[1], words[2]) for words in lines if words[0] == kind and len(words) > 2)
-
-
+@lru_cache(maxsize=64)
 def _time(text: str) -> datetime | None:
     try:
         return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
@@ -86,9 +171,36 @@ def _time(text: str) -> datetime | None:
         return None
 
 
-def _addresses(lines: Iterable[list[str]]) -> Iterable[tuple[IPv4Interface | IPv6Interface, bool]]:
-    for words in lines:
-        try:
-            yield ip_interface(words[0]), words[-1] == "lease"
-        except (ValueError, IndexError):
-            continue
+def _interface(text: str) -> Interface | None:
+    try:
+        return ip_interface(text)
+    except ValueError:
+        return None
+
+
+def _default_route(line: str) -> DefaultRoute | None:
+    """Read a line such as "default via 192.0.2.1 dev eth0 proto static"."""
+    if not line.startswith("default ") or "nexthop" in line:
+        return None
+    words = line.split()
+    after = dict(pairwise(words))
+    gateway, interface = address_or_none(after.get("via", "")), after.get("dev", "")
+    if gateway is None or not INTERFACE_NAME.fullmatch(interface):
+        return None
+    return DefaultRoute(gateway, interface, address_or_none(after.get("src", "")), after.get("proto", ""))
+
+
+def _files(lines: FactLines) -> Iterator[HostFile]:
+    texts = defaultdict(list)
+    for path, text in lines.pairs("line"):
+        if text.isascii() and text.isprintable():
+            texts[path].append(text)
+    for path, (kind, checksum) in {path: (kind, checksum) for kind, path, checksum in lines.rows("file", 3)}.items():
+        if FILE_PATH.fullmatch(path) and SHA256.fullmatch(checksum):
+            yield HostFile(kind, path, checksum, tuple(texts[path]))
+
+
+def _refused_files(lines: FactLines) -> Iterator[tuple[str, str]]:
+    unusable = ((kind, path) for kind, path in lines.pairs("file") if not FILE_PATH.fullmatch(path))
+    for kind, path in (*lines.pairs("refused-file"), *unusable):
+        yield kind, re.sub(r"[^ -~]", "?", path)

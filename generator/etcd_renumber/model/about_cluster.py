@@ -1,0 +1,133 @@
+"""What a control plane node read from the API when its facts were collected. These are lines of its host.txt.
+
+A query that failed is not an empty result. Its field is None, which means "not checked".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass, fields
+
+from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.fact_lines import FactLines, addresses_of
+
+# Example: worker-1.example.com
+OBJECT_NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
+# Example: kube-system/kube-proxy-x7k2p
+NAMESPACED_NAME = re.compile(rf"{OBJECT_NAME.pattern}/{OBJECT_NAME.pattern}")
+
+
+@dataclass(frozen=True)
+class ApiNode:
+    """A Node object."""
+
+    name: str
+    addresses: tuple[Address, ...]  # of type InternalIP
+    is_ready: bool = True
+    is_control_plane: bool = False
+    provider: str = ""  # the scheme of its providerID, such as "aws"
+    system: str = "linux"
+
+
+@dataclass(frozen=True)
+class DaemonSet:
+    """A DaemonSet of a network plugin, of kube-proxy or of kube-vip.
+
+    Arguments and variables may contain secrets. Only those that select an address or a mode have their value.
+    """
+
+    name: str  # NAMESPACE/NAME
+    label: str  # the label by which it was recognised, such as "app=flannel"
+    images: tuple[str, ...] = ()  # of its containers, without init containers
+    arguments: tuple[str, ...] = ()  # such as "--iface=eth0" and "--ip-masq"
+    variables: tuple[tuple[str, str], ...] = ()  # such as ("IP_AUTODETECTION_METHOD", "first-found")
+
+
+@dataclass(frozen=True)
+class KubeProxy:
+    """The settings in kube-proxy's ConfigMap. All are empty if there is no such ConfigMap."""
+
+    mode: str = ""  # empty means iptables
+    node_port_addresses: tuple[str, ...] = ()  # subnets, or "primary"
+    server: str = ""  # the URL in its kubeconfig
+
+
+@dataclass(frozen=True)
+class PodOnNode:
+    """A pod that has not terminated, and its Node."""
+
+    name: str  # NAMESPACE/NAME
+    node: str
+
+
+@dataclass(frozen=True)
+class AboutCluster:
+    """The results of all queries."""
+
+    nodes: tuple[ApiNode, ...] | None = None
+    daemon_sets: tuple[DaemonSet, ...] | None = None
+    kube_proxy: KubeProxy | None = None
+    control_plane_endpoint: str | None = None  # HOST[:PORT] from kubeadm's ConfigMap; empty if it has none
+    # These take status.hostIP, or status.podIP on the host network, from the downward API.
+    pods_with_node_address: tuple[PodOnNode, ...] | None = None
+    rook_on_host_network: tuple[PodOnNode, ...] | None = None  # Ceph monitors and OSDs
+    ovn_central: tuple[PodOnNode, ...] | None = None  # Kube-OVN's databases
+
+
+def about_cluster(lines: FactLines) -> AboutCluster:
+    """Read the results of the queries that have a line `checked`."""
+    checked = lines.values("checked")
+    if not checked:
+        return AboutCluster()
+    has_pods = "pods" in checked
+    return AboutCluster(
+        nodes=_nodes(lines) if "nodes" in checked else None,
+        daemon_sets=_daemon_sets(lines) if "daemonsets" in checked else None,
+        kube_proxy=_kube_proxy(lines) if "kube-proxy" in checked else None,
+        control_plane_endpoint=lines.value("endpoint") if "kubeadm-config" in checked else None,
+        pods_with_node_address=_pods(lines, "pod-with-node-address") if has_pods else None,
+        rook_on_host_network=_pods(lines, "rook-on-host-network") if has_pods else None,
+        ovn_central=_pods(lines, "ovn-central") if has_pods else None,
+    )
+
+
+def merged(results: Iterable[AboutCluster]) -> AboutCluster:
+    """Return the first result of each query, from several control plane nodes."""
+    found = {}
+    for result in reversed(list(results)):
+        found |= {field.name: value for field in fields(result) if (value := getattr(result, field.name)) is not None}
+    return AboutCluster(**found)
+
+
+def _nodes(lines: FactLines) -> tuple[ApiNode, ...]:
+    return tuple(
+        ApiNode(name, addresses_of(addresses), ready == "True", role == "control-plane", provider, system or "linux")
+        for name, addresses, ready, role, provider, system in lines.rows("node", 6)
+        if OBJECT_NAME.fullmatch(name)
+    )
+
+
+def _daemon_sets(lines: FactLines) -> tuple[DaemonSet, ...]:
+    return tuple(
+        DaemonSet(
+            name,
+            label,
+            tuple(image for owner, image in lines.pairs("image") if owner == name),
+            tuple(argument for owner, argument in lines.pairs("argument") if owner == name),
+            tuple((variable, value) for owner, variable, value in lines.rows("variable", 3) if owner == name),
+        )
+        for name, label in lines.pairs("daemonset")
+        if NAMESPACED_NAME.fullmatch(name)
+    )
+
+
+def _kube_proxy(lines: FactLines) -> KubeProxy:
+    return KubeProxy(
+        lines.value("kube-proxy-mode"), lines.values("node-port-address"), lines.value("kube-proxy-server")
+    )
+
+
+def _pods(lines: FactLines, kind: str) -> tuple[PodOnNode, ...]:
+    pairs = dict.fromkeys(lines.pairs(kind))
+    return tuple(PodOnNode(name, node) for name, node in pairs if NAMESPACED_NAME.fullmatch(name))

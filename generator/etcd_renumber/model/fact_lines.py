@@ -1,0 +1,54 @@
+"""The lines of host.txt: one fact per line, with tabs between the fields. The first field is the kind."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from functools import lru_cache
+from ipaddress import ip_address
+
+from etcd_renumber.model.etcd_on_host import Address
+
+
+class FactLines:
+    """The lines of one host.txt, by kind."""
+
+    def __init__(self, text: str) -> None:
+        self._by_kind: defaultdict[str, list[list[str]]] = defaultdict(list)
+        for line in text.splitlines():
+            kind, *fields = line.split("\t")
+            if fields:
+                self._by_kind[kind].append(fields)
+
+    def rows(self, kind: str, width: int) -> list[list[str]]:
+        """Return the first `width` fields of each line of this kind. Shorter lines are skipped."""
+        return [fields[:width] for fields in self._by_kind.get(kind, ()) if len(fields) >= width]
+
+    def all_fields(self, kind: str) -> list[list[str]]:
+        """Return every field of each line of this kind."""
+        return self._by_kind.get(kind, [])
+
+    def values(self, kind: str) -> tuple[str, ...]:
+        """Return the first field of each line of this kind."""
+        return tuple(fields[0] for fields in self._by_kind.get(kind, ()))
+
+    def value(self, kind: str) -> str:
+        """Return the first field of the last line of this kind, or an empty string."""
+        return self._by_kind[kind][-1][0] if kind in self._by_kind else ""
+
+    def pairs(self, kind: str) -> tuple[tuple[str, str], ...]:
+        """Return the first two fields of each line of this kind."""
+        return tuple((first, second) for first, second in self.rows(kind, 2))
+
+
+@lru_cache(maxsize=16384)
+def address_or_none(text: str) -> Address | None:
+    """Return the address that the text is, without any prefix length."""
+    try:
+        return None if "%" in text else ip_address(text.partition("/")[0])
+    except ValueError:
+        return None
+
+
+def addresses_of(text: str) -> tuple[Address, ...]:
+    """Return the addresses in a list with blanks or commas. Other words are skipped."""
+    return tuple(address for word in text.replace(",", " ").split() if (address := address_or_none(word)))
