@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.change import Change
-from etcd_renumber.planning.command_values import is_allowed
+from etcd_renumber.planning.command_values import audited_hosts, rules_of
 from etcd_renumber_rehearsal.replica import commands
 from etcd_renumber_rehearsal.testbed.process import Ran
 
@@ -11,11 +11,9 @@ FORMER_NAMES = {"readdress": "reconnect", "settle": "move", "unbridge": "release
 
 
 def strange(change: Change, host: str, words: tuple[str, ...], ran: Ran) -> list[str]:
-    """Return the commands of this run that its phase does not declare. Only members are compared."""
-    member = next((m for m in change.cluster.mapping.members if m.name == host), None)
-    if member is None or words[0] not in ("apply", "undo"):
+    """Return the commands of this run that its phase does not declare, on the hosts that `report` audits."""
+    audited = next((one for one in audited_hosts(change) if one.name == host), None)
+    if audited is None or words[0] not in ("apply", "undo"):
         return []
-    verb, phase = words[0], FORMER_NAMES.get(words[1], words[1])
-    return [
-        line for line in commands(ran) if not is_allowed(change, member, verb, phase, line, completed=ran.exit == 0)
-    ]
+    rules, verb, phase = rules_of(change, audited), words[0], FORMER_NAMES.get(words[1], words[1])
+    return [line for line in commands(ran) if not rules.allows(verb, phase, line, completed=ran.exit == 0)]

@@ -22,12 +22,14 @@ class Paper:
     def __init__(self, made: Scenario) -> None:
         self.made = made
         self.top = made.folder / "evidence" / made.change.digest
-        self.numbers = dict.fromkeys(NAMES, 0)
-        for name in NAMES:
+        self.numbers = dict.fromkeys((line.host for line in made.change.order), 0)
+        for name in self.numbers:
             (self.top / name / "output").mkdir(parents=True)
-            (self.top / name / "before.txt").write_text(self.members("old"))
         for line in made.change.order:
-            at = START + timedelta(minutes=line.line)
+            if line.phase == "prepare":
+                (self.top / line.host / "before.txt").write_text(self.members("old"))
+            # The steps of a batch run at the same time.
+            at = START + timedelta(minutes=line.batch or line.line)
             self.entry(line.line, line.host, line.phase or line.action, at, "begin")
             if line.kind == "phase":
                 self.run(line.host, line.phase, at)
@@ -60,7 +62,7 @@ class Paper:
             f"at={stamp(at)}\nby=ann@jump\nwords={verb} {phase}\nend={stamp(end + timedelta(seconds=1))}\n"
         )
         said = f"    apply {phase} on {host}: done, 7 commands run\n" if exit_ == 0 else ""
-        run.with_suffix(".out").write_text(self.ticket(host) + said if phase == "finish" else said)
+        run.with_suffix(".out").write_text(self.ticket(host) + said if phase == "finish" and host in NAMES else said)
         run.with_suffix(".err").write_text("" if exit_ == 0 else "\nrunbook.sh: no disk\nrunbook.sh: hint: buy one\n")
         run.with_suffix(".exit").write_text(f"{exit_}\n")
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from etcd_renumber.methods import METHODS
+from etcd_renumber.methods import ALL_ORDERS
 from etcd_renumber.methods.command import PLACEHOLDERS
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.planning.command_values import is_allowed
@@ -115,14 +115,14 @@ def test_brackets_of_ipv6_are_quoted_as_the_script_quotes_them(tmp_path_factory:
 
 
 def patterns() -> list[str]:
-    entries = (entry if isinstance(entry, tuple) else (entry,) for method in METHODS.values() for entry in method.order)
-    phases = [step for entry in entries for step in entry if isinstance(step, Phase)]
+    steps = (step for method in ALL_ORDERS for step in method.all_steps())
+    phases = [step for step in steps if isinstance(step, Phase)]
     return [command.pattern for phase in phases for command in (*phase.commands, *phase.undo_commands)]
 
 
 def test_every_placeholder_is_defined_and_used() -> None:
-    text = re.sub(r"\{\w+\}", "", " ".join(patterns()))
-    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL"} == set(PLACEHOLDERS)
+    text = re.sub(r"\{\w+\}", " ", " ".join(patterns()))
+    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL", "DELETE", "PATCH"} == set(PLACEHOLDERS)
 
 
 def test_every_program_that_the_library_runs_is_declared() -> None:

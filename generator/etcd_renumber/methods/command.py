@@ -1,7 +1,8 @@
 """Patterns for the commands that a phase may run. `report` compares the hosts' journals with them.
 
 In a pattern, `{name}` is a value of the host (see `planning/command_values.py`), and a word in capitals is one of
-PLACEHOLDERS. A placeholder that appears twice matches the same text both times.
+PLACEHOLDERS. A value can be a set, of which any one matches. A placeholder or a set that appears twice matches the same
+text both times.
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from functools import lru_cache
 
 from etcd_renumber.methods.topology import Condition, always
 
-Values = Mapping[str, str]
+Value = str | frozenset[str]
+Values = Mapping[str, Value]
 
 
 @dataclass(frozen=True)
@@ -24,6 +26,7 @@ class Command:
     pattern: str
     required: bool = False
     when: Condition = always
+    members_only: bool = False
 
 
 ABSOLUTE_PATH = r"(?:/[^\t/]+)+"
@@ -48,6 +51,14 @@ PLACEHOLDERS = {
         r"timeout\t[0-9]+\t(?:{state}|{tools}|/proc/[0-9]+/root[^\t]*|(?:/usr|/usr/local|/opt)?/s?bin)/etcdctl"
         r"\t--endpoints=[^\t]+\t--cacert={ca}\t--cert={cert}\t--key={key}"
     ),
+    # The sed scripts that edit a kubeconfig's server, and that add kubelet's --node-ip or remove it again.
+    "SERVER_SCRIPT": r"s#\^\(\[ -\]\*server: [^#\t]*https://\){at_old_server_in_sed}\([^#\t]*#\\1{at_new_server}\\2#I",
+    "ADD_NODE_IP": r's#\^\(KUBELET_KUBEADM_ARGS="\[\^"\]\*\)"#\\1 --node-ip={new}"#',
+    "REMOVE_NODE_IP": r's# --node-ip={old_in_sed}"#"#',
+    "FLANNEL_ADDRESS": r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)",
+    "FLANNEL_DEVICE": r"flannel[^\t/]*",
+    "NAMESPACE": r"[a-z0-9-]+",
+    "OBJECT": r"[a-z0-9.-]+",
     "START": r"[0-9]{14}Z",
     "END": r"[0-9]{14}Z",
     "HEX": r"[0-9a-f]+",
@@ -60,6 +71,8 @@ PLACEHOLDERS = {
 }
 VALUE = re.compile(r"\{([a-z_]+)\}")
 VALUE_OR_PLACEHOLDER = re.compile(rf"{VALUE.pattern}|\b({'|'.join(PLACEHOLDERS)})\b")
+# Matches the characters that the library escapes when it puts an address into a sed script.
+SPECIAL_IN_SED = re.compile(r"[\].\[]")
 
 
 def matches(command: Command, values: Values, line: str) -> bool:
@@ -71,21 +84,37 @@ def matches(command: Command, values: Values, line: str) -> bool:
     return bool(_compile(command.pattern, tuple(sorted(values.items()))).fullmatch(words))
 
 
+def describe(command: Command, values: Values) -> str:
+    """Return the pattern with the host's values filled in. Sets and placeholders keep their names."""
+    texts = {name: value for name, value in values.items() if isinstance(value, str)}
+    return VALUE.sub(lambda found: texts.get(found[1], found[0]), command.pattern)
+
+
 @lru_cache(maxsize=1024)
-def _compile(pattern: str, values: tuple[tuple[str, str], ...]) -> re.Pattern[str]:
-    escaped = {name: re.escape(value) for name, value in values}
-    escaped["old_in_sed"] = re.escape(dict(values)["old"].replace(".", r"\."))
+def _compile(pattern: str, items: tuple[tuple[str, Value], ...]) -> re.Pattern[str]:
+    values = dict(items)
     text = pattern.replace(" ", "\t")
     expression, position = "", 0
     for match in VALUE_OR_PLACEHOLDER.finditer(text):
         value, placeholder = match.groups()
+        name = value or placeholder
         expression += re.escape(text[position : match.start()])
         position = match.end()
-        if value:
-            expression += escaped[value]
-        elif f"(?P<{placeholder}>" in expression:
-            expression += f"(?P={placeholder})"
+        if f"(?P<{name}>" in expression:
+            expression += f"(?P={name})"
+        elif value:
+            expression += f"(?P<{name}>{_expression_of(value, values)})"
         else:
-            allowed = VALUE.sub(lambda found: escaped[found[1]], PLACEHOLDERS[placeholder])
-            expression += f"(?P<{placeholder}>{allowed})"
+            allowed = VALUE.sub(lambda found: _expression_of(found[1], values), PLACEHOLDERS[placeholder])
+            expression += f"(?P<{name}>{allowed})"
     return re.compile(expression + re.escape(text[position:]))
+
+
+def _expression_of(name: str, values: Values) -> str:
+    """Return a regular expression for a value. `NAME_in_sed` is the value NAME as a sed script searches for it."""
+    value = values[name.removesuffix("_in_sed")]
+    texts = [value] if isinstance(value, str) else sorted(value)
+    if name.endswith("_in_sed"):
+        texts = [SPECIAL_IN_SED.sub(r"\\\g<0>", text) for text in texts]
+    # An empty set matches nothing.
+    return f"(?:{'|'.join(map(re.escape, texts))})" if texts else "(?!)"

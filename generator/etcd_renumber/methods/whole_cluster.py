@@ -6,7 +6,6 @@ from dataclasses import replace
 
 from etcd_renumber.methods.method import InBatches
 from etcd_renumber.methods.phases import addons, endpoint, host_network, nodes
-from etcd_renumber.methods.phases.move import MOVE
 from etcd_renumber.methods.phases.narrow import NARROW
 from etcd_renumber.methods.rolling import ROLLING
 
@@ -24,7 +23,9 @@ WHOLE_CLUSTER = replace(
         # Switch everything to them. A single API server already answers on its new address, so its clients go first.
         nodes.CLUSTER,
         nodes.CHECK_CONFIGMAPS,
-        InBatches((MOVE, nodes.SWITCH), disruptive=True, workers_first=lambda topology: topology.single_api_server),
+        InBatches(
+            (nodes.MOVE, nodes.SWITCH), disruptive=True, workers_first=lambda topology: topology.single_api_server
+        ),
         addons.APPROVE_CERTIFICATES,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
         InBatches((nodes.CHECK_REFERENCES,)),

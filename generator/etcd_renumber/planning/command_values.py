@@ -1,59 +1,129 @@
-"""The values of one member for the command patterns of its phases."""
+"""The values of one host for the command patterns of its phases."""
 
 from __future__ import annotations
 
-from etcd_renumber.methods.command import Values, matches
-from etcd_renumber.model.change import Change, Member
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from etcd_renumber.methods.command import Command, Values, matches
+from etcd_renumber.methods.method import Phase
+from etcd_renumber.methods.topology import Topology
+from etcd_renumber.model.change import Address, Change, Member, Worker
+from etcd_renumber.model.nodes import Node
 from etcd_renumber.planning.shape import shape_of
 from etcd_renumber.planning.topology import topology_of
 
+Host = Member | Worker
 
-def values_of(change: Change, member: Member) -> Values:
-    """Return the text for each `{name}` in a pattern. `at_old` and `at_new` have brackets if they are IPv6 addresses."""
-    mapping, facts = change.cluster.mapping, change.cluster.facts[member.name]
+
+@dataclass(frozen=True)
+class HostRules:
+    """What the phases of one host may run."""
+
+    phases: dict[str, Phase]
+    topology: Topology
+    values: Values
+    is_member: bool
+
+    def applicable(self, commands: Iterable[Command]) -> list[Command]:
+        """Return those of the commands that this host may run."""
+        return [one for one in commands if one.when(self.topology) and (self.is_member or not one.members_only)]
+
+    def allows(self, verb: str, phase_name: str, line: str, *, completed: bool) -> bool:
+        """Return whether a phase, or its undo, may run this command. `completed`: that run exited with status 0."""
+        phase = self.phases.get(phase_name)
+        if phase is None:
+            return False
+        commands = self.applicable(phase.undo_commands if verb == "undo" else phase.commands)
+        directions = [self.values]
+        if verb == "undo" and phase.undo_swaps_addresses:
+            # An undo that was abandoned puts back the routes of its move.
+            restores_route = not completed and line.startswith("ip route ")
+            directions = [_swapped(self.values), self.values] if restores_route else [_swapped(self.values)]
+        return any(matches(command, direction, line) for command in commands for direction in directions)
+
+
+def audited_hosts(change: Change) -> list[Host]:
+    """Return the hosts whose phases declare their commands."""
+    mapping = change.cluster.mapping
+    return [*mapping.members, *(mapping.workers if mapping.moves_cluster else ())]
+
+
+def rules_of(change: Change, host: Host) -> HostRules:
+    """Return what the phases of this host may run."""
+    topology = topology_of(change.cluster, host) if isinstance(host, Member) else change.topology
+    phases = {phase.name: phase for phase in change.phases_of(host.name)}
+    return HostRules(phases, topology, values_of(change, host), isinstance(host, Member))
+
+
+def is_allowed(change: Change, host: Host, verb: str, phase_name: str, line: str, *, completed: bool) -> bool:
+    """Return whether a phase of this host, or its undo, may run this command."""
+    return rules_of(change, host).allows(verb, phase_name, line, completed=completed)
+
+
+def values_of(change: Change, host: Host) -> Values:
+    """Return the text for each `{name}` in a pattern. Names with `at_` have brackets around IPv6 addresses."""
+    node = change.cluster.nodes.get(host.name)
+    return {
+        "host": host.name,
+        "state": change.state_directory,
+        **(_member_values(change, host) if isinstance(host, Member) else {}),
+        **(_node_values(change, node) if node else {}),
+    }
+
+
+def _member_values(change: Change, member: Member) -> Values:
+    facts = change.cluster.facts[member.name]
     shape = shape_of(facts)
-    at_old, at_new = (f"[{address}]" if address.version == 6 else str(address) for address in (member.old, member.new))
     certificate, key, ca = shape.peer if shape.is_kubeadms else shape.client
     return {
-        "host": member.name,
-        "old": str(member.old),
-        "new": str(member.new),
-        "at_old": at_old,
-        "at_new": at_new,
+        **_address_values(member.old, member.new),
         "peer_port": str(shape.peer_port),
         "data": shape.data,
         "aside": f"{shape.data}/.etcd-renumber-{change.digest}",
-        "tools": mapping.tools or "/proc",
+        "tools": change.cluster.mapping.tools or "/proc",
         "unit": facts.etcd.unit.name if facts.etcd and facts.etcd.unit else "",
         "cert": certificate,
         "key": key,
         "ca": ca,
-        "state": change.state_directory,
     }
 
 
-def is_allowed(change: Change, member: Member, verb: str, phase_name: str, line: str, *, completed: bool) -> bool:
-    """Return whether a phase, or its undo, may run this command. `completed`: that run exited with status 0."""
-    phase = change.phase_named(member.name, phase_name)
-    if phase is None:
-        return False
-    topology, values = topology_of(change.cluster, member), values_of(change, member)
-    commands = [
-        command for command in (phase.undo_commands if verb == "undo" else phase.commands) if command.when(topology)
-    ]
-    directions = [values]
-    if verb == "undo" and phase.undo_swaps_addresses:
-        # An undo that was abandoned puts back the routes of its move.
-        restores_route = not completed and line.startswith("ip route ")
-        directions = [_swapped(values), values] if restores_route else [_swapped(values)]
-    return any(matches(command, direction, line) for command in commands for direction in directions)
+def _node_values(change: Change, node: Node) -> Values:
+    """Return the values that exist only in a move of the whole cluster. As in the runbook, "-" stands for none."""
+    mapping = change.cluster.mapping
+    api = mapping.api_address
+    # A kubeconfig can name a member, the API's own address, or a load balancer on the node itself.
+    servers = [(one.old, one.new) for one in (*mapping.members, api, node) if one and one.old != one.new]
+    departing = [one.old for one in change.cluster.nodes.values() if one.loses_address] + ([api.old] if api else [])
+    return {
+        **_address_values(node.old, node.new),
+        "node": node.node_name,
+        "old_cidr": f"{node.old}/{node.old_link.prefix if node.old_link else node.old.max_prefixlen}",
+        "new_cidr": f"{node.new}/{node.new_link.prefix if node.new_link else node.new.max_prefixlen}",
+        "old_interface": node.old_link.interface if node.old_link else "-",
+        "new_interface": node.new_link.interface if node.new_link else "-",
+        "old_gateway": str(node.old_gateway or "-"),
+        "new_gateway": str(node.new_gateway or "-"),
+        "old_api": str(api.old) if api else "-",
+        "new_api": str(api.new) if api else "-",
+        "at_old_server": frozenset(_url_host(old) for old, _ in servers),
+        "at_new_server": frozenset(_url_host(new) for _, new in servers),
+        "at_departing": frozenset(map(_url_host, departing)),
+        "config": frozenset(["/etc/hosts", *(file.path for file in node.files)]),
+    }
+
+
+def _address_values(old: Address, new: Address) -> Values:
+    return {"old": str(old), "new": str(new), "at_old": _url_host(old), "at_new": _url_host(new)}
+
+
+def _url_host(address: Address) -> str:
+    return f"[{address}]" if address.version == 6 else str(address)
 
 
 def _swapped(values: Values) -> Values:
-    return {
-        **values,
-        "old": values["new"],
-        "new": values["old"],
-        "at_old": values["at_new"],
-        "at_new": values["at_old"],
-    }
+    """Return the values with "old" and "new" exchanged in every name."""
+    opposite = {"old": "new", "new": "old"}
+    return {re.sub("old|new", lambda word: opposite[word[0]], name): value for name, value in values.items()}

@@ -55,9 +55,10 @@ def audited(folder: Path) -> Audit:
         raise Refused(*problems)
     digest = sha256(plain_text(folder / "change.json"))[:12]
     names = [m["name"] for m in change["members"]]
-    evidence = read_evidence(folder, digest, [*names, *beside_of(change)])
+    hosts = [*names, *beside_of(change)]
+    evidence = read_evidence(folder, digest, hosts)
     sums = {name: sha256(plain_text(folder / "hosts" / name / "SHA256SUMS")) for name in names}
-    exactly, found = compared(plain_text(folder / "change.json"), digest, commands(folder, digest, names))
+    exactly, found = compared(plain_text(folder / "change.json"), digest, commands(folder, digest, hosts))
     problems = [*findings(change, evidence, sums), *found]
     return Audit(change, evidence, exactly, problems, carried_out(change, evidence, folder_sha256(folder), problems))
 
@@ -81,6 +82,7 @@ def pages(folder: Path, audit: Audit) -> dict[str, str]:
             people=_cells(_people(evidence)),
             lines=_cells(_lines(change, run)),
             members=_cells(_members(run)),
+            other_addresses=_cells(_other_addresses(change)),
             clusters=run.cluster_ids,
             status=_cells(_status(evidence)),
             stops=[(cell(title), [cell(t) for t in said]) for title, said in _stops(evidence)],
@@ -127,6 +129,16 @@ def _members(run: Run) -> Iterator[list[object]]:
     for m in run.members:
         was, now = before.get(m.name, nobody), after.get(m.name, nobody)
         yield [m.name, m.old, "unchanged" if m.stays else m.new, was.peer, now.peer, was.id, now.id]
+
+
+def _other_addresses(change: dict[str, Any]) -> Iterator[list[object]]:
+    """Yield a row for each worker of a move of the whole cluster, and one for the API's own address."""
+    mapping = change["mapping"]
+    for worker in mapping.get("workers", []):
+        if worker.get("old"):
+            yield [worker["name"], worker["old"], "unchanged" if worker.get("stays") else worker.get("new", "?")]
+    if isinstance(api := mapping.get("api_address"), dict):
+        yield ["the API's address", api.get("old", "?"), api.get("new", "?")]
 
 
 def _status(evidence: Evidence) -> Iterator[list[object]]:

@@ -6,9 +6,12 @@ from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
 
 KUBECTL = "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=20s"
-REWRITE = (
+REPLACE_CONFIGMAPS = (
     Command("install -d -m 0700 {state}/configmaps"),
     Command(KUBECTL + " replace --validate=false --filename={state}/configmaps/FILE.new"),
+)
+REWRITE = (
+    *REPLACE_CONFIGMAPS,
     Command(KUBECTL + " rollout restart daemonset/kube-proxy --namespace=kube-system"),
     Command("rm {state}/configmaps/kube-proxy.json.new"),
 )

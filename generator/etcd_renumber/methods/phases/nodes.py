@@ -6,12 +6,16 @@ from dataclasses import replace
 
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
-from etcd_renumber.methods.phases import cluster, finish, preflight, prepare
-from etcd_renumber.methods.phases.shared_commands import stage_and_install
+from etcd_renumber.methods.phases import cluster, finish, move, preflight, prepare
+from etcd_renumber.methods.phases.shared_commands import (
+    DELETE_OWN_POD,
+    STAGE_HOST_ENTRIES,
+    UNSTAGE_HOST_ENTRIES,
+    annotate_node,
+    stage_and_install,
+)
 
-RESTART_KUBELET = Command("systemctl restart kubelet")
-DELETE_POD = Command("node_api DELETE API_PATH")
-ANNOTATE_NODE = Command("node_api PATCH API_PATH JSON")
+UNPIN_FLANNEL = annotate_node("FLANNEL_ADDRESS", "null")
 
 PREFLIGHT = replace(
     preflight.PREFLIGHT,
@@ -38,6 +42,14 @@ CLUSTER = replace(
     template="node/cluster",
     description="Writes the new addresses into kubeadm's ConfigMaps. Nothing restarts.",
     rollback="`bash runbook.sh undo cluster`",
+    commands=cluster.REPLACE_CONFIGMAPS,
+    undo_commands=(
+        *cluster.CLUSTER.undo_commands,
+        Command(
+            "kubectl --kubeconfig=/etc/kubernetes/admin.conf rollout status daemonset/kube-proxy "
+            "--namespace=kube-system --timeout=30m"
+        ),
+    ),
     when=lambda topology: topology.updates_configmaps and topology.moves_api,
 )
 
@@ -51,16 +63,21 @@ CHECK_CONFIGMAPS = Phase(
     when=lambda topology: not topology.updates_configmaps and topology.moves_api,
 )
 
+MOVE = replace(
+    move.MOVE,
+    commands=(*move.MOVE.commands, *STAGE_HOST_ENTRIES),
+    undo_commands=(*move.MOVE.undo_commands, *UNSTAGE_HOST_ENTRIES),
+)
+
 SWITCH_COMMANDS = (
-    *stage_and_install("sed -E ANY_SCRIPT DIR/FILE"),
-    Command("install -D -m 0600 DIR/FILE {state}/config/PATH"),
+    *stage_and_install("sed -E SERVER_SCRIPT DIR/FILE", "sed -E SCRIPT DIR/FILE"),
     Command("systemctl daemon-reload"),
-    Command("kill -TERM PIDS"),
-    Command("kill -KILL PIDS"),
-    Command("ip link set INTERFACE type vxlan local ADDRESS"),
-    RESTART_KUBELET,
-    ANNOTATE_NODE,
-    DELETE_POD,
+    Command("systemctl restart kubelet"),
+    Command("kill -TERM PIDS", members_only=True),
+    Command("kill -KILL PIDS", members_only=True),
+    annotate_node("FLANNEL_ADDRESS", '"{new}"'),
+    Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
+    DELETE_OWN_POD,
 )
 
 SWITCH = Phase(
@@ -69,8 +86,14 @@ SWITCH = Phase(
     hosts="nodes that switch",
     description="Switches {switched} to the new addresses. They restart; workload pods keep running.",
     rollback="`bash runbook.sh undo switch`",
-    commands=SWITCH_COMMANDS,
-    undo_commands=SWITCH_COMMANDS,
+    commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
+    undo_commands=(
+        *SWITCH_COMMANDS,
+        *UNSTAGE_HOST_ENTRIES,
+        *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE"),
+        UNPIN_FLANNEL,
+    ),
+    undo_swaps_addresses=True,
 )
 
 CHECK_REFERENCES = Phase(
@@ -87,7 +110,11 @@ RELEASE = Phase(
     template="node/release",
     hosts="nodes that lose an address",
     description="Run this in a new ssh session. It makes the removal of {old} permanent, and checks the node again.",
-    commands=(Command("ss -Kt state established src {at_old}"), DELETE_POD),
+    commands=(
+        Command("ss -Kt state established src {at_old}"),
+        DELETE_OWN_POD,
+        Command("systemctl restart kubelet", members_only=True),
+    ),
 )
 
 FINISH = replace(
@@ -95,7 +122,11 @@ FINISH = replace(
     template="node/finish",
     hosts="all nodes",
     description="Removes what was temporary, and checks that the node works and will work after a reboot.",
-    commands=(*finish.FINISH.commands, ANNOTATE_NODE, Command("ss -Kt state established dst ADDRESS_OF_URL")),
+    commands=(
+        *(replace(command, members_only=True) for command in finish.FINISH.commands),
+        UNPIN_FLANNEL,
+        Command("ss -Kt state established dst {at_departing}"),
+    ),
 )
 
 VERIFY_CLUSTER = Phase(

@@ -18,6 +18,33 @@ def stage_and_install(*sources: str, required: bool = False) -> tuple[Command, .
     )
 
 
+# The reviewed version of one of this node's configuration files, which `save_original` keeps.
+ORIGINAL = "{state}/config{config}"
+
+SAVE_ORIGINAL = (
+    Command(f"install -D -m 0600 {{config}} {ORIGINAL}.part"),
+    Command(f"sync {ORIGINAL}.part"),
+    Command(f"mv {ORIGINAL}.part {ORIGINAL}"),
+)
+
+
+def stage_config(*editors: str) -> tuple[Command, ...]:
+    """Return the commands of `stage_config FILE EDITOR...` for each of these editors, and of the installation."""
+    return (*SAVE_ORIGINAL, *stage_and_install(*(f"{editor} {ORIGINAL}" for editor in editors)))
+
+
+STAGE_HOST_ENTRIES = (*SAVE_ORIGINAL, *stage_and_install("replace_addresses new /etc/hosts"))
+UNSTAGE_HOST_ENTRIES = stage_and_install("replace_addresses old /etc/hosts", "cat {state}/config/etc/hosts")
+
+DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")
+
+
+def annotate_node(name: str, json_value: str) -> Command:
+    """Return the command that sets an annotation of this host's Node."""
+    patch = '{"metadata":{"annotations":{"' + name + '":' + json_value + "}}}"
+    return Command("node_api PATCH /api/v1/nodes/{node} " + patch)
+
+
 REWRITE_ADDRESS = ("sed -E SCRIPT DIR/FILE", "cat FOLDER/manifests/FILE")
 
 REISSUE_CERTIFICATES = (

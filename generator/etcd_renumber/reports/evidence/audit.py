@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import groupby, pairwise
 from typing import Any
 
 from etcd_renumber.methods import METHODS
@@ -23,6 +23,7 @@ def findings(change: dict[str, Any], evidence: Evidence, sums: dict[str, str]) -
         *_lines(change, evidence),
         *_ends(evidence),
         *_entries(evidence),
+        *_overrides(evidence),
         *_order(change, evidence),
         *_tickets(evidence, sums),
         *_ids(change, evidence),
@@ -35,7 +36,10 @@ def attempts_of(change: dict[str, Any], line: dict[str, Any], evidence: Evidence
     Where its phase stands in the order twice, the first `apply` that ended with 0 is the end of the first line's.
     """
     host, phase = line["host"], line["phase"]
-    every = [a for a in evidence.attempts if a.phase == phase and host in (a.host, "-") and a.verb != "verify"]
+    every = [a for a in evidence.attempts_at(host, phase) if a.verb != "verify"]
+    # In a move of the whole cluster no host has a phase twice, and the plan can have thousands of steps.
+    if "nodes" in change:
+        return every
     lines = [n["line"] for n in change["order"] if (n["host"], n["phase"]) == (host, phase)]
     if len(lines) == 1:
         return every
@@ -104,8 +108,8 @@ def _entries(evidence: Evidence) -> Iterator[Problem]:
     """run.sh saw a line end well, and the host knows nothing of it."""
     for e in evidence.entries:
         is_phase = e.what not in ("add", "remove", "replace")
-        good = (a for a in evidence.attempts if a.verb == "apply" and a.phase == e.what and a.exit == 0)
-        if e.event == "end" and e.exit == 0 and is_phase and not any(e.host in (a.host, "-") for a in good):
+        succeeded = any(a.verb == "apply" and a.exit == 0 for a in evidence.attempts_at(e.host, e.what))
+        if e.event == "end" and e.exit == 0 and is_phase and not succeeded:
             fact = f"step {e.line}, {e.host}: run.sh recorded {e.what} as successful, but the host has no such run"
             yield Problem(fact, code="run-missing-on-host")
         if e.event == "confirmed":
@@ -115,24 +119,37 @@ def _entries(evidence: Evidence) -> Iterator[Problem]:
             yield Problem(f"{e.by} skipped step {e.line}, {e.host}: {e.what}", severity="note", code="step-skipped")
 
 
+def _overrides(evidence: Evidence) -> Iterator[Problem]:
+    """Yield a note for each check that the operator overrode on a host, unless run.sh has recorded it."""
+    recorded = {(e.host, e.what) for e in evidence.entries if e.event == "confirmed"}
+    for a in evidence.attempts:
+        for reference in a.allowed:
+            fact = f"{a.host}: in {a.verb} {a.phase}, {a.by} allowed a reference to an old address: {reference}"
+            yield Problem(fact, hint="check that it has been updated since", severity="note", code="reference-allowed")
+        if a.confirmed and not a.allowed and (a.host, a.phase) not in recorded:
+            fact = f"{a.host}: {a.verb} {a.phase} passed only with --confirm or --allow-reference ({a.by})"
+            yield Problem(fact, severity="note", code="step-confirmed")
+
+
 def _order(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
-    """A phase was first carried out before the one that stands above it had ended, by the hosts' clocks."""
+    """Yield each step that started before the previous batch had ended. The steps of one batch may overlap."""
     first: list[tuple[dict[str, Any], Attempt]] = []
     for line in change["order"]:
         tries = attempts_of(change, line, evidence)
         found = next((a for a in tries if a.verb == "apply" and a.exit == 0 and a.ended), None)
         if found is not None:
             first.append((line, found))
-    for (line, a), (after, b) in pairwise(first):
-        if b.began < a.ended and not (line["phase"] == after["phase"] and a.phase in ("preflight", "quiesce", "stop")):
+    batches = [list(batch) for _, batch in groupby(first, key=lambda run: run[0].get("batch") or run[0]["line"])]
+    for earlier, later in pairwise(batches):
+        line, a = max(earlier, key=lambda run: run[1].ended)
+        for after, b in later:
+            if b.began >= a.ended or (a.phase == b.phase and a.phase in ("preflight", "quiesce", "stop")):
+                continue
             fact = (
                 f"step {after['line']} ({b.phase} on {b.host}) started at {b.began}, before step {line['line']} ended"
             )
-            yield Problem(
-                fact,
-                hint="the clocks of the two hosts differ, or the steps were run out of order",
-                code="steps-out-of-order",
-            )
+            hint = "the clocks of the two hosts differ, or the steps were run out of order"
+            yield Problem(fact, hint=hint, code="steps-out-of-order")
 
 
 def _tickets(evidence: Evidence, sums: dict[str, str]) -> Iterator[Problem]:

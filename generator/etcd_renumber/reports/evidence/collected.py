@@ -8,8 +8,10 @@ It comes from machines, so nothing in it is trusted: what cannot be read is a pr
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 from etcd_renumber.model.change import Problem
@@ -22,6 +24,8 @@ FOLDER = "evidence"
 RUN = re.compile(r"([0-9]{3,})-(apply|undo|verify)-([a-z]+(?:-[a-z]+)*)\.run")
 # The summary line of a phase: "done, 7 commands run". Older folders print "carried out".
 SUMMARY = re.compile(r"done, ([0-9]{1,9}) commands (?:run|carried out)")
+# Matches: WARNING: allowed by the operator: /etc/hosts contains 192.0.2.1 [hosts]
+ALLOWED_REFERENCE = re.compile(r"^ *WARNING: allowed by the operator: (.*)$", re.M)
 BY_HAND = "by hand"
 
 
@@ -30,7 +34,8 @@ class Attempt:
     """One run of a phase on a host, by its journal. `exit` is None where nobody wrote its end down.
 
     `run` names the output that run.sh kept of it, "" for a run by hand; `commands` are those it carried out (-1: unknown).
-    `why` is what the runbook said was wrong, `said` the last lines of its errors.
+    `why` is what the runbook said was wrong, `said` the last lines of its errors. `confirmed`: the operator overrode a
+    check. `allowed` are the references to an old address that the operator allowed, if the output was kept.
     """
 
     host: str
@@ -44,6 +49,8 @@ class Attempt:
     commands: int = -1
     why: str = ""
     said: tuple[str, ...] = ()
+    confirmed: bool = False
+    allowed: tuple[str, ...] = ()
 
     @property
     def seconds(self) -> float:
@@ -83,10 +90,22 @@ class Evidence:
     entries: tuple[Entry, ...]
     problems: tuple[Problem, ...]
 
-    @property
+    @cached_property
     def attempts(self) -> tuple[Attempt, ...]:
         """Of all hosts, in the order in which they began."""
         return tuple(sorted((a for h in self.hosts for a in h.attempts), key=lambda a: (a.began, a.host)))
+
+    def attempts_at(self, host: str, phase: str) -> list[Attempt]:
+        """Return the runs of a phase on a host, in order. The host `-` stands for any."""
+        return self._by_step.get((host, phase), [])
+
+    @cached_property
+    def _by_step(self) -> dict[tuple[str, str], list[Attempt]]:
+        index: dict[tuple[str, str], list[Attempt]] = {}
+        for attempt in self.attempts:
+            for host in (attempt.host, "-"):
+                index.setdefault((host, attempt.phase), []).append(attempt)
+        return index
 
 
 def read_evidence(folder: Path, digest: str, members: list[str]) -> Evidence:
@@ -123,8 +142,9 @@ def _host(folder: Path, name: str, problems: list[Problem]) -> HostEvidence:
             if None not in (attempt.exit, mine.exit) and attempt.exit != mine.exit:
                 fact = f"{name}: {mine.run} exited with status {mine.exit}, but the journal records {attempt.exit}"
                 problems.append(Problem(fact, str(folder), code="exit-status-mismatch"))
+            status = mine.exit if attempt.exit is None else attempt.exit
             attempts[n] = replace(
-                mine, began=attempt.began, ended=attempt.ended, exit=mine.exit if attempt.exit is None else attempt.exit
+                mine, began=attempt.began, ended=attempt.ended, exit=status, confirmed=attempt.confirmed
             )
     # A second run that was told of the lock has only its output; one that ended well, or half-way, must be in the journal.
     others = [k for k in kept if k.run not in used and k.verb != "verify"]
@@ -179,6 +199,7 @@ def _kept(path: Path, host: str) -> Attempt:
         int(commands[-1]) if commands else -1,
         why[0] if why else "",
         tuple(err.splitlines()[:4]) if exit_ != "0" else (),
+        allowed=tuple(ALLOWED_REFERENCE.findall(out)),
     )
 
 
@@ -192,7 +213,8 @@ def _journal(path: Path, host: str, problems: list[Problem]) -> list[Attempt]:
         if data["event"] == "begin":
             attempts.append(Attempt(host, data["verb"], data["phase"], data["at"]))
         elif attempts and (attempts[-1].verb, attempts[-1].phase) == (data["verb"], data["phase"]):
-            attempts[-1] = replace(attempts[-1], ended=data["at"], exit=int(data["exit"]))
+            confirmed = json.loads(line).get("result") == "confirmed"
+            attempts[-1] = replace(attempts[-1], ended=data["at"], exit=int(data["exit"]), confirmed=confirmed)
         else:
             fact = f"{host}: the journal records the end of {data['verb']} {data['phase']} but not its start"
             problems.append(Problem(fact, f"{path}:{number}", code="run-without-start"))
