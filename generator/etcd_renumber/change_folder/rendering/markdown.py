@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import cmarkgfm  # type: ignore[import-untyped]
 
@@ -30,6 +30,19 @@ def code(text: str) -> str:
     text = CONTROLS.sub(" ", text)
     fence = "`" * (1 + max(map(len, re.findall("`+", text)), default=0))
     return f"`{text}`" if fence == "`" else f"{fence} {text} {fence}"
+
+
+def verbatim(text: str) -> str:
+    """Return the text as one line of an indented code block."""
+    return CONTROLS.sub(" ", text).rstrip()
+
+
+def listed(names: Sequence[str], most: int = 10) -> str:
+    """Return "a, b and c", or the first names and the number of the others."""
+    shown = [literal(name) for name in names[:most]]
+    if len(names) > most:
+        shown.append(f"{len(names) - most:,} more")
+    return " and ".join(filter(None, (", ".join(shown[:-1]), *shown[-1:])))
 
 
 def cells(rows: Iterable[Iterable[object]]) -> list[list[str]]:

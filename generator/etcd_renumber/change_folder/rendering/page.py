@@ -4,21 +4,29 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from ipaddress import ip_network
 
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.rendering.library import release_checksum
 from etcd_renumber.change_folder.rendering.markdown import cells, literal
+from etcd_renumber.change_folder.rendering.page_batches import batch_rows
+from etcd_renumber.change_folder.rendering.page_cluster import cluster_move
 from etcd_renumber.change_folder.rendering.page_steps import step_rows
 from etcd_renumber.change_folder.rendering.runbooks import PHASES_BEGIN, PHASES_END, path_of
 from etcd_renumber.manifests.kept import kept_texts, where
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import RESTART
-from etcd_renumber.model.change import Change, Mapping, Member
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Address, Change, Mapping, Member
 from etcd_renumber.model.hashes import sha256
+from etcd_renumber.planning.ranges import ranges_left
 from etcd_renumber.planning.shape import shape_of
 
 # Seconds on a slow machine; see docs/figures.md.
 DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
+
+# The shortest prefix that an address must share with an old address to count as being in its network.
+NEIGHBOUR_PREFIX = {4: 24, 6: 64}
 
 FIRST_POD_DELAY = 11
 # Matches: kube-apiserver:v1.20.2
@@ -61,7 +69,10 @@ def page(change: Change, files: dict[str, str]) -> str:
             notes=cells([[literal(mapping.notes)]])[0][0],
             minutes=_minutes(mapping, len(moving), durations),
             write_pause=silence(RESTART, change.cluster.election_timeouts),
-            rows=cells(step_rows(change)),
+            rows=cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
+            whole=cluster_move(change, durations) if mapping.moves_cluster else None,
+            stranded_endpoints=_stranded_endpoints(change),
+            endpoint_names=_endpoint_names(change),
             steps=steps,
             manual_count=sum(line.manual or line.kind == "address" for line in change.order),
             knows_links=all(change.cluster.network(member.name).old_link for member in moving),
@@ -98,6 +109,24 @@ def _images(change: Change) -> list[str]:
 def _servers(change: Change) -> list[str]:
     """Return the URLs in the members' kubeconfigs, as far as `collect` has recorded them."""
     return sorted({url for network in change.cluster.networks.values() for url in network.servers})
+
+
+def _endpoint_names(change: Change) -> list[str]:
+    """Return the host names under which the members' kubeconfigs reach the API."""
+    urls = (url_of(server) for server in _servers(change))
+    return sorted({literal(url.host) for url in urls if url.host and not url.address and url.host != "localhost"})
+
+
+def _stranded_endpoints(change: Change) -> list[Address]:
+    """Return the kubeconfigs' servers that do not move, although they are in a network that all members leave."""
+    mapping = change.cluster.mapping
+    planned = {*mapping.all_moves(), *(member.new for member in mapping.members)}
+    others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
+    if not others or any(member.stays or member.old_stays for member in mapping.members):
+        return []
+    left = [ip_network(network) for network in ranges_left(change.cluster)]
+    near = [network for network in left if network.prefixlen >= NEIGHBOUR_PREFIX[network.version]]
+    return list(dict.fromkeys(address for address in others if any(address in network for network in near)))
 
 
 def _changed_lines(diff: str) -> list[str]:

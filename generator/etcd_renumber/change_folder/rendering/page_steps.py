@@ -13,6 +13,7 @@ from etcd_renumber.methods.phases.release import RELEASE
 from etcd_renumber.model.change import Change, Line
 
 MOST_WORKER_ROWS = 3  # more consecutive workers than this share one row
+SNAPSHOT_NOTE = " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
 
 
 def step_rows(change: Change) -> Iterator[list[str]]:
@@ -35,8 +36,8 @@ def _cells(change: Change, line: Line) -> list[str]:
         return [description, _address_command(change, line, step), rollback]
     if step.manual:
         return [f"**Manual.** {description} [How](#manual-step-{step.name})", f"Then: {code(line.command)}", rollback]
-    if step.name == PREPARE.name and _takes_snapshot(change, line.host):
-        description += " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
+    if step.name == PREPARE.name and takes_snapshot(change, line.host):
+        description += SNAPSHOT_NOTE
     if step.name == RELEASE.name and not change.topology.external_etcd:
         description += " If it takes more than 30 s, see [If a step fails](#if-a-step-fails)."
     return [description, code(line.command), rollback]
@@ -52,6 +53,7 @@ def _address_command(change: Change, line: Line, action: Action) -> str:
     return f"By hand: {by_hand}<br>run.sh runs this on its own machine instead: {automatic}"
 
 
-def _takes_snapshot(change: Change, host: str) -> bool:
+def takes_snapshot(change: Change, host: str) -> bool:
+    """Return whether this member's `prepare` takes a snapshot."""
     member = next(member for member in change.cluster.mapping.members if member.name == host)
     return snapshot_hosts(change, member)[:1] == [host]

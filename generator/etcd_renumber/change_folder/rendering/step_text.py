@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change, Member
+from etcd_renumber.model.nodes import Node
 
 AFTER_ROLLBACK = (
     "<br>Your ssh session must not use it. "
@@ -11,14 +14,25 @@ AFTER_ROLLBACK = (
 )
 
 
-# In place of a host's name, for a text that applies to several nodes.
+# In place of a host's name, for a text that applies to all workers.
 SEVERAL_HOSTS = ""
+
+PLACEHOLDERS = {
+    "host": "the node",
+    "old": "the old address",
+    "new": "the new address",
+    "old_cidr": "OLD/PREFIX dev INTERFACE",
+    "new_cidr": "NEW/PREFIX dev INTERFACE",
+    "new_gateway": "the new gateway",
+    "new_names": "the new addresses",
+}
 
 
 def fill(text: str, change: Change, host: str) -> str:
     """Return the text with the values of this host. Texts for workers and API servers have no fields."""
     if change.cluster.mapping.moves_cluster:
-        return text.format(**_cluster_fields(change, host))
+        workers = (worker.name for worker in change.cluster.mapping.workers)
+        return fill_for_nodes(text, change, [host] if host else list(workers), by_name=bool(host))
     member = next((member for member in change.cluster.mapping.members if member.name == host), None)
     if member is None or "{" not in text:
         return text
@@ -35,6 +49,13 @@ def fill(text: str, change: Change, host: str) -> str:
     )
 
 
+def fill_for_nodes(text: str, change: Change, hosts: Sequence[str], by_name: bool) -> str:
+    """Return the text for these nodes in a move of the whole cluster. `by_name` gives the first node's own values."""
+    nodes = [change.cluster.nodes[host] for host in hosts]
+    own = _own_fields(change, nodes[0]) if by_name else PLACEHOLDERS
+    return text.format(**own, **_shared_fields(change, nodes))
+
+
 def snapshot_hosts(change: Change, member: Member) -> list[str]:
     """Return the hosts of which the first one that is not left out takes this member's snapshot."""
     mapping = change.cluster.mapping
@@ -45,39 +66,31 @@ def snapshot_hosts(change: Change, member: Member) -> list[str]:
     return [other.name for other in mapping.members if not other.stays]
 
 
-def _cluster_fields(change: Change, host: str) -> dict[str, object]:
-    """Return the fields for one node in a move of the whole cluster, or for SEVERAL_HOSTS."""
-    addons, api_address = change.cluster.addons, change.cluster.mapping.api_address
-    node = change.cluster.nodes.get(host)
-    switched = ["kubelet", "kubeconfigs"]
-    if addons.kube_proxy_mode:
-        switched.append("kube-proxy")
-    if addons.switches_plugin_early and (node is None or node.moves):
-        switched.append("the network plugin")
-    shared = {
+def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
+    """Return the fields that name what a phase does on any of these nodes."""
+    addons = change.cluster.addons
+    moves = any(node.moves for node in nodes)
+    restarted = ["kubelet"]
+    if addons.kube_proxy_mode and (moves or change.topology.moves_api):
+        restarted.append("kube-proxy")
+    if addons.switches_plugin_early and moves:
+        restarted.append("the network plugin")
+    return {
         "services": "etcd, the Kubernetes control plane and kubelet",
-        "switched": f"{', '.join(switched[:-1])} and {switched[-1]}",
+        "switched": " and ".join(filter(None, (", ".join(restarted[:-1]), restarted[-1]))),
     }
-    if node is None:
-        return {
-            **shared,
-            "host": "the node",
-            "old": "the old address",
-            "new": "the new address",
-            "old_cidr": "OLD/PREFIX dev INTERFACE",
-            "new_cidr": "NEW/PREFIX dev INTERFACE",
-            "new_gateway": "the new gateway",
-            "new_names": "the new addresses",
-        }
+
+
+def _own_fields(change: Change, node: Node) -> dict[str, str]:
+    api_address = change.cluster.mapping.api_address
     new_names = [*([node.new] if node.moves else []), *([api_address.new] if api_address else [])]
     return {
-        **shared,
-        "host": host,
-        "old": node.old,
-        "new": node.new,
+        "host": node.name,
+        "old": str(node.old),
+        "new": str(node.new),
         "old_cidr": _address_arguments(node.old, node.old_link),
         "new_cidr": _address_arguments(node.new, node.new_link),
-        "new_gateway": node.new_gateway,
+        "new_gateway": str(node.new_gateway),
         "new_names": " and ".join(map(str, new_names)),
     }
 

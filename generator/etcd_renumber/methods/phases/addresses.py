@@ -34,10 +34,10 @@ REPLACE = Action(
     "replace",
     hosts="moving members",
     summary="change the address from {old} to {new}",
-    command="ip address del {old_cidr}; ip address add {new_cidr}",
+    command="ip address del {old_cidr}; ip address add {new_cidr}; ip route replace default via GATEWAY",
     description=(
-        "Replace {old} with {new}, and the gateway if it changes, also in the network configuration. "
-        "This cuts an ssh session to {old}."
+        "Replace {old} with {new}, also in the network configuration. This deletes the routes that need {old}, "
+        "so set the default route again. Use the host's console, because an ssh session to {old} is cut."
     ),
     rollback="Change the address back.",
     when=lambda topology: topology.one_address_at_a_time,

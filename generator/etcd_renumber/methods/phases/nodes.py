@@ -84,7 +84,7 @@ SWITCH = Phase(
     "switch",
     template="node/switch",
     hosts="nodes that switch",
-    description="Switches {switched} to the new addresses. They restart; workload pods keep running.",
+    description="Restarts {switched} with the new addresses. Workload pods keep running.",
     rollback="`bash runbook.sh undo switch`",
     commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
     undo_commands=(
