@@ -126,9 +126,9 @@ COMMAND = "spec.containers.0.command"
 # File, original text, replacement, and the expected error (None if the change can be planned).
 ENDED_SO: dict[str, tuple[str, str, str, Expected | None]] = {
     "a list as method": ("a mapping", "snapshots: each", "method: [rolling]",
-     Expected("invalid-choice", "['rolling']", key="method")),
+     Expected("invalid-choice", "a list", key="method")),
     "a mapping as method": ("a mapping", "snapshots: each", "method: {a: b}",
-     Expected("invalid-choice", "{'a': 'b'}", key="method")),
+     Expected("invalid-choice", "a set of keys", key="method")),
     "a tag in a mapping": ("a mapping", "cluster: test", "cluster: !!timestamp z",
      Expected("yaml-invalid-scalar", place="mapping.yaml")),
     "a number as command of etcd": ("etcd.yaml", "  - command:\n", "  - command: 5\n    words:\n",

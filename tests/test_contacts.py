@@ -76,11 +76,8 @@ def test_change_json_has_the_keys_only_where_the_mapping_has_them(tmp_path: Path
 
 
 REFUSED = {
-    "a number": ("contacts: {on_call: 1234}", "1234 is not of type 'string'", "contacts.on_call", "quotes"),
-    "a date": ("window: 2030-01-02", "is not of type 'string'", "window", "quotes"),
-    "a time that YAML reads as a number": ("window: 22:30", "1350 is not of type 'string'", "window", "quotes"),
-    "nothing": ("window: ''", "'' should be non-empty", "window", "write a value, or remove the key"),
-    "a name alone": ("contacts: Ann", "'Ann' is not of type 'object'", "contacts", ""),
+    "nothing": ("window: ''", "empty", "window", "write a value, or remove the key"),
+    "a name alone": ("contacts: Ann", "'Ann'", "contacts", "decides"),
     "another key": ("contacts: {oncall: Ann}", "unknown key oncall", "contacts.oncall", "did you mean on_call?"),
     "half a character": (r'window: "\ud83d"', r"'\ud83d'", "window", "write the character"),
 }

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from etcd_renumber.inputs.mapping_text import mapping_text
+from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
 from etcd_renumber.inputs.tables.read import read_table
 from etcd_renumber.inputs.tables.reading import Row
 from tests.expected import Expected
@@ -104,7 +104,7 @@ def test_titles_that_were_read_are_not_called_skipped(text: str) -> None:
 
 def test_the_mapping_reads_back_and_open_addresses_are_marked() -> None:
     rows = read_table("on 192.0.2.1 192.0.2.2\nb 2001:db8::1\n").rows
-    text = mapping_text("007", rows)
+    text = mapping_text(Draft("007", members=tuple(DraftHost(row.name, row.old, row.new) for row in rows)))
     data = yaml.safe_load(text)
     assert (data["cluster"], data["change"], data["facts"]) == ("007", None, "facts")
     assert data["members"] == [
@@ -115,12 +115,12 @@ def test_the_mapping_reads_back_and_open_addresses_are_marked() -> None:
 
 
 def test_the_contacts_example_is_a_block_that_can_be_uncommented() -> None:
-    text = mapping_text("c", ()).replace("# contacts:\n", "contacts:\n").replace("\n#   ", "\n  ")
+    text = mapping_text(Draft("c")).replace("# contacts:\n", "contacts:\n").replace("\n#   ", "\n  ")
     assert list(yaml.safe_load(text)["contacts"]) == ["decides", "on_call"]
 
 
 def test_without_a_table_three_members_stand_open() -> None:
-    members = yaml.safe_load(mapping_text("c", ()))["members"]
+    members = yaml.safe_load(mapping_text(Draft("c")))["members"]
     assert [m["old"] for m in members] == [None] * 3
 
 

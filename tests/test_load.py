@@ -58,7 +58,7 @@ CASES = {
         "colour: red\n",
         Expected("unknown-key", key="colour", place=":6:1"),
     ),
-    "a number where a name is wanted": (GOOD.replace("CHG-1", "1042"), Expected("wrong-type", "1042", place=":2:9")),
+    "a list where a name is wanted": (GOOD.replace("CHG-1", "[a]"), Expected("wrong-type", key="change", place=":2:9")),
     "no cluster": (GOOD.replace("cluster: prod\n", ""), Expected("missing-key", "'cluster'", place=":1:1")),
     "a name that breaks --initial-cluster": (
         GOOD.replace("name: a", "name: 'a,b=c'"),

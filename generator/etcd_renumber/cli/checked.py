@@ -10,6 +10,7 @@ from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.change_folder.review import review
 from etcd_renumber.cli import messages
 from etcd_renumber.inputs.mapping import read
+from etcd_renumber.inputs.mapping_form import cut_texts
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import last_rehearsal
@@ -25,7 +26,7 @@ def planned(path: Path, method: str | None) -> tuple[Change, list[Problem]]:
     """The change and its warnings. Raises Refused when there is an error, with every problem of the mapping and of the facts."""
     cluster, problems = read(path, method)
     if not problems:
-        problems = check(cluster)
+        problems = [*cut_texts(cluster.mapping.places), *check(cluster)]
     elif cluster.mapping.members:  # these rules need no facts
         problems += [*address_rules(cluster), *worker_rules(cluster)]
     if any(p.severity == "error" for p in problems):

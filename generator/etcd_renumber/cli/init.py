@@ -10,7 +10,7 @@ import typer
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.output import say
 from etcd_renumber.inputs.mapping import FILE
-from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
+from etcd_renumber.inputs.mapping_text import Draft, DraftHost, cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin, example
 from etcd_renumber.inputs.tables.choice import choice
 from etcd_renumber.inputs.tables.read import read_bytes
@@ -68,7 +68,8 @@ def init(
         raise Refused(*table.problems)
     if table.rows:
         say(f"members found in the input:\n{messages.understood(table)}")
-    begin(folder, {FILE: mapping_text(_cluster(cluster, folder), table.rows).encode()})
+    members = tuple(DraftHost(row.name, row.old, row.new) for row in table.rows)
+    begin(folder, {FILE: mapping_text(Draft(_cluster(cluster, folder), members=members)).encode()})
     say(f"{folder}/{FILE}: fill in the change ID and any other missing values\n")
     say(messages.next_steps(folder, is_open=not table.rows))
 

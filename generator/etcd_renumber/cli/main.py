@@ -25,6 +25,7 @@ from etcd_renumber.cli.export import ansible
 from etcd_renumber.cli.init import init
 from etcd_renumber.cli.output import LINTING, AsJson, complain, refused_as_json, say, status
 from etcd_renumber.inputs.mapping import load_mapping
+from etcd_renumber.inputs.mapping_schema import schema_text
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
@@ -149,6 +150,11 @@ def reconnect(
     say(f"  sudo bash {out.name} on")
 
 
+def schema() -> None:
+    """Print the JSON Schema of mapping.yaml, for editors."""
+    say(schema_text().rstrip("\n"))
+
+
 for command in (
     init,
     collect,
@@ -161,6 +167,7 @@ for command in (
     folder_commands.verify,
     folder_commands.report,
     folder_commands.bundle,
+    schema,
 ):
     app.command(cls=Command)(command)
 exports = typer.Typer(

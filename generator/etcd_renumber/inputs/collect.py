@@ -16,8 +16,6 @@ from statistics import mode
 from etcd_renumber.inputs.facts import ABOUT, has_key
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
-from etcd_renumber.inputs.workers import SSH as TARGET
-from etcd_renumber.inputs.workers import ssh_of
 from etcd_renumber.manifests.etcd import (
     container_of,
     flags_in,
@@ -32,6 +30,7 @@ from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint
+from etcd_renumber.model.mapping_types import SSH_TARGET
 
 SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
 SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10")
@@ -57,7 +56,7 @@ def hosts_of(mapping: Path) -> tuple[Path, dict[str, list[str]], list[str]]:
     hosts = {}
     for line in [*data["members"], *data.get("apiservers", ())]:
         old = line.get("old") or line.get("address", "")
-        hosts[line["name"]] = [t for t in ssh_targets(ssh_of(line), old, line.get("new", old)) if t]
+        hosts[line["name"]] = [t for t in ssh_targets(line.get("ssh", ()), old, line.get("new", old)) if t]
         if not hosts[line["name"]]:
             hint = "write the address after `old:`, or set `ssh:` to a name or address at which the host can be reached"
             problems.append(
@@ -119,7 +118,7 @@ def _first(name: str, targets: list[str], is_member: bool) -> tuple[Files, list[
 
 def _ask(name: str, where: str, first: str) -> bytes:
     """As run.sh has it: the host key that is known for the first address is good for the others."""
-    if not re.fullmatch(TARGET["pattern"], where):
+    if not SSH_TARGET.fullmatch(where):
         raise Refused(
             Problem(
                 f"{where!r} is not a valid SSH target", key=name, hint="write [USER@]HOST", code="invalid-ssh-target"

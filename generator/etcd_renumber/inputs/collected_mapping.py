@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from etcd_renumber.inputs.collect import Files, flags_of_etcd
 from etcd_renumber.inputs.facts import ABOUT
-from etcd_renumber.inputs.mapping_text import mapping_text
+from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
 from etcd_renumber.inputs.tables.reading import NAME, Row
 from etcd_renumber.model.about_host import about_host
 from etcd_renumber.model.addresses import url_of
@@ -59,7 +59,11 @@ def collected_mapping(cluster: str, found: Mapping[str, Files]) -> tuple[str, di
                 code="member-not-collected",
             )
         )
-    return mapping_text(cluster, tuple((rows | listed).values()), ssh, has), named, problems
+    members = tuple(
+        DraftHost(name, row.old, None, ssh[name], f"the host also has {has[name]}" if has.get(name) else "")
+        for name, row in (rows | listed).items()
+    )
+    return mapping_text(Draft(cluster, members=members)), named, problems
 
 
 def _row(name: str, urls: str) -> Row | None:

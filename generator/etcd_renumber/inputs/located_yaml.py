@@ -18,10 +18,30 @@ from etcd_renumber.model.errors import Refused
 
 HALF = re.compile("[\ud800-\udfff]")  # as `\uD83D` alone makes it: no file can hold it
 LARGEST = 1_000_000  # bytes; a mapping of a hundred members has ten thousand
+# What follows the value in `on_call: team in #sre-oncall`
+HASH_WORD = re.compile(r" +#[^\s#]")
+YAML_TAG = "tag:yaml.org,2002:"
+# The plain words that are not text. `1042`, `22:00`, `2027-01-09` and `no` stay as they were typed.
+NOT_TEXT = (
+    ("null", re.compile(r"(~|null|Null|NULL|)\Z")),
+    ("bool", re.compile(r"(true|True|TRUE|false|False|FALSE)\Z")),
+    ("merge", re.compile(r"<<\Z")),
+)
+
+
+class _Loader(yaml.SafeLoader):
+    yaml_implicit_resolvers: Any = {None: [(YAML_TAG + tag, pattern) for tag, pattern in NOT_TEXT]}  # noqa: RUF012
+
+
+class _FastLoader(SAFE):  # type: ignore[misc]
+    yaml_implicit_resolvers = _Loader.yaml_implicit_resolvers
 
 
 def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     """(data, places, problems) of one YAML file; places maps `members.0.new` to `FILE:LINE:COLUMN`.
+
+    Scalars are text, except for true, false and null. `places` also has `PATH:key` for the key itself, `PATH:blank` if
+    nothing was typed as the value, and `PATH:comment` if a word that starts with # follows the value.
 
     Raises Refused when there is nothing that could be read as one YAML document.
     """
@@ -46,7 +66,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     except (yaml.YAMLError, RecursionError) as error:
         raise Refused(Problem(f"invalid YAML: {error}", str(path), code="invalid-yaml")) from None
     except UNFIT as error:
-        hint = "remove YAML tags (such as !!int before a value), and quote dates and numbers that are meant as text"
+        hint = "remove YAML tags, such as !!int before a value"
         raise Refused(
             Problem(
                 f"a value is not valid for its YAML tag or type: {error}",
@@ -73,7 +93,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
                 code="yaml-alias",
             )
         )
-    places, problems = places_of(node, path)
+    places, problems = places_of(node, path, text)
     for key, place in places.items():
         if key.endswith(":key") and (sign := next(filter(decoding.is_mistyped, key.rpartition(".")[2]), "")):
             problems.append(decoding.mistyped(sign, place))
@@ -86,14 +106,14 @@ def _composed(text: str) -> Any:
     tabs, and survives any depth."""
     if len(text) < 4000 and text.isascii() and "\t" not in text:
         with suppress(yaml.YAMLError):
-            return yaml.compose(text, Loader=SAFE)
-    return yaml.compose(text, Loader=yaml.SafeLoader)
+            return yaml.compose(text, Loader=_FastLoader)
+    return yaml.compose(text, Loader=_Loader)
 
 
-def places_of(node: yaml.Node | None, path: Path | str) -> tuple[dict[str, str], list[Problem]]:
+def places_of(node: yaml.Node | None, path: Path | str, text: str = "") -> tuple[dict[str, str], list[Problem]]:
     """The place of every key of a document, and a problem for each that stands twice."""
     places: dict[str, str] = {}
-    return places, list(_walk(node, "", path, places)) if node is not None else []
+    return places, list(_walk(node, "", path, places, text)) if node is not None else []
 
 
 def read_text(path: Path) -> str:
@@ -144,7 +164,7 @@ def _stands_twice(document: yaml.Node) -> bool:
     return False
 
 
-def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str]) -> Iterator[Problem]:
+def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str], text: str) -> Iterator[Problem]:
     """Notes the place of every value; yields keys that stand twice."""
     places[key] = _place(path, node)
     if isinstance(node, yaml.MappingNode):
@@ -160,11 +180,11 @@ def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str]) -
                     code="duplicate-key",
                 )
             seen.add(name.value)
-            yield from _walk(value, below, path, places)
+            yield from _walk(value, below, path, places, text)
             places[below + ":key"] = _place(path, name)
     elif isinstance(node, yaml.SequenceNode):
         for number, value in enumerate(node.value):
-            yield from _walk(value, f"{key}.{number}" if key else str(number), path, places)
+            yield from _walk(value, f"{key}.{number}" if key else str(number), path, places, text)
     elif HALF.search(node.value):
         hint = "write the character itself instead of a \\u escape"
         yield Problem(
@@ -174,6 +194,11 @@ def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str]) -
             hint,
             code="unpaired-surrogate",
         )
+    elif not node.style:  # type: ignore[attr-defined]
+        if not node.value:
+            places[key + ":blank"] = places[key]
+        if HASH_WORD.match(text, node.end_mark.index):
+            places[key + ":comment"] = places[key]
 
 
 def _place(path: Path | str, node: yaml.Node) -> str:

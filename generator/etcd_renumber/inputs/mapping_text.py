@@ -1,77 +1,150 @@
-"""The text of a mapping.yaml that `init` writes: what is known of the members, and what is still to be filled in."""
+"""Writes a commented mapping.yaml for `init` and `collect`. Values that are not known yet are marked with TODO."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+import textwrap
+from collections.abc import Iterator
+from collections.abc import Mapping as Dict
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcd_renumber.inputs.tables.reading import Row
+from etcd_renumber.inputs.mapping_schema import SCHEMA_LINE
+from etcd_renumber.model.change import Address
+from etcd_renumber.model.mapping import Mapping, Network
+from etcd_renumber.model.mapping_keys import keys_of
 
-NONE: Mapping[str, str] = {}
-PLAIN = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*", re.IGNORECASE)
-MAPPING = """\
-# List every member of the etcd cluster with its old and its new IP address.
-cluster: {cluster}
-change:  # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)
-
-# rolling: changes one member at a time. The cluster stays available.
-# bridge: recovers a cluster that has lost quorum because its addresses have already changed.
-method: rolling
-
-# both: each host has its old and its new address during the change.
-# replace: a host never has both addresses at the same time.
-addresses: both
-
-# Where to take an etcd snapshot: one (on the first host), each (on every host) or none.
-snapshots: one
-
-# The folder next to this file that contains MEMBER/manifests/ and MEMBER/pki/etcd/ca.crt.
-facts: facts
-
+# master-1, but not a word that some YAML parser reads as a switch or as null.
+PLAIN_WORD = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)\Z)[A-Za-z][A-Za-z0-9-]*", re.IGNORECASE)
+# 192.168.100.10 or 192.168.100.0/24
+IPV4 = re.compile(r"[0-9]+(\.[0-9]+){3}(/[0-9]+)?")
+WIDTH = 120
+# These keys are written even if they have their default, so that the user sees the choice.
+ALWAYS_WRITTEN = ("method", "addresses", "snapshots", "facts")
+FREE_TEXT = """\
 # Optional free text for RUNBOOK.md, which the reviewers sign.
 # window: Saturday, 22:00 to 23:00 UTC
 # notes: the gateway of the new network, the network plugin, and the workloads on these hosts
 # contacts:
 #   decides: name and phone number of the person who decides on a rollback
-#   on_call: name and phone number of the person on call
+#   on_call: name and phone number of the person on call"""
+HINTS = {
+    "members": "If a member keeps its address, write: {name: NAME, old: ADDRESS, stays: true}",
+    "workers": "If a worker keeps its address, write `stays: true` instead of `new:`.",
+    "api_address": "If it stays the same, remove this key.",
+}
 
-# The members are changed in this order.
-# If a member keeps its address, write: {{name: NAME, old: ADDRESS, stays: true}}
-members:
-{members}
-"""
+
+@dataclass(frozen=True)
+class DraftHost:
+    """A member or a worker. `new` is None if it is not known, and equals `old` if the host keeps its address."""
+
+    name: str
+    old: Address | None = None
+    new: Address | None = None
+    ssh: str = ""
+    comment: str = ""
 
 
-def mapping_text(
-    cluster: str, rows: tuple[Row, ...], ssh: Mapping[str, str] = NONE, has: Mapping[str, str] = NONE
-) -> str:
-    """A commented mapping.yaml. What is not known stays open, with TODO beside it, and `plan` refuses it as it is.
+@dataclass(frozen=True)
+class DraftAddress:
+    """The API's address. `new` is None if it is not known."""
 
-    `ssh` is where the member of a name answers, if that is not its old address; `has`, its further addresses.
+    old: Address
+    new: Address | None = None
+
+
+@dataclass(frozen=True)
+class Draft:
+    """What is known for a new mapping.
+
+    `settings` has any keys with a single value. `comments` has a sentence to write above a key, such as the reason for
+    its value. `suggested_networks` are guesses, and are written as a comment.
     """
-    lines = [
-        _member(row.name, str(row.old), str(row.new or ""), ssh.get(row.name, ""), has.get(row.name, ""))
-        for row in rows
-    ]
-    lines = lines or [_member(name, "", "") for name in ("master1", "master2", "master3")]
-    return MAPPING.format(cluster=_scalar(cluster), members="\n".join(lines))
+
+    cluster: str
+    change: str = ""
+    members: tuple[DraftHost, ...] = ()
+    workers: tuple[DraftHost, ...] = ()
+    networks: tuple[Network, ...] = ()
+    api_address: DraftAddress | None = None
+    settings: Dict[str, str | bool | int] = field(default_factory=dict)
+    comments: Dict[str, str] = field(default_factory=dict)
+    suggested_networks: tuple[Network, ...] = ()
+
+
+def mapping_text(draft: Draft) -> str:
+    """Return the text of mapping.yaml. `plan` refuses it until every TODO has been filled in."""
+    return "\n\n".join(_paragraphs(draft)) + "\n"
 
 
 def cluster_name(folder: Path) -> str:
-    """What a cluster is called where nobody says it: as the folder of its mapping."""
+    """Return the default name of a cluster, which comes from the folder of its mapping."""
     return re.sub(r"[^A-Za-z0-9._-]+", "-", folder.resolve().name).strip("-._")[:63] or "cluster"
 
 
-def _member(name: str, old: str, new: str, ssh: str = "", has: str = "") -> str:
-    missing = " and ".join(what for what, value in (("old address", old), ("new address", new)) if not value)
-    todo = f"  # TODO: {missing}" if missing else ""
-    todo += f"; the host also has {has}" if todo and has else ""
-    return f"  - {{name: {_scalar(name)}, old: {_scalar(old)}, new: {_scalar(new)}{', ssh: ' if ssh else ''}{_scalar(ssh)}}}{todo}"
+def _paragraphs(draft: Draft) -> Iterator[str]:
+    keys = keys_of(Mapping)
+
+    def paragraph(key: str, *lines: str) -> str:
+        comments = (keys[key].description, HINTS.get(key, ""), _printable(draft.comments.get(key, "")))
+        return "\n".join([*_comment("\n".join(comments)), *lines])
+
+    todo = "" if draft.change else " # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)"
+    yield f"{SCHEMA_LINE}\ncluster: {_scalar(draft.cluster)}\nchange: {_scalar(draft.change)}{todo}"
+    for key, value in {**{key: keys[key].default for key in ALWAYS_WRITTEN}, **draft.settings}.items():
+        yield paragraph(key, f"{key}: {_scalar(value)}")
+    yield FREE_TEXT
+    if draft.networks:
+        yield paragraph("networks", "networks:", *map(_network, draft.networks))
+    elif draft.suggested_networks:
+        advice = "The prefix lengths below are a guess. Check them and add the gateway before you remove the # signs."
+        lines = [advice, "networks:", *map(_network, draft.suggested_networks)]
+        yield paragraph("networks", *(f"# {line}" for line in lines))
+    if api := draft.api_address:
+        todo = "" if api.new else "  # TODO: new address"
+        yield paragraph("api_address", f"api_address: {_braces(old=api.old, new=api.new)}{todo}")
+    members = draft.members or tuple(DraftHost(f"master{number}") for number in (1, 2, 3))
+    yield paragraph("members", "members:", *map(_host, members))
+    if draft.workers:
+        lines = [_host(worker, has_addresses=worker.old is not None) for worker in draft.workers]
+        yield paragraph("workers", "workers:", *lines)
 
 
-def _scalar(text: str) -> str:
-    """Plain where YAML reads it as this text, in double quotes else (`on`, `007`, IPv6)."""
-    plain = PLAIN.fullmatch(text) or re.fullmatch(r"\d+\.\d+\.\d+\.\d+", text) or not text
-    return text if plain else json.dumps(text)
+def _host(host: DraftHost, has_addresses: bool = True) -> str:
+    addresses: dict[str, object] = {"old": host.old, "new": host.new} if has_addresses else {}
+    if host.old and host.old == host.new:
+        addresses = {"old": host.old, "stays": True}
+    missing = " and ".join(f"{side} address" for side, value in addresses.items() if value is None)
+    comment = "; ".join(filter(None, (missing and f"TODO: {missing}", _printable(host.comment))))
+    entry = _braces(name=host.name, **addresses, **({"ssh": host.ssh} if host.ssh else {}))
+    return f"  - {entry}  # {comment}" if comment else f"  - {entry}"
+
+
+def _network(network: Network) -> str:
+    if network.gateway:
+        return f"  - {_braces(old=network.old, new=network.new, gateway=network.gateway)}"
+    return f"  - {_braces(old=network.old, new=network.new)}  # add `gateway: ADDRESS` if the default route changes"
+
+
+def _braces(**values: object) -> str:
+    return "{" + ", ".join(f"{key}: {_scalar(value)}" for key, value in values.items()) + "}"
+
+
+def _scalar(value: object) -> str:
+    """Return a value as YAML: plain if every parser reads it as this value, and otherwise quoted (`on`, `007`, IPv6)."""
+    if isinstance(value, bool | int):
+        return json.dumps(value)
+    text = "" if value is None else str(value)
+    return text if not text or PLAIN_WORD.fullmatch(text) or IPV4.fullmatch(text) else json.dumps(text)
+
+
+def _comment(text: str) -> list[str]:
+    lines = (part for line in text.split("\n") for part in textwrap.wrap(line, WIDTH - 2, break_on_hyphens=False))
+    return [f"# {line}" for line in lines]
+
+
+def _printable(text: str) -> str:
+    """Return text from a host in a form that cannot end a comment."""
+    return "".join(character if character.isprintable() else " " for character in text)

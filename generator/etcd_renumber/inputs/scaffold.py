@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
+from etcd_renumber.inputs.mapping import FILE
+from etcd_renumber.inputs.mapping_schema import SCHEMA_FILE, SCHEMA_LINE, schema_text
 from etcd_renumber.model.assets import folder
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
@@ -18,7 +21,12 @@ def example() -> dict[str, bytes]:
 
 
 def begin(target: Path, files: dict[str, bytes]) -> None:
-    """Write the files below `target`. Raises Refused, before the first one, with every file that is there already."""
+    """Write the files below `target`. Raises Refused, before the first one, with every file that is there already.
+
+    A mapping that refers to the JSON Schema gets a copy of it, so that editors find it without a network.
+    """
+    if files.get(FILE, b"").startswith(SCHEMA_LINE.encode()) and not os.path.lexists(target / SCHEMA_FILE):
+        files = files | {SCHEMA_FILE: schema_text().encode()}
     there = [target / name for name in files if (target / name).exists() or (target / name).is_symlink()]
     if there:
         hint = "nothing was written. Choose another folder, or remove the file first"

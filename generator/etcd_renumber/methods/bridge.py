@@ -45,6 +45,6 @@ BRIDGE = replace(
         NARROW,
     ),
     meaning=meaning,
-    keys={"snapshots": "one"},
+    keys=("snapshots",),
     begins_down=True,
 )

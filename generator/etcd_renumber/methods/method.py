@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
-from typing import Any, Literal, get_args
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Literal, get_args
 
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.topology import Condition, Topology, always, never
@@ -101,7 +101,7 @@ class Method:
     meaning: Callable[[int], str]  # what `plan` prints about availability, for a number of members
     gated: tuple[str, ...]  # the phases that check the health of every other member before their first change
     last_change: str = ""  # the phase whose `verify` must pass before an old address is removed
-    keys: Mapping[str, Any] = field(default_factory=dict)  # mapping keys that only this method has, with their defaults
+    keys: tuple[str, ...] = ()  # the keys of the mapping that not every method has
     keeps_quorum: bool = False  # etcd accepts writes while members move
     same_cluster: bool = True  # the cluster ID and the member IDs stay
     has_both: bool = True  # a host may have its old and its new address at the same time

@@ -41,7 +41,7 @@ RESTORE = Method(
     ),
     meaning=meaning,
     gated=(),
-    keys={"accept_loss": False, "bump_revision": 1_000_000_000},
+    keys=("accept_loss", "bump_revision"),
     same_cluster=False,
     has_both=False,
     page="restore",

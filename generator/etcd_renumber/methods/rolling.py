@@ -60,6 +60,6 @@ ROLLING = Method(
     meaning=meaning,
     gated=("leave", "move"),
     last_change="move",
-    keys={"addresses": "both", "snapshots": "one"},
+    keys=("addresses", "snapshots"),
     keeps_quorum=True,
 )

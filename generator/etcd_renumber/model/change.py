@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping as Dict
 from dataclasses import dataclass, field
-from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Literal
 
@@ -16,6 +15,12 @@ from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.about_host import AboutHost, Link
 from etcd_renumber.model.etcd_on_host import Address as Address
 from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.mapping import ApiAddress as ApiAddress
+from etcd_renumber.model.mapping import Apiserver as Apiserver
+from etcd_renumber.model.mapping import Mapping as Mapping
+from etcd_renumber.model.mapping import Member as Member
+from etcd_renumber.model.mapping import Network as Network
+from etcd_renumber.model.mapping import Worker as Worker
 from etcd_renumber.model.nodes import Addons, Node
 
 Severity = Literal["error", "warning", "note"]
@@ -38,128 +43,6 @@ class Problem:
 
     def __str__(self) -> str:
         return f"{self.fact} ({self.hint})" if self.hint else self.fact
-
-
-@dataclass(frozen=True)
-class Member:
-    """One line of the mapping. `new` equals `old` for a member that stays.
-
-    `old_stays`: the host keeps its old address beside the new one, for other things.
-    """
-
-    name: str
-    old: Address
-    new: Address
-    stays: bool = False
-    ssh: tuple[str, ...] = ()
-    old_stays: bool = False
-
-
-@dataclass(frozen=True)
-class Worker:
-    """A node without a member. `name` is its Node's, and `calls` the member to which its kubelet connects.
-
-    It has addresses only if the mapping moves the whole cluster. `new` equals `old` if it stays.
-    """
-
-    name: str
-    calls: str
-    ssh: tuple[str, ...] = ()
-    old: Address | None = None
-    new: Address | None = None
-    stays: bool = False
-    old_stays: bool = False
-
-
-@dataclass(frozen=True)
-class Network:
-    """An old subnet, the one that replaces it, and the gateway of the new one."""
-
-    old: IPv4Network | IPv6Network
-    new: IPv4Network | IPv6Network
-    gateway: Address | None = None
-
-
-@dataclass(frozen=True)
-class ApiAddress:
-    """The API's own address, which is no node's: a VIP, a load balancer or a public address."""
-
-    old: Address
-    new: Address
-
-
-@dataclass(frozen=True)
-class Apiserver:
-    """A host with a kube-apiserver and no member: it calls etcd over the network. `address` is its own, and stays.
-
-    `calls_from` are further addresses of it, from which its calls to etcd may leave.
-    """
-
-    name: str
-    address: Address
-    ssh: tuple[str, ...] = ()
-    calls_from: tuple[Address, ...] = ()
-
-
-@dataclass(frozen=True)
-class Mapping:
-    """mapping.yaml, read. `places` maps a dotted key (`members.0.new`) to `FILE:LINE:COLUMN`.
-
-    `apiservers` is None where the mapping does not say whose etcd this is, and empty where no Kubernetes uses it.
-    """
-
-    cluster: str
-    change: str
-    members: tuple[Member, ...]
-    facts: Path
-    method: str = "rolling"
-    addresses: str = "both"
-    snapshots: str = "one"
-    objects: str = "list"
-    accept_loss: bool = False
-    bump_revision: int = 1_000_000_000
-    tools: str | None = None
-    address_command: str | None = None
-    hosts_file: bool = False
-    endpoint: str = ""  # the member whose old address is the controlPlaneEndpoint: kubeconfigs of all hosts name it
-    certificates: str = "wide"
-    contacts: Dict[str, str] = field(default_factory=dict, hash=False)  # decides (on a rollback), on_call
-    window: str = ""  # when the change is carried out, in people's words
-    notes: str = ""  # what else the reviewers of RUNBOOK.md need to know
-    workers: tuple[Worker, ...] = ()
-    apiservers: tuple[Apiserver, ...] | None = None
-    networks: tuple[Network, ...] = ()
-    api_address: ApiAddress | None = None
-    host_network: str = "manual"
-    batch_size: int | None = None
-    places: Dict[str, str] = field(default_factory=dict, compare=False)
-
-    def moves(self) -> dict[Address, Address]:
-        """Old address to new one, of every member that does not stay, in the mapping's order."""
-        return {m.old: m.new for m in self.members if not m.stays}
-
-    @property
-    def moves_cluster(self) -> bool:
-        """Whether this is a move of the whole cluster, in which every node keeps its old address until all have switched."""
-        has_addresses = any(worker.old for worker in self.workers)
-        return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto")
-
-    def all_moves(self) -> dict[Address, Address]:
-        """Return the new address for each old one: of members, of workers and of the API."""
-        pairs = [(one.old, one.new) for one in (*self.workers, self.api_address) if one]
-        return self.moves() | {old: new for old, new in pairs if old and new and old != new}
-
-    def is_worker(self, host: str) -> bool:
-        """Whether this host is one of the workers."""
-        return any(w.name == host for w in self.workers)
-
-    def is_apiserver(self, host: str) -> bool:
-        """Whether this host is one of the apiservers."""
-        return any(a.name == host for a in self.apiservers or ())
-
-    def is_beside(self, host: str) -> bool:
-        """Whether this host has no member: a worker or an apiserver."""
-        return self.is_worker(host) or self.is_apiserver(host)
 
 
 @dataclass(frozen=True, eq=False)  # known by identity, so that what follows from it can be kept

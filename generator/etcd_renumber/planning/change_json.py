@@ -3,108 +3,99 @@
 from __future__ import annotations
 
 import json
+from functools import cache
 from ipaddress import ip_address
-from typing import Any
+from typing import Annotated, Any, Literal
 
-import jsonschema
+from pydantic import Field, StrictStr, TypeAdapter, ValidationError
+from typing_extensions import NotRequired, TypedDict
 
-from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.mapping import adapter
+from etcd_renumber.model.mapping_types import InvalidValue, IpAddress, Name, NodeName
 
-TEXT = {"type": "string"}
-NAME = {"type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$"}
-MANIFEST = {
-    "type": "object",
-    "required": ["old", "old_sha256", "new_sha256"],
-    "properties": {"old": TEXT, "old_sha256": TEXT, "new_sha256": TEXT, "path": TEXT},
-}
-MEMBER = {
-    "type": "object",
-    "required": ["name", "old", "new", "manifests"],
-    "properties": {
-        "name": NAME,
-        "old": TEXT,
-        "new": TEXT,
-        "manifests": {"type": "object", "additionalProperties": MANIFEST},
-    },
-}
-WORKERS = {
-    "type": "array",
-    "items": {
-        "type": "object",
-        "required": ["name", "calls", "ssh"],
-        "properties": {"name": NAME, "calls": TEXT, "ssh": {"type": "array", "items": TEXT}},
-    },
-}
-APISERVERS = {
-    "type": "array",
-    "items": {
-        "type": "object",
-        "required": ["name", "address", "ssh"],
-        "properties": {
-            "name": NAME,
-            "address": TEXT,
-            "ssh": {"type": "array", "items": TEXT},
-            "calls_from": {"type": "array", "items": TEXT},
-        },
-    },
-}
-API_MANIFESTS = {
-    "type": "object",
-    "propertyNames": {"pattern": NAME["pattern"]},
-    "additionalProperties": {
-        "type": "object",
-        "required": ["old", "old_sha256", "widened_sha256", "switched_sha256"],
-        "additionalProperties": TEXT,
-    },
-}
-SCHEMA = {
-    "type": "object",
-    "required": ["format", "tool", "mapping", "members", "order"],
-    "properties": {
-        "format": {"const": 1},
-        "tool": {"type": "object"},
-        "mapping": {
-            "type": "object",
-            "required": ["cluster", "change", "method", "members"],
-            "properties": {
-                "cluster": NAME,
-                "change": NAME,
-                "method": {"enum": [*METHODS]},
-                "workers": WORKERS,
-                "apiservers": APISERVERS,
-            },
-        },
-        "members": {"type": "array", "minItems": 1, "items": MEMBER},
-        "apiservers": API_MANIFESTS,
-        "order": {
-            "type": "array",
-            "items": {"type": "object", "required": ["line", "host", "kind", "phase", "action"]},
-        },
-    },
-}
+HINT = "render the folder again"
+
+
+class _Manifest(TypedDict):
+    old: StrictStr
+    old_sha256: StrictStr
+    new_sha256: StrictStr
+    path: NotRequired[StrictStr]
+
+
+class _Member(TypedDict):
+    name: Name
+    old: IpAddress
+    new: IpAddress
+    manifests: dict[str, _Manifest]
+
+
+class _ApiManifests(TypedDict):
+    old: StrictStr
+    old_sha256: StrictStr
+    widened_sha256: StrictStr
+    switched_sha256: StrictStr
+
+
+class _Step(TypedDict):
+    line: Any
+    host: Any
+    kind: Any
+    phase: Any
+    action: Any
+
+
+class _Mapping(TypedDict):
+    """What mapping.yaml may omit, but change.json may not. The model checks the values."""
+
+    method: Any
+
+
+class _Change(TypedDict):
+    format: Literal[1]
+    tool: dict[str, Any]
+    mapping: _Mapping
+    members: Annotated[list[_Member], Field(min_length=1)]
+    apiservers: NotRequired[dict[NodeName, _ApiManifests]]
+    order: list[_Step]
+
+
+@cache
+def _adapter() -> TypeAdapter[_Change]:
+    return TypeAdapter(_Change)
 
 
 def read_change(text: str, place: str) -> tuple[dict[str, Any] | None, list[Problem]]:
-    """The data of a change.json, or None and what is wrong with it."""
-    hint = "render the folder again"
+    """Return the data of a change.json, or None and what is wrong with it."""
     try:
         data = json.loads(text)
-        errors = list(jsonschema.Draft202012Validator(SCHEMA).iter_errors(data))
-        problems = [
-            Problem(e.message[:200], place, ".".join(map(str, e.absolute_path)), hint, code="change-json-schema")
-            for e in errors
-        ]
-        if not problems:
-            for member in data["members"]:
-                ip_address(member["old"]), ip_address(member["new"])
-            for one in data["mapping"].get("apiservers", []):
-                _ = [ip_address(address) for address in (one["address"], *one.get("calls_from", []))]
     except ValueError as error:
-        problems = [Problem(str(error), place, hint=hint, code="change-json-invalid")]
+        return None, [Problem(str(error), place, hint=HINT, code="change-json-invalid")]
     except RecursionError:
-        problems = [Problem("the JSON is nested too deeply", place, hint=hint, code="change-json-too-deep")]
+        return None, [Problem("the JSON is nested too deeply", place, hint=HINT, code="change-json-too-deep")]
+    problems = _problems(_adapter(), data, place)
+    if isinstance(data, dict) and isinstance(data.get("mapping"), dict):
+        problems += _problems(adapter(), data["mapping"], place, "mapping")
     return (None if problems else data), problems
+
+
+def _problems(model: TypeAdapter[Any], data: object, place: str, *parents: str) -> list[Problem]:
+    try:
+        model.validate_python(data)
+    except ValidationError as failure:
+        # A later release may add keys.
+        errors = [error for error in failure.errors() if error["type"] != "unexpected_keyword_argument"]
+    else:
+        return []
+    problems = []
+    for error in errors:
+        cause = error.get("ctx", {}).get("error")
+        is_address = isinstance(cause, InvalidValue) and cause.code == "address-not-ip"
+        code = "change-json-invalid" if is_address else "change-json-schema"
+        key = ".".join(map(str, (*parents, *error["loc"])))
+        problems.append(Problem(str(cause or error["msg"]), place, key, HINT, code=code))
+    return problems
 
 
 def beside_of(change: dict[str, Any]) -> list[str]:

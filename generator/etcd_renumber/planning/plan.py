@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from dataclasses import asdict, replace
-from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -19,21 +18,16 @@ from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.about_host import INTERFACE_NAME, Link
 from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import (
-    ApiAddress,
     ApiManifests,
-    Apiserver,
     Change,
     Cluster,
     Facts,
     HostNetwork,
     Manifest,
-    Mapping,
-    Member,
-    Network,
-    Worker,
 )
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint, sha256
+from etcd_renumber.model.mapping import from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.host_network import host_network
 from etcd_renumber.planning.nodes import addons_of, nodes_of
@@ -60,7 +54,7 @@ def plan(cluster: Cluster) -> Change:
     data = {
         "format": FORMAT,
         "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
-        "mapping": _mapping(cluster),
+        "mapping": to_json_data(mapping),
         "ca_fingerprint": ca_fingerprint(cluster),
         "members": [
             {
@@ -102,24 +96,7 @@ def from_json(text: str) -> Change:
         if etcd[1]:
             raise Refused(*etcd[1])
         facts[member["name"]] = Facts(member["name"], Path(member["name"]), texts, None, etcd[0], unit_files)
-    given = dict(data["mapping"])
-    members = tuple(
-        Member(
-            m["name"],
-            ip_address(m["old"]),
-            ip_address(m["new"]),
-            m["stays"],
-            tuple(m["ssh"]),
-            m.get("old_stays", False),
-        )
-        for m in given.pop("members")
-    )
-    workers = TypeAdapter(tuple[Worker, ...]).validate_python(given.pop("workers", []))
-    given["networks"] = TypeAdapter(tuple[Network, ...]).validate_python(given.get("networks", []))
-    given["api_address"] = TypeAdapter(ApiAddress | None).validate_python(given.get("api_address"))
-    apis = given.pop("apiservers", None)
-    apiservers = None if apis is None else tuple(_apiserver(a) for a in apis)
-    mapping = Mapping(members=members, workers=workers, apiservers=apiservers, facts=Path("facts"), **given)
+    mapping = from_json_data(data["mapping"])
     texts = {name: m["old"] for name, m in data.get("apiservers", {}).items()}
     networks = {member["name"]: _network(member.get("network", {})) for member in data["members"]}
     cluster = Cluster(mapping, facts, data["ca_fingerprint"], texts, networks)
@@ -152,16 +129,6 @@ def _link(data: dict[str, Any] | None) -> Link | None:
     return Link(int(data["prefix"]), data["interface"])
 
 
-def _apiserver(data: dict[str, Any]) -> Apiserver:
-    also = tuple(ip_address(a) for a in data.get("calls_from", []))
-    return Apiserver(data["name"], ip_address(data["address"]), tuple(data["ssh"]), also)
-
-
-def _of_apiserver(one: Apiserver) -> dict[str, Any]:
-    also = {"calls_from": [str(a) for a in one.calls_from]} if one.calls_from else {}
-    return {"name": one.name, "address": str(one.address), "ssh": list(one.ssh)} | also
-
-
 def _manifest(m: Manifest) -> dict[str, str]:
     """A file of etcd's unit has its place on the host too."""
     hashes = {"old": m.old, "old_sha256": sha256(m.old), "new_sha256": sha256(m.new)}
@@ -177,43 +144,6 @@ def ca_fingerprint(cluster: Cluster) -> str:
     """Upper-case hex sha256 of etcd's public CA (the first certificate of its file), "" when no host's facts have it."""
     found = (fingerprint(f.ca_pem or "") for f in cluster.facts.values())
     return cluster.ca_fingerprint or next(filter(None, found), "")
-
-
-def _mapping(cluster: Cluster) -> dict[str, Any]:
-    m = cluster.mapping
-    return {
-        "cluster": m.cluster,
-        "change": m.change,
-        "method": m.method,
-        "addresses": m.addresses,
-        "snapshots": m.snapshots,
-        "objects": m.objects,
-        "accept_loss": m.accept_loss,
-        "bump_revision": m.bump_revision,
-        "tools": m.tools,
-        "address_command": m.address_command,
-        "hosts_file": m.hosts_file,
-        **({"endpoint": m.endpoint} if m.endpoint else {}),
-        **({} if m.certificates == "wide" else {"certificates": m.certificates}),
-        **({"contacts": dict(m.contacts)} if m.contacts else {}),
-        **({"window": m.window} if m.window else {}),
-        **({"notes": m.notes} if m.notes else {}),
-        "members": [
-            {"name": x.name, "old": str(x.old), "new": str(x.new), "stays": x.stays, "ssh": list(x.ssh)}
-            | ({"old_stays": True} if x.old_stays else {})
-            for x in m.members
-        ],
-        **({"workers": [{"ssh": []} | _dumped(w) for w in m.workers]} if m.workers else {}),
-        **({"networks": [_dumped(network) for network in m.networks]} if m.networks else {}),
-        **({"api_address": _dumped(m.api_address)} if m.api_address else {}),
-        **({} if m.host_network == "manual" else {"host_network": m.host_network}),
-        **({"batch_size": m.batch_size} if m.batch_size else {}),
-        **({} if m.apiservers is None else {"apiservers": [_of_apiserver(a) for a in m.apiservers]}),
-    }
-
-
-def _dumped(entry: Any) -> Any:
-    return TypeAdapter(type(entry)).dump_python(entry, mode="json", exclude_defaults=True)
 
 
 def _facts(facts: Facts) -> dict[str, Any]:

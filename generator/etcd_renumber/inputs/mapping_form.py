@@ -1,0 +1,142 @@
+"""Checks the form of a mapping against the model: its keys, and the type of each value."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+import yaml
+from pydantic_core import ErrorDetails
+
+from etcd_renumber.model.change import Problem
+from etcd_renumber.model.mapping import Mapping
+from etcd_renumber.model.mapping_keys import Key, key_at, keys_of
+from etcd_renumber.model.mapping_types import InvalidValue, not_a_choice, shown
+
+# 1_000_000. Anything else, such as 22:00, is not read as a number.
+NUMBER = re.compile(r"[-+]?([0-9][0-9_]*|0x[0-9a-fA-F_]+)")
+# For each error of pydantic about a type: what was expected, and the hint.
+EXPECTED = {
+    "bool_type": ("true or false", "write true or false"),
+    "int_type": ("a whole number", "write only digits"),
+    "tuple_type": ("a list", "start each entry on its own line with `- `, or write [FIRST, SECOND]"),
+}
+
+
+def cleaned(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
+    """Return the data as the model expects it, and the problems of its keys.
+
+    Unknown keys and keys without a value are left out. Switches and numbers are converted from text.
+    """
+    problems: list[Problem] = []
+
+    def clean(value: Any, key: Key, path: str) -> Any:
+        known = keys_of(key.kind)
+        if isinstance(value, str):
+            # `ssh: m1` is short for `ssh: [m1]`.
+            return [_scalar(value, key)] if key.is_list and not known else _scalar(value, key)
+        if isinstance(value, list) and key.is_list:
+            entry = replace(key, is_list=False)
+            return [clean(one, entry, _below(path, number)) for number, one in enumerate(value)]
+        if not isinstance(value, dict) or not known or key.is_list:
+            return value
+        kept = {}
+        for name, inner in value.items():
+            below = _below(path, name)
+            if name not in known:
+                problems.append(_unknown_key(str(name), inner, known, below, places))
+            elif inner is not None:
+                kept[name] = clean(inner, known[name], below)
+            elif known[name].kind is bool and f"{below}:blank" in places:
+                # Someone who writes only `old_stays` does not mean the default, which is false.
+                fact, hint = f"{name} has no value", f"write `{name}: true` or `{name}: false`"
+                problems.append(Problem(fact, places[f"{below}:key"], below, hint, code="empty-value"))
+        return kept
+
+    return clean(data, Key(Mapping), ""), problems
+
+
+def cut_texts(places: dict[str, str]) -> Iterator[Problem]:
+    """Yield a note for each text that a word such as #sre-oncall follows. YAML reads that as a comment."""
+    for path in (path.removesuffix(":comment") for path in places if path.endswith(":comment")):
+        key = key_at(Mapping, path)
+        if key and key.is_text:
+            fact = f"the text of `{path}` ends before the #, because the rest of the line is a comment"
+            hint = "if the rest belongs to the text, put quotes around the whole text"
+            yield Problem(fact, places[path], path, hint, "note", code="text-ends-at-comment")
+
+
+def problem_of(error: ErrorDetails, places: dict[str, str]) -> Problem:
+    """Return an error of pydantic as a problem, with its place in the file."""
+    path = ".".join(map(str, error["loc"]))
+    if error["type"] == "missing":
+        path, _, name = path.rpartition(".")
+        hint = "add the key. `etcd-renumber init DIR` writes a mapping with all required keys"
+        return Problem(f"the key {name!r} is missing", place_of(path, places), path, hint, code="missing-key")
+    invalid = _explained(error, path)
+    return Problem(str(invalid), place_of(path, places), path, invalid.hint, code=invalid.code)
+
+
+def place_of(path: str, places: dict[str, str]) -> str:
+    """Return the place of a value, or of the closest entry that should contain it."""
+    while path not in places:
+        path = path.rpartition(".")[0]
+    return places[path]
+
+
+def _explained(error: ErrorDetails, path: str) -> InvalidValue:
+    kind, context, found = error["type"], error.get("ctx", {}), shown(error["input"])
+    if isinstance(context.get("error"), InvalidValue):
+        return context["error"]  # type: ignore[no-any-return]
+    if kind == "literal_error":
+        return not_a_choice(error["input"], context["expected"])
+    if kind == "greater_than_equal":
+        hint = f"use {context['ge']} or more"
+        return InvalidValue(f"{found} is less than the minimum of {context['ge']}", hint, code="number-too-small")
+    if kind in EXPECTED:
+        expected, hint = EXPECTED[kind]
+        return InvalidValue(f"expected {expected}, but found {found}", hint, code="wrong-type")
+    if not path:
+        hint = "this is not a mapping file. To create one from a table, run `etcd-renumber init DIR --from FILE`"
+        return InvalidValue(f"expected keys with values, but found {found}", hint, code="not-a-mapping-file")
+    key = key_at(Mapping, path)
+    if key and (names := list(keys_of(key.kind))):
+        hint = f"write {{{names[0]}: VALUE}}. Known keys: {', '.join(names)}"
+        return InvalidValue(f"expected keys with values, but found {found}", hint, code="wrong-type")
+    return InvalidValue(f"{found} is not valid here: {error['msg']}", "correct the value", code="invalid-value")
+
+
+def _scalar(text: str, key: Key) -> Any:
+    """Return a scalar in the type of its key. The line break that `>` and `|` add at the end is not part of it."""
+    text = text.rstrip("\n")
+    if key.kind is bool:
+        return yaml.SafeLoader.bool_values.get(text.lower(), text)
+    if key.kind is int and NUMBER.fullmatch(text):
+        with suppress(ValueError):
+            return int(text, 16 if "x" in text else 10)
+    return text
+
+
+def _unknown_key(name: str, value: object, known: dict[str, Key], path: str, places: dict[str, str]) -> Problem:
+    before, colon, after = name.partition(":")
+    if colon and before in known:
+        hint = f"put a space after the colon: `{before}: {after}`"
+    elif similar := difflib.get_close_matches(name, list(known), 1):
+        hint = f"did you mean {similar[0]}?"
+    elif value is None and "." in path:
+        hint = (
+            "inside { }, a comma starts the next key. Put quotes around text that contains a comma, write a list as "
+            f"[FIRST, SECOND], and give each host its own entry. Known keys: {', '.join(known)}"
+        )
+    else:
+        hint = f"known keys: {', '.join(known)}"
+    place = places.get(f"{path}:key") or place_of(path, places)
+    return Problem(f"unknown key {name}", place, path, hint, code="unknown-key")
+
+
+def _below(path: str, name: object) -> str:
+    return f"{path}.{name}" if path else str(name)

@@ -1,0 +1,210 @@
+"""Every key of mapping.yaml, with its type, default and description.
+
+The reader, change.json and the JSON Schema all follow from these classes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping as Dict
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+from pydantic import ConfigDict, Field, StrictBool, StrictInt, TypeAdapter, with_config
+from typing_extensions import TypedDict
+
+from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.mapping_keys import Section, key
+from etcd_renumber.model.mapping_types import (
+    NOT_EMPTY,
+    Folder,
+    FreeText,
+    IpAddress,
+    MethodName,
+    Name,
+    NodeName,
+    OneLine,
+    SshTargets,
+    Subnet,
+)
+
+OLD = "The IP address before the change."
+NEW = "The IP address after the change."
+STAYS = "true: the host keeps its address, and has no `new`."
+OLD_STAYS = "true: the host keeps its old address in addition to the new one, for other services."
+SSH = "How to connect to the host: [USER@]HOST, or a list of such targets."
+NODE = "The name of the Node, as `kubectl get nodes` shows it."
+
+
+@dataclass(frozen=True)
+class Member(Section):
+    """An etcd member. `new` equals `old` if it stays."""
+
+    name: Name = key("The value of `etcd --name`.")
+    old: IpAddress = key(OLD)
+    new: IpAddress = key(NEW)
+    stays: StrictBool = key(STAYS, False, stored=True)
+    ssh: SshTargets = key(SSH, (), stored=True)
+    old_stays: StrictBool = key(OLD_STAYS, False)
+
+
+@dataclass(frozen=True)
+class Worker(Section):
+    """A node without an etcd member. It has addresses only in a move of the whole cluster."""
+
+    name: NodeName = key(NODE)
+    calls: Name = key("The member whose old address is in kubelet.conf. Default: the first member that moves.", "")
+    ssh: SshTargets = key(SSH, (), stored=True)
+    old: IpAddress | None = key(OLD, None)
+    new: IpAddress | None = key(NEW, None)
+    stays: StrictBool = key(STAYS, False)
+    old_stays: StrictBool = key(OLD_STAYS, False)
+
+
+@dataclass(frozen=True)
+class Network(Section):
+    """An old subnet, the one that replaces it, and the gateway of the new one."""
+
+    old: Subnet = key("The subnet before the change, such as 192.168.100.0/24.")
+    new: Subnet = key("The subnet after the change. It gives the new addresses their prefix length.")
+    gateway: IpAddress | None = key("The default gateway in the new subnet.", None)
+
+
+@dataclass(frozen=True)
+class ApiAddress(Section):
+    """The API's own address, which is no node's: a VIP, a load balancer or a public address."""
+
+    old: IpAddress = key(OLD)
+    new: IpAddress = key(NEW)
+
+
+@dataclass(frozen=True)
+class Apiserver(Section):
+    """A host that runs kube-apiserver and connects to external etcd."""
+
+    name: NodeName = key(NODE)
+    address: IpAddress = key("The host's IP address, which does not change.")
+    ssh: SshTargets = key(SSH, (), stored=True)
+    calls_from: tuple[IpAddress, ...] = key("Other source addresses from which the host connects to etcd.", ())
+
+
+@with_config(ConfigDict(extra="forbid"))
+class Contacts(TypedDict, total=False):
+    """Free text for the head of RUNBOOK.md."""
+
+    decides: Annotated[FreeText, Field(description="Who decides on a rollback, with a phone number.")]
+    on_call: Annotated[FreeText, Field(description="Who is on call, with a phone number.")]
+
+
+@dataclass(frozen=True)
+class Mapping(Section):
+    """The old and the new IP addresses of a cluster, and how to change them."""
+
+    cluster: Name = key("The name of the cluster, and of its change folder.")
+    change: Name = key("The ID of the change ticket.")
+    members: Annotated[tuple[Member, ...], NOT_EMPTY] = key("The etcd members, in the order in which they are changed.")
+    facts: Folder = key("The folder with the facts of the hosts, relative to this file.", Path("facts"), stored=False)
+    method: MethodName = key(
+        "rolling: changes one member at a time. The cluster stays available.\n"
+        "bridge: recovers a cluster that has lost quorum because its addresses have already changed.\n"
+        "restore: creates a new etcd cluster from one snapshot.",
+        "rolling",
+        stored=True,
+    )
+    addresses: Literal["both", "replace"] = key(
+        "both: each host has its old and its new address during the change.\n"
+        "replace: a host never has both addresses at the same time.",
+        "both",
+        stored=True,
+    )
+    snapshots: Literal["one", "each", "none"] = key(
+        "Where to take an etcd snapshot: one (on the first host), each (on every host) or none.", "one", stored=True
+    )
+    objects: Literal["list", "kubeadm"] = key(
+        "list: the runbook lists kubeadm's ConfigMaps that contain old addresses, and you update them.\n"
+        "kubeadm: the runbook updates them.",
+        "list",
+        stored=True,
+    )
+    accept_loss: StrictBool = key(
+        "For a restore without quorum. true: the last acknowledged writes may be lost.", False, stored=True
+    )
+    bump_revision: Annotated[StrictInt, Field(ge=0)] = key(
+        "For a restore: how much to increase etcd's revision. 0 leaves it unchanged.", 1_000_000_000, stored=True
+    )
+    tools: OneLine | None = key(
+        "A directory on the hosts that contains etcdctl and etcdutl in the cluster's version.", None, stored=True
+    )
+    address_command: OneLine | None = key(
+        "A command that run.sh runs instead of a manual address change: COMMAND HOST add|remove|replace OLD NEW.",
+        None,
+        stored=True,
+    )
+    hosts_file: StrictBool = key("true: the runbook replaces old addresses in /etc/hosts.", False, stored=True)
+    endpoint: Name = key("The member whose old address is the controlPlaneEndpoint.", "")
+    certificates: Literal["wide", "narrow"] = key(
+        "wide: certificates keep the old addresses after the change.\nnarrow: a final phase removes them.", "wide"
+    )
+    contacts: Contacts = key("The people whom RUNBOOK.md names.", default_factory=dict, hash=False)
+    window: FreeText = key("When the change takes place. Free text for RUNBOOK.md.", "")
+    notes: FreeText = key("What else the reviewers need to know. Free text for RUNBOOK.md.", "")
+    workers: tuple[Worker, ...] = key("The nodes that have no etcd member.", ())
+    apiservers: tuple[Apiserver, ...] | None = key(
+        "The kube-apiserver hosts of a cluster with external etcd. [] means that no Kubernetes cluster uses this etcd.",
+        None,
+    )
+    networks: tuple[Network, ...] = key("The subnets that change, with the gateway of each new one.", ())
+    api_address: ApiAddress | None = key("The VIP, load balancer or public address of the API, if it changes.", None)
+    host_network: Literal["manual", "auto"] = key(
+        "manual: you or address_command add and remove the hosts' addresses.\n"
+        "auto: the runbook changes the addresses, the gateway and the network configuration files.",
+        "manual",
+    )
+    batch_size: Annotated[StrictInt, Field(ge=1)] | None = key("How many workers are changed at the same time.", None)
+
+    # Not a key. The reader records `FILE:LINE:COLUMN` here for each path, such as `members.0.new`.
+    places: Dict[str, str] = field(default_factory=dict, compare=False)
+
+    def moves(self) -> dict[Address, Address]:
+        """Old address to new one, of every member that does not stay, in the mapping's order."""
+        return {m.old: m.new for m in self.members if not m.stays}
+
+    @property
+    def moves_cluster(self) -> bool:
+        """Whether this is a move of the whole cluster, in which every node keeps its old address until all have switched."""
+        has_addresses = any(worker.old for worker in self.workers)
+        return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto")
+
+    def all_moves(self) -> dict[Address, Address]:
+        """Return the new address for each old one: of members, of workers and of the API."""
+        pairs = [(one.old, one.new) for one in (*self.workers, self.api_address) if one]
+        return self.moves() | {old: new for old, new in pairs if old and new and old != new}
+
+    def is_worker(self, host: str) -> bool:
+        """Whether this host is one of the workers."""
+        return any(w.name == host for w in self.workers)
+
+    def is_apiserver(self, host: str) -> bool:
+        """Whether this host is one of the apiservers."""
+        return any(a.name == host for a in self.apiservers or ())
+
+    def is_beside(self, host: str) -> bool:
+        """Whether this host has no member: a worker or an apiserver."""
+        return self.is_worker(host) or self.is_apiserver(host)
+
+
+@cache
+def adapter() -> TypeAdapter[Mapping]:
+    """Return pydantic's validator and serializer. It is built on first use, so that `--help` does not wait for it."""
+    return TypeAdapter(Mapping)
+
+
+def to_json_data(mapping: Mapping) -> dict[str, Any]:
+    """Return the mapping as change.json stores it."""
+    return dict(adapter().dump_python(mapping, mode="json", exclude={"places"}))
+
+
+def from_json_data(data: object) -> Mapping:
+    """Return the mapping of a change.json of any release so far. Raises ValueError if it is not one."""
+    return adapter().validate_python(data)
