@@ -405,7 +405,7 @@ leases_of_live_nodes() {
 }
 
 is_left_out() {
-  contains_word "$1" "${MEMBERS[@]}" && ! contains_word "$1" "${active_members[@]}"
+  contains_word "$1" ${left_out_hosts[@]+"${left_out_hosts[@]}"}
 }
 
 require_reconnect_off_elsewhere() {
