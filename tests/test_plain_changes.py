@@ -13,7 +13,7 @@ from tests.bash_tree import BASH, Call, calls, functions, read
 CHANGES = re.compile(
     r"^(timeout \S+ |nice )?(rm|mv|cp|install|mkdir|mktemp|chmod|chown|ln|touch|tee|sync|kill|pkill|truncate|dd|tar)\b"
     r"|^systemctl (?!show |is-active |is-enabled )"
-    r"|^ip (?!(\"-\$FAMILY\" )?(-[do] )*(address show|route (show|get)|(neigh|link) show)\b)"
+    r"|^ip (?!(\"-\$FAMILY\" )?(-[do] )*(address show|route (show|get)|(neigh|link|rule) show)\b)"
     r"|^sysctl (?!-n )|^ss -\w*K|^openssl .*-out |^sed .*(-i|--in-place)\b|^find .*-(delete|exec)"
     r"|^(?!run |run_etcdctl ).* member (update|add|remove)"
 )
@@ -21,6 +21,12 @@ CHANGES = re.compile(
 EXCEPTIONS = {
     ("forget_old_neighbours", "ip"),
     ("solicit_neighbour", "ip"),
+    ("answers_on_link", "ip"),
+    ("record_rollback", "sync"),
+    ("record_rollback", "mv"),
+    ("copy_network_version", "install"),
+    ("copy_network_version", "rm"),
+    ("network_version_is_valid", "rm"),
     ("begin_journal", "install"),
     ("write_signing_files", "install"),
     ("close_test_listener", "kill"),

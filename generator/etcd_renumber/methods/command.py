@@ -59,6 +59,17 @@ PLACEHOLDERS = {
     "FLANNEL_DEVICE": r"flannel[^\t/]*",
     "NAMESPACE": r"[a-z0-9-]+",
     "OBJECT": r"[a-z0-9.-]+",
+    # For `host_network: auto`.
+    "IP_VERSION": "-[46]",
+    "STATIC_ROUTE": r"[a-z0-9.:/]+(?:\t[A-Za-z0-9.:/@_-]+)+",
+    "SUBNET": r"[0-9.]+/[0-9]+",
+    "NETWORK_KIND": "netplan|networkd|networkmanager|ifupdown",
+    "ROLLBACK_SCRIPT": (
+        r"exec 9>>{state}/lock; flock -w 60 9; mv (?P<armed>/run/etcd-renumber-rollback-[a-z-]+) (?P=armed)\.fired"
+        r" && xargs -rL 1 ip -[46] <(?P=armed)\.fired; exit 0"
+    ),
+    "DROP_INS": r"(?:\t?/run/systemd/network/[^\t/]+\.network\.d/zz-etcd-renumber\.conf)+",
+    "REAPPLY": r"/org/freedesktop/NetworkManager/Devices/[0-9]+\t[A-Za-z.]+\tReapply\ta[{]sa[{]sv[}][}]tu\t0\t0\t1",
     "START": r"[0-9]{14}Z",
     "END": r"[0-9]{14}Z",
     "HEX": r"[0-9a-f]+",

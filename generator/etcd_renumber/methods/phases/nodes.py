@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
-from etcd_renumber.methods.phases import cluster, finish, move, preflight, prepare
+from etcd_renumber.methods.phases import cluster, finish, host_network, move, preflight, prepare
 from etcd_renumber.methods.phases.shared_commands import (
     DELETE_OWN_POD,
     STAGE_HOST_ENTRIES,
@@ -114,7 +114,9 @@ RELEASE = Phase(
         Command("ss -Kt state established src {at_old}"),
         DELETE_OWN_POD,
         Command("systemctl restart kubelet", members_only=True),
+        *host_network.CONFIRM_REMOVAL,
     ),
+    undo_commands=host_network.UNDO_RELEASE,
 )
 
 FINISH = replace(
@@ -126,6 +128,7 @@ FINISH = replace(
         *(replace(command, members_only=True) for command in finish.FINISH.commands),
         UNPIN_FLANNEL,
         Command("ss -Kt state established dst {at_departing}"),
+        *host_network.RELOAD_MANAGER,
     ),
 )
 
