@@ -40,7 +40,9 @@ class Addresses:
     version: int
 
 
-IPV4 = Addresses("192.0.2.10", "198.51.100.10", "192.0.2.1", "198.51.100.1", "198.51.100.5", "203.0.113.1", "203.0.113.2", 24, 4)  # fmt: skip
+IPV4 = Addresses(
+    "192.0.2.10", "198.51.100.10", "192.0.2.1", "198.51.100.1", "198.51.100.5", "203.0.113.1", "203.0.113.2", 24, 4
+)
 IPV6 = Addresses("fd00:1::a", "fd00:2::a", "fd00:1::1", "fd00:2::1", "fd00:2::5", "fd00:3::1", "fd00:3::2", 64, 6)
 SAME_SUBNET = replace(IPV4, new="192.0.2.110", new_gateway=IPV4.old_gateway, vip="192.0.2.5")
 
@@ -91,9 +93,14 @@ MANAGERS = {
     "netplan": ("netplan", "/etc/netplan/50-node.yaml", NETPLAN, "systemd-networkd"),
     "netplan with NetworkManager": ("netplan", "/etc/netplan/50-node.yaml", NETPLAN, "NetworkManager"),
     "networkd": ("networkd", "/etc/systemd/network/10-eth0.network", NETWORKD, "systemd-networkd"),
-    "NetworkManager": ("networkmanager", "/etc/NetworkManager/system-connections/eth0.nmconnection", KEYFILE, "NetworkManager"),
+    "NetworkManager": (
+        "networkmanager",
+        "/etc/NetworkManager/system-connections/eth0.nmconnection",
+        KEYFILE,
+        "NetworkManager",
+    ),
     "ifupdown": ("ifupdown", "/etc/network/interfaces", IFUPDOWN, "networking"),
-}  # fmt: skip
+}
 SERVICES = {"systemd-networkd", "NetworkManager", "networking"}
 
 # These replace what needs Kubernetes. KILL_AT kills the run after that many commands.
