@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.collect import flags_of_etcd, unpacked
+from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.model.about_host import about_host
-from etcd_renumber.model.assets import template
 from etcd_renumber_rehearsal.kubeadm.acceptance import accept
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
@@ -117,7 +117,7 @@ def test_a_unit_that_is_down_sends_its_files(shape: str, tmp_path: Path) -> None
     with Rig(made, "3.5") as rig:
         host = rig["master1"]
         host.stop_unit()
-        assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=template("collect.sh")).exit == 0
+        assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=script()).exit == 0
         files = unpacked(host.path("/root/sent.tar").read_bytes(), "master1", "")
     assert flags_of_etcd(files)["name"] == "master1" and files.pop("pki/etcd/ca.crt").decode() == ca_pem()
     assert about_host(files.pop("host.txt").decode()).has_ca_key

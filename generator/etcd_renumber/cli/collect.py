@@ -8,12 +8,12 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.output import complain, say
-from etcd_renumber.inputs.collect import SCRIPT, Files, fetch, hosts_of, write
+from etcd_renumber.inputs.collect import Files, fetch, hosts_of, write
+from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.inputs.collected_mapping import collected_mapping
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import cluster_name
 from etcd_renumber.inputs.scaffold import begin
-from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import refusing
 
@@ -40,7 +40,7 @@ def collect(
     changes nothing on the hosts.
     """
     if is_script:
-        say(template(SCRIPT).rstrip("\n"))
+        say(script().rstrip("\n"))
         return
     if mapping is None:
         if not hosts:

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import mode
 
+from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.inputs.facts import ABOUT, has_key
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
@@ -26,7 +27,6 @@ from etcd_renumber.manifests.etcd import (
 )
 from etcd_renumber.manifests.unit import unit_of
 from etcd_renumber.model.addresses import ssh_targets
-from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint
@@ -125,11 +125,11 @@ def _ask(name: str, where: str, first: str) -> bytes:
             )
         )
     own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
-    script = f"echo '{MARK}'\n{template(SCRIPT)}".encode()
+    sent = f"echo '{MARK}'\n{script()}".encode()
     for alias in ([], [f"-oHostKeyAlias={first.rpartition('@')[2]}"]):
         words = [*(own or [*SSH, *alias]), where, f"sh -c {shlex.quote(AS_ROOT)}"]
         try:
-            ran = subprocess.run(words, input=script, capture_output=True, timeout=SECONDS, check=False)
+            ran = subprocess.run(words, input=sent, capture_output=True, timeout=SECONDS, check=False)
         except subprocess.TimeoutExpired:
             raise Refused(
                 Problem(

@@ -81,14 +81,16 @@ def about_cluster(lines: FactLines) -> AboutCluster:
     if not checked:
         return AboutCluster()
     has_pods = "pods" in checked
+    # In a large cluster, only the pods of Rook and Kube-OVN are listed.
+    has_labelled_pods = has_pods or "labelled-pods" in checked
     return AboutCluster(
         nodes=_nodes(lines) if "nodes" in checked else None,
         daemon_sets=_daemon_sets(lines) if "daemonsets" in checked else None,
         kube_proxy=_kube_proxy(lines) if "kube-proxy" in checked else None,
         control_plane_endpoint=lines.value("endpoint") if "kubeadm-config" in checked else None,
         pods_with_node_address=_pods(lines, "pod-with-node-address") if has_pods else None,
-        rook_on_host_network=_pods(lines, "rook-on-host-network") if has_pods else None,
-        ovn_central=_pods(lines, "ovn-central") if has_pods else None,
+        rook_on_host_network=_pods(lines, "rook-on-host-network") if has_labelled_pods else None,
+        ovn_central=_pods(lines, "ovn-central") if has_labelled_pods else None,
     )
 
 

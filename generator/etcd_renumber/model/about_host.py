@@ -19,6 +19,8 @@ from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses
 INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
 # An absolute path of printable ASCII characters, without blanks and without "..". Example: /etc/netplan/50-a.yaml
 FILE_PATH = re.compile(r"(?:/(?!\.\.(?:/|$))[!-.0-~]+)+")
+# Example: IP Address:192.0.2.1
+IP_SAN = re.compile(r"IP Address:([0-9A-Fa-f.:]+)")
 SHA256 = re.compile(r"[0-9a-f]{64}")
 
 Interface = IPv4Interface | IPv6Interface
@@ -47,6 +49,7 @@ class HostFile:
     """A configuration file that is in use. It may contain secrets, so its text stays on the host.
 
     `lines` are all its lines with an address, without comments. "..." replaces every word that could be a secret.
+    A file of keepalived also has its lines with `virtual_router_id` and `unicast_peer`.
     """
 
     kind: str  # a FileKind of model/nodes.py
@@ -75,12 +78,16 @@ class AboutHost:
     virtual: tuple[tuple[str, str], ...] = ()  # (address, file) of keepalived, even if that file is not in use
     interfaces: tuple[tuple[Interface, str], ...] = ()  # each address, with its interface's name
 
-    role: str = ""  # "control-plane" or "worker". It is empty in facts of releases that have none of the fields below.
+    role: str = ""  # "control-plane", "etcd" or "worker". Older releases report neither this nor most fields below.
     node_name: str = ""  # the name of its Node
     node_ips: tuple[Address, ...] = ()  # kubelet's --node-ip
+    lacks_node_ip: bool = False  # kubelet is known to have no --node-ip with an address
+    kubelet_address: Address | None = None  # the address on which kubelet listens, if it is configured
+    certificate_addresses: tuple[Address, ...] = ()  # the IP SANs of etcd and kube-apiserver
     cloud_provider: str = ""  # kubelet's --cloud-provider
     server_tls_bootstrap: bool = False
     cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
+    runs_kube_proxy: bool = False
     default_routes: tuple[DefaultRoute, ...] = ()  # the preferred one first
     # (interface, manager). The manager is a NetworkKind of model/nodes.py, "network-scripts", "wicked" or "unknown".
     managers: tuple[tuple[str, str], ...] = ()
@@ -115,6 +122,20 @@ class AboutHost:
         """Return the preferred default route of this IP version."""
         return next((route for route in self.default_routes if route.gateway.version == version), None)
 
+    def gateway_behind(self, address: Address) -> Address | None:
+        """Return the default gateway, if the default route would stop working without this address."""
+        route, found = self.default_route(address.version), self.interface_of(address)
+        if route is None or found is None:
+            return None
+        own, interface = found
+        if route.source == address:
+            return route.gateway
+        if route.interface != interface or route.gateway.is_link_local:
+            return None
+        # A gateway that is in none of the host's subnets is declared as "onlink".
+        is_in_a_subnet = any(route.gateway in other.network for other, _ in self.interfaces)
+        return route.gateway if route.gateway in own.network or not is_in_a_subnet else None
+
 
 def about_host(text: str) -> AboutHost:
     """Read host.txt. A line that cannot be read counts as missing, because a host may send anything."""
@@ -124,6 +145,8 @@ def about_host(text: str) -> AboutHost:
     addresses = [(own, fields) for fields in lines.all_fields("address") if (own := _interface(fields[0]))]
     files = tuple(_files(lines))
     in_use = {file.path for file in files}
+    node_ips = tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified)
+    alternative_names = " ".join(names for _, names in lines.pairs("certificate"))
     vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
     return AboutHost(
         collected=_time(lines.value("collected")),
@@ -145,10 +168,14 @@ def about_host(text: str) -> AboutHost:
         ),
         role=lines.value("role"),
         node_name=name if OBJECT_NAME.fullmatch(name := lines.value("node-name")) else "",
-        node_ips=tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified),
+        node_ips=node_ips,
+        lacks_node_ip=bool(lines.values("node-ip")) and not node_ips,
+        kubelet_address=address_or_none(lines.value("kubelet-address")),
+        certificate_addresses=tuple(dict.fromkeys(addresses_of(" ".join(IP_SAN.findall(alternative_names))))),
         cloud_provider=lines.value("cloud-provider"),
         server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
         cni=lines.value("cni"),
+        runs_kube_proxy=lines.value("kube-proxy-runs") == "true",
         default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
         managers=lines.pairs("manager"),
         cloud_init_network=tuple(path for what, path in lines.pairs("cloud-init") if what == "network"),

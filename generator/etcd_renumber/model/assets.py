@@ -28,8 +28,9 @@ def templates_sha256() -> str:
     """
     top = folder("templates")
     total = hashlib.sha256()
-    for path in sorted(p for p in top.rglob("*") if p.is_file() and top / "ansible" not in p.parents):
-        if path.name.startswith((".", "REPORT.", "COMMANDS.", "collect.")):
+    others = {top / "ansible", top / "collect"}
+    for path in sorted(p for p in top.rglob("*") if p.is_file() and others.isdisjoint(p.parents)):
+        if path.name.startswith((".", "REPORT.", "COMMANDS.")):
             continue
         line = f"{path.relative_to(top).as_posix()}\0{hashlib.sha256(path.read_bytes()).hexdigest()}\n"
         total.update(line.encode())

@@ -11,7 +11,7 @@ def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> H
     """Return what is known. A new address outside the host's subnets gets the prefix and interface of the old one."""
     if about is None:
         return HostNetwork()
-    old, new = _link_for(about, member.old), _link_for(about, member.new)
+    old, new = link_for(about, member.old), link_for(about, member.new)
     addresses = {address for one in mapping.members for address in (one.old, one.new)}
     servers = tuple(sorted({server for _, server in about.servers}))
     connects_directly = bool(servers) and all(url_of(server).address in addresses for server in servers)
@@ -19,7 +19,7 @@ def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> H
     return HostNetwork(old or new, new or old, connects_directly, servers, has_new_address)
 
 
-def _link_for(about: AboutHost, address: Address) -> Link | None:
+def link_for(about: AboutHost, address: Address) -> Link | None:
     """Return the link that has this address, or else the most specific one in whose subnet it is."""
     candidates = [(own, name) for own, name in about.interfaces if address in own.network]
     if not candidates:

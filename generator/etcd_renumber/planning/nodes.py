@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
+
 from etcd_renumber.model.about_cluster import AboutCluster, merged
-from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.about_host import AboutHost, Link
+from etcd_renumber.model.change import Address, Cluster, Network
 from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.planning.addons import addons_from
+from etcd_renumber.planning.host_network import link_for
+from etcd_renumber.planning.node_files import FileSelector
+
+NO_FACTS = AboutHost()
 
 
 def host_facts(cluster: Cluster) -> dict[str, AboutHost]:
@@ -19,15 +27,52 @@ def cluster_facts(cluster: Cluster) -> AboutCluster:
 
 
 def nodes_of(cluster: Cluster) -> dict[str, Node]:
-    """Return the members and then the workers, by name."""
-    hosts = (*cluster.mapping.members, *cluster.mapping.workers)
-    return {
-        host.name: Node(host.name, host.name, host.old, host.new, old_stays=host.old_stays)
-        for host in hosts
-        if host.old and host.new
-    }
+    """Return the members and then the workers, by name. A worker without addresses is left out."""
+    mapping = cluster.mapping
+    facts, selector = host_facts(cluster), FileSelector(mapping)
+    nodes = {}
+    for host in (*mapping.members, *mapping.workers):
+        if host.old and host.new:
+            about = facts.get(host.name, NO_FACTS)
+            node = Node(host.name, about.node_name or host.name, host.old, host.new, old_stays=host.old_stays)
+            node = _with_network(node, about, mapping.networks)
+            nodes[host.name] = replace(node, files=tuple(selector.files_of(node, about)))
+    return nodes
 
 
 def addons_of(cluster: Cluster) -> Addons:
     """Return what the facts show about the cluster's add-ons."""
-    return Addons()
+    return addons_from(cluster, host_facts(cluster).values(), cluster_facts(cluster))
+
+
+def _with_network(node: Node, about: AboutHost, networks: Sequence[Network]) -> Node:
+    old_link = link_for(about, node.old)
+    if not node.moves:
+        return replace(node, old_link=old_link, new_link=old_link)
+
+    network = _network_of(node, networks)
+    has_new_address = about.interface_of(node.new) is not None
+    new_link = link_for(about, node.new) if has_new_address else _link_to_add(node.new, old_link, about, network)
+    old_gateway, new_gateway = about.gateway_behind(node.old), network.gateway if network else None
+    if None in (old_gateway, new_gateway) or old_gateway == new_gateway:
+        old_gateway = new_gateway = None
+    return replace(
+        node,
+        old_link=old_link or new_link,
+        new_link=new_link,
+        old_gateway=old_gateway,
+        new_gateway=new_gateway,
+        has_new_address=has_new_address,
+    )
+
+
+def _network_of(node: Node, networks: Sequence[Network]) -> Network | None:
+    """Return the entry for the node's new address. Several old subnets may be merged into one."""
+    candidates = [network for network in networks if node.new in network.new]
+    return max(candidates, key=lambda network: (node.old in network.old, network.new.prefixlen), default=None)
+
+
+def _link_to_add(new: Address, old_link: Link | None, about: AboutHost, network: Network | None) -> Link | None:
+    """The new address joins an interface that is already in its subnet, or else the interface of the old one."""
+    link = link_for(about, new) or old_link
+    return Link(network.new.prefixlen, link.interface) if link and network else link

@@ -1,0 +1,236 @@
+# --- Facts from the API ---
+# Each query prints "checked NAME" or "not-checked NAME REASON". kubectl's output may contain
+# secrets, so a filter selects what is printed.
+
+readonly ADMIN_KUBECONFIG=/etc/kubernetes/admin.conf
+
+# kubectl keeps all pods in memory. In a larger cluster, that could harm a control plane node.
+readonly MOST_NODES_FOR_ALL_PODS=500
+
+# In all functions, TEMPORARY is a directory for kubectl's cache and error messages.
+
+# print_cluster_facts TEMPORARY
+print_cluster_facts() {
+  local temporary=$1
+  local version nodes
+
+  if ! command -v kubectl >/dev/null; then
+    not_checked api 'kubectl is not installed.'
+    return 0
+  elif [[ ! -f $ADMIN_KUBECONFIG ]]; then
+    not_checked api "$ADMIN_KUBECONFIG does not exist."
+    return 0
+  fi
+  # If the API is down, only this query has to time out.
+  if ! version=$(kubectl_get "$temporary" 4 --raw /version) || [[ -z $version ]]; then
+    not_checked api "$(kubectl_error "$temporary")"
+    return 0
+  fi
+
+  nodes=$(print_nodes "$temporary")
+  printf '%s\n' "$nodes"
+  print_daemon_sets "$temporary"
+  print_kube_proxy "$temporary"
+  print_endpoint "$temporary"
+  print_pods "$temporary" "$(wc -l <<<"$nodes")" | limit_lines pod-with-node-address 2000
+}
+
+# kubectl_get TEMPORARY SECONDS ARGUMENT...
+kubectl_get() {
+  local temporary=$1 seconds=$2
+  local status=0
+
+  timeout "$seconds" kubectl --kubeconfig "$ADMIN_KUBECONFIG" --cache-dir "$temporary/cache" \
+    get "${@:3}" </dev/null 2>"$temporary/error" || status=$?
+  if ((status == 124)); then
+    printf 'Timed out after %s s waiting for the API.\n' "$seconds" >"$temporary/error"
+  fi
+  return "$status"
+}
+
+# kubectl_error TEMPORARY
+kubectl_error() {
+  local message
+  # Only such lines are used, because kubectl can print whole objects after an error in a template.
+  # Example: The connection to the server 192.0.2.1:6443 was refused
+  local message_pattern='^(Timed out|The connection|Unable to connect|Error from server|error: You)'
+
+  message=$(grep -m 1 -E "$message_pattern" "$1/error") || true
+  printf '%s\n' "${message:-kubectl returned no result.}"
+}
+
+# query TEMPORARY NAME SECONDS AWK_FILTER ARGUMENT...
+query() {
+  local temporary=$1 name=$2 seconds=$3 filter=$4
+  local output facts
+
+  if ! output=$(kubectl_get "$temporary" "$seconds" "${@:5}"); then
+    not_checked "$name" "$(kubectl_error "$temporary")"
+  elif ! facts=$(awk -F '\t' -v OFS='\t' "$filter" <<<"$output"); then
+    not_checked "$name" 'awk could not read the result.'
+  else
+    printf '%s\n' "$facts" | sed '/^$/d'
+    print_fact checked "$name"
+  fi
+}
+
+# columns JSONPATH...
+# Prints kubectl's option for one line per object: NAMESPACE/NAME and these fields, between tabs.
+# kubectl prints a list or a map as JSON, which has no tab and no line break.
+columns() {
+  local field
+
+  printf -- '--output=jsonpath={range .items[*]}{.metadata.namespace}/{.metadata.name}'
+  for field in "$@"; do
+    printf '{"\\t"}%s' "{$field}"
+  done
+  printf '{"\\n"}{end}\n'
+}
+
+# print_nodes TEMPORARY
+print_nodes() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    NF == 6 {
+      role = $4 ~ /"node-role.kubernetes.io\/(control-plane|master)"/ ? "control-plane" : "worker"
+      # Example: aws:///eu-west-1a/i-0123
+      sub(/:.*/, "", $5)
+      print "node", substr($1, 2), $2, $3, role, $5, $6
+    }'
+
+  query "$1" nodes 30 "$filter" nodes "$(columns \
+    '.status.addresses[?(@.type=="InternalIP")].address' \
+    '.status.conditions[?(@.type=="Ready")].status' \
+    .metadata.labels \
+    .spec.providerID \
+    .status.nodeInfo.operatingSystem)"
+}
+
+# print_daemon_sets TEMPORARY
+# Prints those of network plugins, kube-proxy and kube-vip.
+print_daemon_sets() {
+  local pod=.spec.template.spec
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    BEGIN {
+      known = "app=flannel k8s-app=flannel k8s-app=canal k8s-app=calico-node k8s-app=cilium"
+      known = known " component=antrea-agent k8s-app=kube-router app=kube-ovn-cni name=weave-net"
+      label_count = split(known " k8s-app=kube-proxy", labels, " ")
+      # Only these flags and variables are printed with their values. Example: --iface=eth0
+      flags = "^--?(iface[a-z-]*|public-ip(v6)?|proxy-mode|nodeport-addresses)(=|$)"
+      variables = "^(FLANNELD_(IFACE[A-Z_]*|PUBLIC_IP(V6)?)|IP6?(_AUTODETECTION_METHOD)?"
+      variables = variables "|CALICO_NETWORKING_BACKEND|KUBERNETES_SERVICE_HOST|(vip_)?address)$"
+    }
+
+    function known_label(n, json) {
+      for (n = 1; n <= label_count; n++) {
+        json = "\"" labels[n] "\""
+        sub(/=/, "\":\"", json)
+        if (index($4, json)) return labels[n]
+      }
+      return $5 ~ /kube-vip/ ? "kube-vip" : ""
+    }
+
+    function print_arguments(count, words, n) {
+      count = split($6 " " $7, words, /[[]"|","|"[]]| /)
+      for (n = 1; n <= count; n++) {
+        if (words[n] ~ flags) {
+          print "argument", $1, words[n]
+        } else if (match(words[n], /^--[a-z][a-z0-9-]*/)) {
+          print "argument", $1, substr(words[n], 1, RLENGTH)
+        }
+      }
+    }
+
+    # Examples: {"name":"IP","value":"autodetect"} and {"name":"IP","valueFrom":...}
+    function print_variables(count, items, n, parts) {
+      count = split($8, items, /(^| )[{]"name":"/)
+      for (n = 2; n <= count; n++) {
+        split(items[n], parts, "\"")
+        if (parts[1] ~ variables) {
+          print "variable", $1, parts[1], parts[3] == "valueFrom" ? "..." : parts[5]
+        }
+      }
+    }
+
+    NF == 8 && $2 > 0 && $3 == "true" && known_label() != "" {
+      print "daemonset", $1, known_label()
+      count = split($5, images, " ")
+      for (i = 1; i <= count; i++) print "image", $1, images[i]
+      print_arguments()
+      print_variables()
+    }'
+
+  query "$1" daemonsets 15 "$filter" daemonsets --all-namespaces "$(columns \
+    .status.desiredNumberScheduled \
+    "$pod.hostNetwork" \
+    .spec.template.metadata.labels \
+    "$pod.containers[*].image" \
+    "$pod.containers[*].command" \
+    "$pod.containers[*].args" \
+    "$pod.containers[*].env[*]")"
+}
+
+# print_kube_proxy TEMPORARY
+print_kube_proxy() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    { gsub(/["\047]/, "") }
+    /^[A-Za-z]/ { in_list = sub(/^nodePortAddresses:/, "") }
+    # Examples: "- 192.0.2.0/24" and "[primary]"
+    in_list {
+      sub(/#.*/, "")
+      count = split($0, words, /[][, ]+/)
+      for (n = 1; n <= count; n++) {
+        if (words[n] ~ /^(primary|[0-9A-Fa-f.:]+\/[0-9]+)$/) print "node-port-address", words[n]
+      }
+    }
+    /^mode: *[a-z]/ { split($0, words, /[: ]+/); print "kube-proxy-mode", words[2] }
+    # Example: server: https://user:password@192.0.2.1:6443/path
+    sub(/^ *server: *https:\/\/([^\/@]*@)?/, "") {
+      sub(/[\/ ].*/, "")
+      print "kube-proxy-server", "https://" $0
+    }'
+
+  query "$1" kube-proxy 10 "$filter" configmap kube-proxy -n kube-system --ignore-not-found \
+    '--output=jsonpath={.data.config\.conf}{"\n"}{.data.kubeconfig\.conf}'
+}
+
+# print_endpoint TEMPORARY
+print_endpoint() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='sub(/^controlPlaneEndpoint: */, "") { gsub(/["\047]/, ""); print "endpoint", $0 }'
+
+  query "$1" kubeadm-config 10 "$filter" configmap kubeadm-config -n kube-system \
+    --ignore-not-found '--output=jsonpath={.data.ClusterConfiguration}'
+}
+
+# print_pods TEMPORARY NODE_COUNT
+# Prints the pods that cannot follow a change of their node's address.
+print_pods() {
+  local temporary=$1 node_count=$2
+  local name=pods
+  local fields='env[*].valueFrom.fieldRef.fieldPath'
+  local -a options=(-A '--field-selector=status.phase!=Succeeded,status.phase!=Failed')
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    NF != 6 || $2 == "" { next }
+    { on_host = $3 == "true" }
+    ($5 $6) ~ /status.hostIP/ || (on_host && ($5 $6) ~ /status.podIP/) {
+      print "pod-with-node-address", $1, $2
+    }
+    on_host && $4 ~ /^rook-ceph-(mon|osd)$/ { print "rook-on-host-network", $1, $2 }
+    $4 == "ovn-central" { print "ovn-central", $1, $2 }'
+
+  if ((node_count > MOST_NODES_FOR_ALL_PODS)); then
+    not_checked pods "The cluster has more than $MOST_NODES_FOR_ALL_PODS Nodes."
+    name='labelled-pods'
+    options+=('--selector=app in (rook-ceph-mon,rook-ceph-osd,ovn-central)')
+  fi
+  query "$temporary" "$name" 30 "$filter" pods "${options[@]}" "$(columns \
+    .spec.nodeName \
+    .spec.hostNetwork \
+    .metadata.labels.app \
+    ".spec.containers[*].$fields" \
+    ".spec.initContainers[?(@.restartPolicy==\"Always\")].$fields")"
+}

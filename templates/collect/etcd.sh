@@ -1,0 +1,104 @@
+# --- Facts about etcd ---
+
+# print_etcd_facts DIR CA_FILE
+print_etcd_facts() {
+  local dir=$1 ca=$2
+
+  print_fact etcd "$(optional etcd_version)"
+  if [[ -f ${ca%.*}.key || -f ${ca%.*}-key.pem ]]; then
+    print_fact ca-key here
+  else
+    print_fact ca-key elsewhere
+  fi
+  print_fact space "$(optional free_kibibytes)" "$(optional database_kibibytes "$dir")"
+  optional print_certificate "$(etcd_path "$dir" cert-file)"
+  optional print_certificate "$(etcd_path "$dir" peer-cert-file)"
+  optional print_certificate "$(process_flag kube-apiserver tls-cert-file)"
+  optional print_etcd_clients "$dir"
+  optional print_etcd_members "$dir" "$ca"
+}
+
+# Runs the binary of the running etcd, which may exist only inside a container.
+etcd_version() {
+  local pid
+  # Example: etcd Version: 3.5.21
+  local version_pattern='^etcd Version: (.*)'
+
+  pid=$(pid_of etcd)
+  if [[ -n $pid ]]; then
+    timeout 5 "/proc/$pid/exe" --version | sed -nE "s/$version_pattern/\1/p"
+  fi
+}
+
+free_kibibytes() {
+  df -Pk /var/lib | awk 'NR == 2 { print $4 }'
+}
+
+# database_kibibytes DIR
+database_kibibytes() {
+  local dir=$1
+
+  du -sk "$(etcd_path "$dir" data-dir)/member/snap/db" | cut -f 1
+}
+
+# print_certificate FILE
+# Prints the subject alternative names of a certificate, if the file exists.
+print_certificate() {
+  local file=$1
+  local text
+  local names='' status=0
+  # Example: "X509v3 Subject Alternative Name:", then "DNS:a, IP Address:192.0.2.1" on a new line
+  local names_pattern=$'Subject Alternative Name[^\n]*\n *([^\n]*)'
+
+  if [[ ! -f $file ]]; then
+    return 0
+  fi
+  text=$(openssl x509 -noout -text -in "$file") || status=$?
+  if [[ $text =~ $names_pattern ]]; then
+    names=${BASH_REMATCH[1]}
+  fi
+  print_fact certificate "$file" "$names"
+  return "$status"
+}
+
+# print_etcd_clients DIR
+print_etcd_clients() {
+  local dir=$1
+  local url client
+
+  url=$(etcd_flag "$dir" advertise-client-urls)
+  ss -Htn state established "sport = :${url##*:}" |
+    while read -r _ _ _ client _; do
+      print_fact caller "${client%:*}"
+    done |
+    sort -u
+}
+
+# print_etcd_members DIR CA_FILE
+# Queries the peer port, because it replies even without quorum.
+print_etcd_members() {
+  local dir=$1 ca=$2
+  local url response
+  local -a client
+  # Example: "id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"master1"
+  local member_pattern='.*"peerURLs":\["([^"]*)".*"name":"([^"]*)".*'
+
+  url=$(etcd_flag "$dir" initial-advertise-peer-urls)
+  client=(
+    openssl s_client -quiet -verify_return_error
+    -connect "${url#https://}"
+    -CAfile "$ca"
+    -cert "$(etcd_path "$dir" peer-cert-file)"
+    -key "$(etcd_path "$dir" peer-key-file)"
+  )
+  # s_client can fail after a complete response, so only an empty response counts as a failure.
+  # It also logs every successful handshake to stderr.
+  response=$(printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 5 "${client[@]}" 2>/dev/null) || true
+  if [[ -z $response ]]; then
+    warn "Could not list the members: etcd did not respond on $url."
+    return 0
+  fi
+  tr '{' '\n' <<<"$response" |
+    sed -nE "s/$member_pattern/member\t\2\t\1/p" |
+    sort
+}

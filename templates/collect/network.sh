@@ -1,0 +1,161 @@
+# --- The network configuration ---
+# Several managers can be installed. Only the files of the one that configures an interface count.
+
+print_network_configuration() {
+  local listing index interface
+
+  listing=$(ip -o address show scope global) || return
+  while read -r index interface; do
+    case $interface in
+      '' | kube-ipvs0 | nodelocaldns | flannel* | cni0 | docker0 | tunl0 | *.calico | cilium_*) ;;
+      *) print_interface_configuration "${index%:}" "$interface" ;;
+    esac
+  done < <(awk '!seen[$2]++ { print $1, $2 }' <<<"$listing")
+}
+
+# print_interface_configuration INDEX INTERFACE
+print_interface_configuration() {
+  local index=$1 interface=$2
+  local file manager
+
+  file=$(networkd_file "$index")
+  file=${file:-$(networkmanager_file "$interface")}
+  manager=$(manager_of "$interface" "$file")
+  print_fact manager "$interface" "$manager"
+
+  case $manager in
+    netplan) print_manager_files netplan /etc/netplan/*.yaml ;;
+    networkd) print_manager_files networkd "$file" "/etc/systemd/network/${file##*/}.d"/*.conf ;;
+    networkmanager) print_networkmanager_files "$file" ;;
+    ifupdown) print_ifupdown_files /etc/network/interfaces ;;
+  esac
+}
+
+# manager_of INTERFACE FILE
+# FILE is the file from which systemd-networkd or NetworkManager has configured the interface.
+manager_of() {
+  local interface=$1 file=$2
+
+  if [[ $file == /run/*/10-netplan-* || $file == /run/*/netplan-* ]]; then
+    printf 'netplan\n'
+  elif [[ $file == /etc/systemd/network/* ]]; then
+    printf 'networkd\n'
+  elif [[ $file == /etc/NetworkManager/* || $file == /etc/sysconfig/network-scripts/* ]]; then
+    printf 'networkmanager\n'
+  elif grep -qs "^$interface=" /run/network/ifstate; then
+    printf 'ifupdown\n'
+  elif [[ -n $(pid_of wickedd) ]]; then
+    printf 'wicked\n'
+  elif [[ -f /etc/sysconfig/network-scripts/ifcfg-$interface ]]; then
+    printf 'network-scripts\n'
+  else
+    printf 'unknown\n'
+  fi
+}
+
+# networkd_file INTERFACE_INDEX
+# This is the source of "Network File" in the output of networkctl, which needs D-Bus.
+networkd_file() {
+  local state=/run/systemd/netif/links/$1
+
+  if [[ -f $state ]] && ! grep -qx ADMIN_STATE=unmanaged "$state"; then
+    sed -n 's/^NETWORK_FILE=//p' "$state"
+  fi
+}
+
+# networkmanager_file INTERFACE
+networkmanager_file() {
+  local interface=$1
+  local device file
+  local -a profiles=(nmcli --terse --escape no --fields 'DEVICE,FILENAME' connection show --active)
+
+  if [[ -z $(pid_of NetworkManager) ]]; then
+    return 0
+  fi
+  while IFS=: read -r device file; do
+    if [[ $device == "$interface" ]]; then
+      printf '%s\n' "$file"
+    fi
+  done < <(optional timeout 5 "${profiles[@]}")
+}
+
+# print_networkmanager_files PROFILE_FILE
+print_networkmanager_files() {
+  local file=$1
+
+  print_manager_files networkmanager "$file"
+  if [[ $file == */ifcfg-* ]]; then
+    print_manager_files networkmanager "${file/ifcfg-/route-}" "${file/ifcfg-/route6-}" \
+      /etc/sysconfig/network
+  fi
+}
+
+# print_ifupdown_files FILE
+print_ifupdown_files() {
+  local path=$1
+  local keyword pattern file
+  # source-directory reads only such names. Example: eth0, but not eth0.bak
+  local name_pattern='/[A-Za-z0-9_-]+$'
+
+  if [[ ! -f $path ]] || is_printed "$path"; then
+    return 0
+  fi
+  print_manager_files ifupdown "$path"
+  while read -r keyword pattern || [[ -n $keyword ]]; do
+    case $keyword in
+      source) ;;
+      source-directory) pattern+='/*' ;;
+      *) continue ;;
+    esac
+    while IFS= read -r file; do
+      if [[ $keyword == source || $file =~ $name_pattern ]]; then
+        print_ifupdown_files "$file"
+      fi
+    done < <(matching_paths "${path%/*}" "$pattern")
+  done <"$path"
+}
+
+# print_manager_files KIND FILE...
+print_manager_files() {
+  local kind=$1
+  local file
+
+  for file in "${@:2}"; do
+    # A file outside /etc is generated or belongs to a package, so an edit would not last.
+    if [[ ! -f $file || $(readlink -f "$file") != /etc/* ]] || is_printed "$file"; then
+      continue
+    fi
+    print_file "$kind" "$file"
+    if cloud_init_writes "$file"; then
+      print_fact cloud-init network "${file//[^[:print:]]/?}"
+    fi
+  done
+}
+
+# cloud_init_writes NETWORK_FILE
+cloud_init_writes() {
+  local file=$1
+  # The comments that cloud-init puts into its files. Example: # Created by cloud-init on instance
+  local header_pattern='^#.*(by cloud-init|provided by the datasource)'
+  # Example: network: {config: disabled}
+  local disabled_pattern="^[^#]*config[\"']?: *[\"']?disabled"
+
+  if [[ ${file##*/} != *cloud-init* ]] && ! grep -qE "$header_pattern" "$file"; then
+    return 1
+  fi
+  cloud_init_is_enabled &&
+    ! grep -qsE "$disabled_pattern" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg
+}
+
+cloud_init_is_enabled() {
+  [[ -f /etc/cloud/cloud.cfg && ! -e /etc/cloud/cloud-init.disabled ]] &&
+    command -v cloud-init >/dev/null &&
+    ! grep -qsw cloud-init=disabled /proc/cmdline
+}
+
+# cloud-init's template for /etc/hosts has a comment that names the setting.
+print_cloud_init_hosts() {
+  if grep -qs '^#.*manage_etc_hosts' /etc/hosts && cloud_init_is_enabled; then
+    print_fact cloud-init hosts /etc/hosts
+  fi
+}
