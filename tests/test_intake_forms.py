@@ -26,6 +26,7 @@ from tests.pasted import (
     table,
 )
 
+OF_KUBEKEY = [(f"etcd-{name}", old, new) for name, old, new in OLD]
 READ = [
     ("member list, simple, of 3.3", SIMPLE.replace(", false", ""), OLD),
     ("member list, table, drawn as 3.7 does", DRAWN, OLD[:1]),
@@ -56,9 +57,9 @@ READ = [
     ("a list of names and addresses", "- cp1: 10.2.0.1\n- cp2: 10.2.0.2", OLD),
     ("an inventory in YAML", YAML, OLD),
     ("what ansible-inventory --list prints", LISTED, OLD),
-    ("KubeKey's config", KUBEKEY, OLD),
+    ("KubeKey's config", KUBEKEY, OF_KUBEKEY),
     ("the hosts of KubeKey's config alone", "\n".join(KUBEKEY.splitlines()[4:6]), OLD),
-    ("two documents, one with the hosts", f"kind: Cluster\nmetadata: {{}}\n---\n{KUBEKEY}", OLD),
+    ("two documents, one with the hosts", f"kind: Cluster\nmetadata: {{}}\n---\n{KUBEKEY}", OF_KUBEKEY),
     ("nodes in YAML", "nodes:\n" + "".join(f"- hostname: {a}\n  address: {b}\n  role: [etcd]\n" for a, b, _ in OLD), OLD),
     ("a name with its addresses below it", "cp1:\n  new: 10.3.0.1\n  old: 10.2.0.1\n", BOTH[:1]),
     ("the same in JSON", '{"cp1": {"new": "10.3.0.1", "old": "10.2.0.1"}}', BOTH[:1]),
@@ -147,7 +148,7 @@ CHOSEN = [
     ("the name of the member", TWO.replace("ip=", "etcd_member_name=e ip="), "name=inventory_hostname,old=ip", None, OLD),
     ("a group", INI, None, "kube_node", [("w1", "10.2.0.21", None)]),
     ("all hosts", INI, None, "all", [*OLD, ("w1", "10.2.0.21", None)]),
-    ("keys of KubeKey", KUBEKEY.replace("address: 10.2", "address: 203.2"), "old=internalAddress", None, OLD),
+    ("keys of KubeKey", KUBEKEY.replace("address: 10.2", "address: 203.2"), "old=internalAddress", None, OF_KUBEKEY),
 ]  # fmt: skip
 
 
@@ -159,9 +160,9 @@ def test_the_user_says_which_column_is_which(
 
 
 NOTED = [
-    ("workers", NODES, ["w1", "`members`", "EXTERNAL-IP", "203.0.113.1 of cp1"]),
+    ("workers", NODES, ["EXTERNAL-IP", "203.0.113.1 of cp1"]),
     ("no roles", "NAME INTERNAL-IP\ncp1 10.2.0.1", ["ROLES", "mapping.yaml"]),
-    ("hosts outside of the group", INI, ["w1", "--group"]),
+    ("hosts outside of the group", INI + "\n[storage]\nnfs1 ansible_host=10.2.0.99\n", ["nfs1", "--group"]),
     ("/etc/hosts", HOSTS, ["/etc/hosts", "cp1.example.org", "etcd --name"]),
     ("--initial-cluster", INITIAL, ["--initial-cluster", "`etcdctl member list`"]),
     (
@@ -170,8 +171,6 @@ NOTED = [
         ["the name from name, the old address from old, the new address from new"],
     ),
     ("a learner", SIMPLE.replace("false", "true"), ["cp1", "learner"]),
-    ("a member that stays", "name,old,new\ncp1,10.2.0.1,10.2.0.1", ["cp1", "10.2.0.1", "`stays: true`"]),
-    ("an arrow to itself", "cp1 10.2.0.1 -> 10.2.0.1", ["cp1", "10.2.0.1", "`stays: true`"]),
 ]
 
 

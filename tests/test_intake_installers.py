@@ -63,15 +63,15 @@ READ = [
     ("kubeadm-config with ClusterStatus",
      f"{CONFIGMAP}  ClusterStatus: |\n" + "".join(f"    {line}\n" for line in STATUS.splitlines()), OLD, ""),
     ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
-    ("RKE's cluster.yml", RKE, OLD, LEFT),
-    ("a column role", PLAN, BOTH, LEFT),
+    ("RKE's cluster.yml", RKE, OLD, ""),
+    ("a column role", PLAN, BOTH, ""),
     ("a column role in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
-     .replace("worker", "工作节点"), BOTH, LEFT),
-    ("a column role, no titles", PLAN.partition("\n")[2], BOTH, LEFT),
+     .replace("worker", "工作节点"), BOTH, ""),
+    ("a column role, no titles", PLAN.partition("\n")[2], BOTH, ""),
     ("a column role behind the addresses",
-     "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", BOTH, LEFT),
+     "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", BOTH, ""),
     ("hosts that are called by their roles", "master 10.2.0.1\nworker 10.2.0.2",
-     [("master", "10.2.0.1", None), ("worker", "10.2.0.2", None)], "workers: worker"),
+     [("master", "10.2.0.1", None)], "names: worker"),
 ]  # fmt: skip
 
 

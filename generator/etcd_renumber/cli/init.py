@@ -10,9 +10,10 @@ import typer
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.output import say
 from etcd_renumber.inputs.mapping import FILE
-from etcd_renumber.inputs.mapping_text import Draft, DraftHost, cluster_name, mapping_text
+from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin, example
 from etcd_renumber.inputs.tables.choice import choice
+from etcd_renumber.inputs.tables.draft import draft_of
 from etcd_renumber.inputs.tables.read import read_bytes
 from etcd_renumber.inputs.tables.reading import NAME, Table
 from etcd_renumber.model.decoding import content_of
@@ -31,7 +32,7 @@ def init(
         typer.Option(
             "--from",
             metavar="FILE",
-            help="Read the members from a CSV file or other table, the output of `etcdctl member list` or "
+            help="Read the hosts from a CSV file or other table, the output of `etcdctl member list` or "
             "`kubectl get nodes -o wide`, an Ansible inventory or /etc/hosts. Use - for standard input.",
         ),
     ] = None,
@@ -68,8 +69,7 @@ def init(
         raise Refused(*table.problems)
     if table.rows:
         say(f"members found in the input:\n{messages.understood(table)}")
-    members = tuple(DraftHost(row.name, row.old, row.new) for row in table.rows)
-    begin(folder, {FILE: mapping_text(Draft(_cluster(cluster, folder), members=members)).encode()})
+    begin(folder, {FILE: mapping_text(draft_of(_cluster(cluster, folder), table)).encode()})
     say(f"{folder}/{FILE}: fill in the change ID and any other missing values\n")
     say(messages.next_steps(folder, is_open=not table.rows))
 

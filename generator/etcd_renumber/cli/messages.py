@@ -14,6 +14,7 @@ from pathlib import Path
 from etcd_renumber.change_folder.sign import OTHER_RELEASE
 from etcd_renumber.change_folder.write import SUMS, Written
 from etcd_renumber.inputs.mapping import FILE
+from etcd_renumber.inputs.tables.arrows import HEADINGS, UNKNOWN
 from etcd_renumber.inputs.tables.reading import Table
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import NO_WRITES
@@ -179,8 +180,12 @@ def next_steps(folder: Path, is_open: bool = False) -> str:
 
 def understood(table: Table) -> str:
     """What was read out of a table, what was passed over, and what should be known about it."""
-    width = max((len(r.name) for r in table.rows), default=0)
-    rows = [f"  {r.name:<{width}}  {r.old} -> {r.new or 'unknown: write it into mapping.yaml'}" for r in table.rows]
+    vips = [table.api_address] if table.api_address else []
+    width = max((len(row.name) for row in (*table.rows, *table.workers, *vips)), default=0)
+    rows = []
+    for heading, found in (("", table.rows), (HEADINGS["worker"], table.workers), (HEADINGS["vip"], vips)):
+        rows += [heading] if heading and found else []
+        rows += [f"  {row.name:<{width}}  {row.old} -> {row.new or UNKNOWN}" for row in found]
     skipped = [f"  note: line {number} contains no member: {line[:100]}" for number, line in table.skipped]
     return "\n".join([*rows, *skipped, *(f"  note: {note}" for note in table.notes)])
 

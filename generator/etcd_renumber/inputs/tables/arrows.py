@@ -15,12 +15,16 @@ from etcd_renumber.inputs.tables.cells import (
     is_name,
     labelled,
 )
-from etcd_renumber.inputs.tables.reading import Line, Reading, Row
+from etcd_renumber.inputs.tables.reading import Line, Reading, Role, Row
+from etcd_renumber.inputs.tables.roles import by_name
 from etcd_renumber.inputs.tables.slips import is_damaged
 from etcd_renumber.inputs.tables.titles import is_title
 
 OURS = re.compile(r"\s*(line \d+ skipped|note):|mkdir -p |scp |understood, from |next[,:] |then: |\S+/mapping\.yaml: ")
 UNKNOWN = "unknown: write it into mapping.yaml"
+# The headings that `init` prints between the hosts.
+HEADINGS: dict[Role, str] = {"worker": "workers found in the input:", "vip": "API address found in the input:"}
+ROLE_BELOW = {heading: role for role, heading in HEADINGS.items()}
 
 
 def read(lines: list[Line], reading: Reading) -> bool:
@@ -28,14 +32,18 @@ def read(lines: list[Line], reading: Reading) -> bool:
     pointed = [line for line in lines if _is_pointed(line.text)]
     if not pointed:
         return False
+    role: Role = "member"
     for line in lines:
-        if line in pointed:
-            _take(line, reading)
+        if line.text.strip() in ROLE_BELOW:
+            role, reading.has_roles = ROLE_BELOW[line.text.strip()], True
+        elif line in pointed:
+            _take(line, reading, role)
         elif not addresses(line.text) or OURS.match(line.text):
             reading.skip(line)
         else:
             fact = f"this line has addresses but no arrow, unlike the other lines: {line.text.strip()[:100]}"
             reading.refuse(fact, line.number, "write NAME OLD -> NEW, or remove the line", code="arrow-missing")
+    by_name(reading)
     return True
 
 
@@ -47,7 +55,7 @@ def _has_arrow(text: str) -> bool:
     return bool(ARROWS.search(text) or BACK.search(text) or BOTH_WAYS.search(text))
 
 
-def _take(line: Line, reading: Reading) -> None:
+def _take(line: Line, reading: Reading, role: Role) -> None:
     text, whole = line.text.strip()[:100], labelled(line.text.replace(UNKNOWN, "unknown")).strip()
     is_back = bool(BACK.search(whole))
     if BOTH_WAYS.search(whole) or (is_back and ARROWS.search(whole)):
@@ -81,13 +89,7 @@ def _take(line: Line, reading: Reading) -> None:
         )
         reading.refuse(f"{fact}: {text}", line.number, hint, code="arrow-address-count")
     else:
-        new = news[0] if news and news[0] != olds[0] else None
-        if news and new is None:
-            reading.note(
-                f"the old and the new address of {names[0]} are both {news[0]}. Write `stays: true` if it keeps "
-                "its address"
-            )
-        reading.take(line.number, Row(names[0], olds[0], new))
+        reading.take(line.number, Row(names[0], olds[0], news[0] if news else None), role)
 
 
 def _words(text: str) -> list[str]:

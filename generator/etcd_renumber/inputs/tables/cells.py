@@ -11,6 +11,7 @@ from etcd_renumber.inputs.tables.reading import NAME, Line
 from etcd_renumber.inputs.tables.titles import is_suffix, is_title_with_network
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Address
+from etcd_renumber.model.mapping_types import NODE_NAME
 
 Cells = tuple[int, tuple[str, ...]]  # the number of the line, and its cells
 EMPTY = re.compile(
@@ -66,6 +67,11 @@ def is_address(cell: str) -> bool:
 def is_name(cell: str) -> bool:
     """A word that a member may have as its name, an address or a number among them."""
     return bool(NAME.fullmatch(cell))
+
+
+def is_node_name(cell: str) -> bool:
+    """Return whether a Node may have this name. It may be longer than a member's."""
+    return bool(NODE_NAME.fullmatch(cell))
 
 
 def cleaned(cell: str) -> str:

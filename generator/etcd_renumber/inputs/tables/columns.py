@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from etcd_renumber.inputs.tables.cells import Cells, addresses, is_broken, is_name, is_of_address
 from etcd_renumber.inputs.tables.choice import OPTION
 from etcd_renumber.inputs.tables.reading import Reading
-from etcd_renumber.inputs.tables.titles import folded, meaning
+from etcd_renumber.inputs.tables.titles import folded, is_gateway, meaning
 
 Roles = dict[str, int]  # name, old and new to the number of their column
 
@@ -59,7 +59,7 @@ def find(grid: Grid, reading: Reading) -> Candidates | None:
         return None
     free = [n for n in range(len(grid.titles)) if n not in chosen.values()]
     names = [chosen["name"]] if "name" in chosen else _names(grid, free)
-    free = [n for n in free if n not in names]
+    free = [n for n in free if n not in names and not is_gateway(grid.titles[n])]
     holding = [n for n in free if grid.has_addresses(n)]
     means = {n: meaning(grid.titles[n], n in holding) for n in free}
     said = {

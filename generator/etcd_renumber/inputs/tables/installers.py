@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import yaml
 
-from etcd_renumber.inputs.tables.cells import Cells
-from etcd_renumber.inputs.tables.reading import Reading
-from etcd_renumber.inputs.tables.roles import role, tell
+from etcd_renumber.inputs.tables.cells import Cells, addresses
+from etcd_renumber.inputs.tables.reading import Reading, Role, Row
+from etcd_renumber.inputs.tables.roles import refuse_only_workers, role
 from etcd_renumber.inputs.tables.shapes import mapping_of, mappings_of, texts_of
 from etcd_renumber.inputs.tables.titled import read_records, read_roles
 
@@ -26,10 +27,7 @@ def read(data: dict[str, Any], line_of: Callable[[str], int], reading: Reading) 
     if "kubekey" in api and mappings_of(spec.get("hosts")):
         return _kubekey(spec, line_of, reading)
     if "kubeone" in api:
-        # As KubeOne itself does it: the private address is kubeadm's advertiseAddress, and so etcd's.
-        hosts = mappings_of(mapping_of(data.get("controlPlane")).get("hosts"))
-        found = [(str(h.get("hostname") or ""), _first(h, "privateAddress", "publicAddress")) for h in hosts]
-        return _take(found, "controlPlane.hosts", line_of, reading)
+        return _kubeone(data, line_of, reading)
     if "k0sctl" in api:
         return _k0sctl(mappings_of(spec.get("hosts")), line_of, reading)
     if kind == "ConfigMap":
@@ -38,29 +36,72 @@ def read(data: dict[str, Any], line_of: Callable[[str], int], reading: Reading) 
 
 
 def _kubekey(spec: dict[str, Any], line_of: Callable[[str], int], reading: Reading) -> bool:
-    """Hosts with name, address and internalAddress, and the group etcd."""
-    etcd = texts_of(mapping_of(spec.get("roleGroups")).get("etcd"))
+    """Read the hosts, the groups etcd and worker, and the controlPlaneEndpoint."""
+    groups = mapping_of(spec.get("roleGroups"))
+    etcd = texts_of(groups.get("etcd"))
     hosts = mappings_of(spec["hosts"])
+    workers = []
     if etcd and not any("[" in one for one in etcd):
-        left = [str(host.get("name")) for host in hosts if host.get("name") not in etcd]
+        others = [host for host in hosts if host.get("name") not in etcd]
         hosts = [host for host in hosts if host.get("name") in etcd] or hosts
-        if left:
+        # A control plane node outside the group etcd means external etcd, and such a mapping has no workers.
+        masters = {*texts_of(groups.get("control-plane")), *texts_of(groups.get("master"))}
+        if masters <= set(etcd):
+            workers = [host for host in others if host.get("name") in texts_of(groups.get("worker"))]
+        if left := [str(host.get("name")) for host in others if host not in workers]:
             reading.note(f"skipped because they are not in the group etcd: {', '.join(left)}")
     else:
         reading.note("all hosts were included. Remove hosts that are not etcd members from mapping.yaml")
     places = {id(host): n for n, host in enumerate(spec["hosts"])}
-    return read_records(hosts, "spec.hosts", line_of, reading, places)
+    is_read = read_records(hosts, "spec.hosts", line_of, reading, places)
+    old = reading.choice.titles.get("old", "internalAddress")
+    for host in workers:
+        row = (line_of(f"spec.hosts.{places[id(host)]}"), (_first(host, "name"), _first(host, old, "address")))
+        read_roles((row,), {"name": 0, "old": 1}, reading, "worker")
+    _kubekey_endpoint(mapping_of(spec.get("controlPlaneEndpoint")), line_of, reading)
+    if _first(mapping_of(spec.get("etcd")), "type") in ("", "kubekey") and "name" not in reading.choice.titles:
+        reading.rows = {replace(row, name=f"etcd-{row.name}"): place for row, place in reading.rows.items()}
+        reading.note("KubeKey names each etcd member etcd-HOST. Compare the names with `etcdctl member list`")
+    return is_read
+
+
+def _kubekey_endpoint(endpoint: dict[Any, Any], line_of: Callable[[str], int], reading: Reading) -> None:
+    for address in addresses(_first(endpoint, "address")):
+        reading.take(line_of("spec.controlPlaneEndpoint.address"), Row("vip", address, None), "vip")
+    if _first(endpoint, "externalDNS").casefold() != "true":
+        reading.settings["hosts_file"] = True
+        reading.note("`hosts_file: true` was set, because KubeKey's nodes find the API through /etc/hosts")
+
+
+def _kubeone(data: dict[str, Any], line_of: Callable[[str], int], reading: Reading) -> bool:
+    def take(section: str, kind: Role) -> bool:
+        # As KubeOne itself does it: the private address is kubeadm's advertiseAddress, and so etcd's.
+        hosts = mappings_of(mapping_of(data.get(section)).get("hosts"))
+        found = [(_first(host, "hostname"), _first(host, "privateAddress", "publicAddress")) for host in hosts]
+        if kind == "worker" and (unnamed := [address for name, address in found if not name]):
+            reading.note(f"these workers were skipped because they have no hostname: {', '.join(unnamed)}")
+            found = [host for host in found if host[0]]
+        return _take(found, f"{section}.hosts", line_of, reading, kind)
+
+    take("staticWorkers", "worker")
+    return take("controlPlane", "member")
 
 
 def _k0sctl(hosts: list[dict[Any, Any]], line_of: Callable[[str], int], reading: Reading) -> bool:
+    """Read the controllers. Only `reconnect` works with k0s, and it does not use workers."""
     found: list[tuple[str, str]] = []
-    workers: list[tuple[str, str]] = []
+    workers: list[str] = []
     for host in hosts:
         ssh = mapping_of(host.get("ssh")) or mapping_of(host.get("openSSH"))
         name, address = str(host.get("hostname") or ""), _first(host, "privateAddress") or _first(ssh, "address")
-        is_worker = role(str(host.get("role", ""))) == "worker"
-        (workers if is_worker else found).append((name, address))
-    tell([name or address for name, address in workers], not found and bool(workers), reading)
+        if role(str(host.get("role", ""))) == "worker":
+            workers.append(name or address)
+        else:
+            found.append((name, address))
+    if workers and not found:
+        refuse_only_workers(reading)
+    elif workers:
+        reading.note(f"skipped because of the worker role: {', '.join(workers)}")
     reading.note(K0S)
     return _take(found, "", line_of, reading) or bool(workers)
 
@@ -73,9 +114,11 @@ def _cluster_status(data: dict[Any, Any], reading: Reading) -> bool:
     return _take(found, "", lambda key: 0, reading)
 
 
-def _take(found: list[tuple[str, str]], key: str, line_of: Callable[[str], int], reading: Reading) -> bool:
+def _take(
+    found: list[tuple[str, str]], key: str, line_of: Callable[[str], int], reading: Reading, kind: Role = "member"
+) -> bool:
     rows: tuple[Cells, ...] = tuple((line_of(f"{key}.{n}"), cells) for n, cells in enumerate(found))
-    read_roles(rows, {"name": 0, "old": 1}, reading)
+    read_roles(rows, {"name": 0, "old": 1}, reading, kind)
     return bool(rows)
 
 

@@ -8,7 +8,7 @@ from etcd_renumber.inputs.tables.cells import addresses, holds_address, is_addre
 from etcd_renumber.inputs.tables.choice import GROUP
 from etcd_renumber.inputs.tables.columns import Grid
 from etcd_renumber.inputs.tables.reading import Reading
-from etcd_renumber.inputs.tables.titled import read_grid
+from etcd_renumber.inputs.tables.titled import read_grid, read_roles
 from etcd_renumber.inputs.tables.titles import meaning
 
 HOST = "inventory_hostname"  # Ansible's own word for what a host is called in the inventory
@@ -16,6 +16,7 @@ NODE = "k8s_nodename"
 MEMBERS = ("etcd",)
 MASTERS = ("kube_control_plane", "kube-control-plane", "kube_master", "kube-master", "control_plane", "control-plane",
            "controlplane", "masters", "master", "kube_masters", "k8s_masters", "server")  # fmt: skip
+WORKERS = ("kube_node", "kube-node", "workers", "worker", "nodes", "node", "kube_workers", "k8s_workers", "agent")
 
 
 @dataclass(frozen=True)
@@ -78,7 +79,23 @@ def take(inventory: Inventory, reading: Reading) -> None:
             code="inventory-without-addresses",
         )
         return
-    read_grid(Grid((HOST, *kept), rows, "variable"), reading)
+    columns = read_grid(Grid((HOST, *kept), rows, "variable"), reading)
+    if columns is None:
+        return
+    variables = {side: (HOST, *kept)[columns[side]] for side in ("old", "new") if side in columns}
+    for host in _workers(inventory, members):
+        line, own = inventory.hosts[host]
+        own = {HOST: host, **own}
+        cells = (own.get(NODE) or host, own.get(variables["old"], ""), own.get(variables.get("new", ""), ""))
+        read_roles(((line, cells),), {"name": 0, "old": 1, "new": 2}, reading, "worker")
+
+
+def _workers(inventory: Inventory, members: list[str]) -> list[str]:
+    """Return the hosts of the workers' group. A mapping for external etcd has no workers."""
+    if any(host not in members for group in MASTERS for host in inventory.of(group)):
+        return []
+    hosts = dict.fromkeys(host for group in WORKERS for host in inventory.of(group))
+    return [host for host in hosts if host not in members and "[" not in host]
 
 
 def _is_told(key: str, values: list[str]) -> bool:
@@ -119,11 +136,12 @@ def _members(inventory: Inventory, reading: Reading) -> list[str]:
         fact = f"none of these groups is named like an etcd or control plane group: {', '.join(full)}"
         reading.refuse(fact, hint="select the group of the etcd members with --group", code="inventory-group-ambiguous")
         return []
+    taken = {*found, *_workers(inventory, found)}
     if not found and every:
         reading.note(
             "all hosts in the inventory were included. Remove hosts that are not etcd members from mapping.yaml"
         )
-    elif left := [host for host in every if host not in found]:
+    elif left := [host for host in every if host not in taken]:
         reading.note(
             f"skipped because they are not in the members' group: {', '.join(left)}. Use --group to select "
             "another group"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from etcd_renumber.inputs.tables.cells import addresses, is_name
+from etcd_renumber.inputs.tables.cells import addresses, is_name, is_node_name
 from etcd_renumber.inputs.tables.reading import Line, Reading, Row
-from etcd_renumber.inputs.tables.roles import tell
+from etcd_renumber.inputs.tables.roles import refuse_only_workers
 from etcd_renumber.inputs.tables.shapes import mapping_of, mappings_of
 from etcd_renumber.model.addresses import addresses_in
 
@@ -77,12 +77,15 @@ def _is_head(words: list[str]) -> bool:
 
 
 def _take(nodes: list[Node], reading: Reading) -> None:
-    workers = [name for _, name, roles, _ in nodes if roles is not None and not roles & ROLES]
+    workers = {name for _, name, roles, _ in nodes if roles is not None and not roles & ROLES}
     for line, name, roles, inner in nodes:
         address = [a for a, _ in addresses_in(inner)]
         if name in workers and roles is not None:
-            continue
-        if not address:
+            if address and is_node_name(name):
+                reading.take(line, Row(name, address[0], None), "worker")
+            else:
+                reading.note(f"the worker {name} was skipped because it has no INTERNAL-IP or no valid name")
+        elif not address:
             reading.refuse(
                 f"{name} has no valid INTERNAL-IP: {inner or 'the value is empty'}",
                 line,
@@ -98,7 +101,8 @@ def _take(nodes: list[Node], reading: Reading) -> None:
             )
         else:
             reading.take(line, Row(name, address[0], None))
-    tell(workers, bool(nodes) and len(workers) == len(nodes), reading)
+    if nodes and all(name in workers for _, name, _, _ in nodes):
+        refuse_only_workers(reading)
     if nodes and all(roles is None for _, _, roles, _ in nodes):
         reading.note(
             "there is no ROLES column, so all nodes were included. Remove nodes that are not control plane hosts "

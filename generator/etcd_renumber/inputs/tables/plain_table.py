@@ -19,8 +19,8 @@ from etcd_renumber.inputs.tables.cells import (
 )
 from etcd_renumber.inputs.tables.choice import OPTION
 from etcd_renumber.inputs.tables.columns import Grid
-from etcd_renumber.inputs.tables.reading import Line, Reading, Row
-from etcd_renumber.inputs.tables.roles import without_workers
+from etcd_renumber.inputs.tables.reading import Line, Reading, Role, Row
+from etcd_renumber.inputs.tables.roles import by_role
 from etcd_renumber.inputs.tables.slips import grown_together, is_damaged
 from etcd_renumber.inputs.tables.titled import read_grid, read_roles
 from etcd_renumber.inputs.tables.titles import are_titles, is_title, is_title_with_network, meaning
@@ -57,7 +57,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
     if titles and members:
         read_grid(Grid(titles, tuple(members)), reading)
     elif members:
-        _by_shape(members, shown, reading)
+        for kind, its_rows in by_role(tuple(members), reading).items():
+            _by_shape(its_rows, shown, reading, kind)
     return True
 
 
@@ -141,13 +142,13 @@ def _by_order(rows: list[Cells], shown: dict[int, Line], reading: Reading) -> No
             )
         else:
             members.append((number, cells))
-    read_roles(without_workers(tuple(members), reading), roles, reading)
+    for kind, its_rows in by_role(tuple(members), reading).items():
+        read_roles(its_rows, roles, reading, kind)
 
 
-def _by_shape(members: list[Cells], shown: dict[int, Line], reading: Reading) -> None:
+def _by_shape(members: tuple[Cells, ...], shown: dict[int, Line], reading: Reading, kind: Role) -> None:
     """Without titles: one word is the name, the first address is the old one, the second the new one."""
     is_asked = False
-    members = list(without_workers(tuple(members), reading))
     width = max((len(cells) for _, cells in members), default=0)
     columns = sorted({n for _, cells in members for n, cell in enumerate(cells) if addresses(cell)})
     for number, cells in members:
@@ -159,6 +160,7 @@ def _by_shape(members: list[Cells], shown: dict[int, Line], reading: Reading) ->
         broken += [grown_together(cells, found)] if len(cells) < width else []
         told = [word for word in words if is_title(word)]
         names = _names([word for word in words if is_name(word) and not is_address(word)], cells, reading)
+        names = ["vip"] if kind == "vip" and len(names) != 1 else names
         urls = [cell for cell in cells if "://" in cell]
         if any(broken):
             reading.refuse(
@@ -197,7 +199,7 @@ def _by_shape(members: list[Cells], shown: dict[int, Line], reading: Reading) ->
                 code="table-too-many-addresses",
             )
         else:
-            reading.take(number, Row(names[0], found[0], found[1] if len(found) == 2 else None))
+            reading.take(number, Row(names[0], found[0], found[1] if len(found) == 2 else None), kind)
 
 
 def _names(words: list[str], cells: tuple[str, ...], reading: Reading) -> list[str]:

@@ -16,7 +16,9 @@ from etcd_renumber.inputs.tables import (
 )
 from etcd_renumber.inputs.tables.cells import RULER, columns_apart, plain
 from etcd_renumber.inputs.tables.choice import GROUP, OPTION, Choice
-from etcd_renumber.inputs.tables.reading import Line, Reading, Table
+from etcd_renumber.inputs.tables.networks import networks_of
+from etcd_renumber.inputs.tables.reading import Line, Reading, Row, Table
+from etcd_renumber.inputs.tables.roles import by_name
 from etcd_renumber.inputs.tables.titles import are_titles, spoken
 from etcd_renumber.model import decoding
 from etcd_renumber.model.change import Address, Problem
@@ -38,7 +40,7 @@ def read_bytes(content: bytes, place: str = "input", choice: Choice | None = Non
         return read_table(text, place, choice)
     texts = {one: spoken(one) for one in decoding.guesses(content)}
     tables = [read_table(one, place, choice) for one, titles in texts.items() if titles == max(texts.values())]
-    if len({(table.rows, table.problems) for table in tables}) == 1:
+    if len({(table.rows, table.workers, table.api_address, table.problems) for table in tables}) == 1:
         return tables[0]
     return Table(problems=(decoding.unknown(content, place),))
 
@@ -59,15 +61,45 @@ def read_table(text: str, place: str = "input", choice: Choice | None = None) ->
     if not reading.rows and not reading.problems:
         hint = "paste the output of `etcdctl member list`, or a CSV with the columns name, old and new"
         reading.refuse("no line contains a member name and an IP address", hint=hint, code="table-empty")
+    # A control plane node that also runs workloads may be listed in both roles.
+    members = {(row.name, row.old) for row in reading.rows}
+    reading.workers = {row: at for row, at in reading.workers.items() if (row.name, row.old) not in members}
+    api_address = _api_address(reading)
     _refuse_twice(reading)
     if called := [row.name for row in reading.rows if "worker" in row.name.casefold()]:
         reading.note(
-            f"these names look like workers: {', '.join(called)}. Remove hosts that are not etcd members from "
-            "mapping.yaml"
+            f"these names look like workers: {', '.join(called)}. If they are not etcd members, move them to "
+            "`workers` in mapping.yaml"
         )
+    everything = [*reading.rows, *reading.workers, *filter(None, [api_address])]
+    networks, has_prefixes = networks_of(everything, text, reading.gateways) if not reading.problems else ((), False)
     return Table(
-        tuple(reading.rows), tuple(sorted(reading.skipped.items())), tuple(reading.problems), tuple(reading.notes)
+        rows=tuple(reading.rows),
+        skipped=tuple(sorted(reading.skipped.items())),
+        problems=tuple(reading.problems),
+        notes=tuple(reading.notes),
+        workers=tuple(reading.workers),
+        api_address=api_address,
+        networks=networks,
+        has_prefixes=has_prefixes,
+        settings=reading.settings,
     )
+
+
+def _api_address(reading: Reading) -> Row | None:
+    """Return the VIP, if there is exactly one and it may move. A host's own address is not a VIP."""
+    of_hosts = {row.old for row in (*reading.rows, *reading.workers)}
+    vips = [row for row in reading.vips if row.old not in of_hosts]
+    if len(vips) > 1:
+        reading.note(
+            f"the input has several VIPs, and none was used: {', '.join(str(row.old) for row in vips)}. If the API's "
+            "VIP moves, add it to mapping.yaml as `api_address`"
+        )
+    elif vips and vips[0].old == vips[0].new:
+        reading.note(f"the VIP {vips[0].old} stays the same, so the mapping needs no `api_address`")
+    elif vips:
+        return vips[0]
+    return None
 
 
 def _read(lines: list[Line], reading: Reading) -> None:
@@ -83,6 +115,7 @@ def _read(lines: list[Line], reading: Reading) -> None:
         return
     if reading.choice.order or reading.choice.titles or not hosts_file.read(in_lines, reading):
         plain_table.read(_with_titles(lines, in_lines, reading), reading)
+    by_name(reading)
 
 
 def _with_titles(lines: list[Line], kept: list[Line], reading: Reading) -> list[Line]:
@@ -122,9 +155,11 @@ def _refuse_twice(reading: Reading) -> None:
     """A name or an address that two members have, said once for each later member; the rest of a broken line."""
     names: set[str] = set()
     owners: dict[Address, str] = {}
+    hosts = (*reading.rows, *reading.workers)
+    olds, news = {row.old for row in hosts}, {row.new for row in hosts if row.new != row.old}
     have_words = any(not row.name.isdigit() for row in reading.rows)
-    for row, place in reading.rows.items():
-        if have_words and row.name.isdigit():
+    for row, place in (*reading.rows.items(), *reading.workers.items()):
+        if have_words and row.name.isdigit() and row in reading.rows:
             fact = f"the member name in this line is a number, {row.name}, unlike the other names"
             reading.problems.append(
                 Problem(
@@ -141,6 +176,11 @@ def _refuse_twice(reading: Reading) -> None:
         for other in others:
             shared = next(a for a in (row.old, row.new) if a and owners.get(a) == other)
             fact, hint = f"{row.name} and {other} have the same address {shared}", "correct one of them"
+            if shared in olds and shared in news:
+                hint = (
+                    "if this is a mistake, correct it. Otherwise make two changes: first move the host that has the "
+                    "address now, then give the address to the other host"
+                )
             reading.problems.append(Problem(fact, place, hint=hint, code="duplicate-address"))
         names.add(row.name)
         for address in (row.old, row.new):

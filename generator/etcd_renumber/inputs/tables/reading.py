@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Literal
 
 from etcd_renumber.inputs.tables.choice import Choice
-from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.change import Address, Network, Problem
+from etcd_renumber.model.mapping_types import NAME as NAME
 
-NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
+Role = Literal["member", "worker", "vip"]
 
 
 @dataclass(frozen=True)
 class Row:
-    """One member as it was understood; `new` is None where the table does not say it."""
+    """A host or a VIP. `new` is None if the table does not give it, and equals `old` if the address stays."""
 
     name: str
     old: Address
@@ -22,12 +24,20 @@ class Row:
 
 @dataclass(frozen=True)
 class Table:
-    """The rows in their order, the lines that hold no member, what could not be read, and sentences about the rest."""
+    """What was read. `rows` are the members, and `skipped` the lines without a host.
+
+    `networks` are only a guess unless `has_prefixes`. `settings` are keys of the mapping that this input calls for.
+    """
 
     rows: tuple[Row, ...] = ()
     skipped: tuple[tuple[int, str], ...] = ()
     problems: tuple[Problem, ...] = ()
     notes: tuple[str, ...] = ()
+    workers: tuple[Row, ...] = ()
+    api_address: Row | None = None
+    networks: tuple[Network, ...] = ()
+    has_prefixes: bool = False
+    settings: Mapping[str, bool] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -38,25 +48,30 @@ class Line:
     text: str
 
 
-@dataclass(frozen=True)
+@dataclass
 class Reading:
     """A table while it is read. `place` is the file's name; rows stand with the place of their line."""
 
     place: str
     choice: Choice = field(default_factory=Choice)
     rows: dict[Row, str] = field(default_factory=dict)
+    workers: dict[Row, str] = field(default_factory=dict)
+    vips: dict[Row, str] = field(default_factory=dict)
+    gateways: set[Address] = field(default_factory=set)
+    settings: dict[str, bool] = field(default_factory=dict)
     skipped: dict[int, str] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     used: set[str] = field(default_factory=set)  # the options of the user that had a meaning for this form
+    has_roles: bool = False  # the input gives the role of each host
 
     def at(self, line: int) -> str:
         """FILE:LINE; FILE alone for line 0, which is a document whose lines are not known."""
         return f"{self.place}:{line}" if line else self.place
 
-    def take(self, line: int, row: Row) -> None:
-        """A member; the same one a second time is no news."""
-        self.rows.setdefault(row, self.at(line))
+    def take(self, line: int, row: Row, role: Role = "member") -> None:
+        """Record a host or a VIP. A repetition of the same row is ignored."""
+        {"member": self.rows, "worker": self.workers, "vip": self.vips}[role].setdefault(row, self.at(line))
 
     def skip(self, line: Line) -> None:
         """A line that holds no member; it is shown."""

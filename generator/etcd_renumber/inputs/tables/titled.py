@@ -8,45 +8,57 @@ from typing import Any
 
 from etcd_renumber.inputs.tables import columns
 from etcd_renumber.inputs.tables.ask import WORDS, ask
-from etcd_renumber.inputs.tables.cells import EMPTY, Cells, addresses, is_name
+from etcd_renumber.inputs.tables.cells import EMPTY, Cells, addresses, is_name, is_node_name
 from etcd_renumber.inputs.tables.columns import Grid, Roles
-from etcd_renumber.inputs.tables.reading import Reading, Row
-from etcd_renumber.inputs.tables.roles import without_workers
+from etcd_renumber.inputs.tables.reading import Reading, Role, Row
+from etcd_renumber.inputs.tables.roles import by_role
 from etcd_renumber.inputs.tables.shapes import texts_of
 from etcd_renumber.inputs.tables.slips import grown_together, is_damaged
-from etcd_renumber.inputs.tables.titles import is_title
+from etcd_renumber.inputs.tables.titles import is_gateway, is_title
 
 
-def read_grid(grid: Grid, reading: Reading) -> None:
-    """The members of a table with titles, by them and by what the user has said about them."""
-    grid = replace(grid, rows=without_workers(grid.rows, reading))
-    can = columns.find(grid, reading) if grid.rows else None
+def read_grid(grid: Grid, reading: Reading) -> Roles | None:
+    """Read a table with titles, by them and by the user's options. Return the columns that were used, if any."""
+    grouped = by_role(grid.rows, reading, grid.titles)
+    members = replace(grid, rows=grouped["member"])
+    can = columns.find(members, reading) if members.rows else None
     if can is None:
-        return
+        return None
     if not can.is_clear:
-        ask(grid, can, reading)
-        return
+        ask(members, can, reading)
+        return None
     roles = {"name": can.names[0], "old": can.olds[0], **({"new": can.news[0]} if can.news else {})}
     reading.note(
         "columns were selected by title: "
         + ", ".join(f"{WORDS[role]} from {grid.titles[n]}" for role, n in roles.items())
     )
-    read_roles(grid.rows, roles, reading)
+    for kind, rows in grouped.items():
+        read_roles(rows, roles, reading, kind)
+    for n, title in enumerate(grid.titles):
+        if is_gateway(title):
+            reading.gateways.update(address for cell in grid.column(n) for address in addresses(cell))
+    return roles
 
 
-def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading) -> None:
-    """The members of rows whose columns are known."""
+def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading, kind: Role = "member") -> None:
+    """Read rows whose columns are known, as hosts of this kind."""
     width = max((len(cells) for _, cells in rows), default=0)
     for line, cells in rows:
         word = {role: cells[n].rstrip(":") if n < len(cells) else "" for role, n in roles.items()}
         found = {role: addresses(word.get(role, "")) for role in ("old", "new")}
         name, before = word["name"], len(reading.problems)
-        if not is_name(name) or is_title(name) or EMPTY.fullmatch(name.casefold()):
-            hint = "use the value of `etcd --name` (letters, digits, dots, hyphens, underscores)"
+        if kind == "vip":
+            name = name if is_name(name) else "vip"
+        elif not (is_name if kind == "member" else is_node_name)(name) or is_title(name) or EMPTY.fullmatch(name):
+            source = "the value of `etcd --name`" if kind == "member" else "the name of the Node"
+            hint = f"use {source} (letters, digits, dots, hyphens, underscores)"
             if name:
-                reading.refuse(f"{name} is not a valid member name", line, hint, code="invalid-name")
+                reading.refuse(f"{name} is not a valid {kind} name", line, hint, code="invalid-name")
             else:
-                reading.refuse("this line has no member name", line, hint, code="table-name-missing")
+                reading.refuse(f"this line has no {kind} name", line, hint, code="table-name-missing")
+        if kind != "member" and EMPTY.fullmatch(word["old"]):
+            reading.note(f"{name} was skipped because it has no old address. If it moves, add it to mapping.yaml")
+            continue
         both = grown_together(cells, (a for there in found.values() for a in there)) if len(cells) < width else ""
         if both:
             fact = f"{both} contains an address, and this line has {len(cells)} columns instead of {width}"
@@ -76,11 +88,7 @@ def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading) -> None:
                     code="member-address-missing",
                 )
         if len(reading.problems) == before:
-            new = found["new"][0] if found["new"] else None
-            if new == found["old"][0]:
-                reading.note(f"{name} has {new} as old and as new address: write `stays: true` if it keeps it")
-                new = None
-            reading.take(line, Row(name, found["old"][0], new))
+            reading.take(line, Row(name, found["old"][0], found["new"][0] if found["new"] else None), kind)
 
 
 def read_records(

@@ -109,6 +109,11 @@ def spoken(text: str) -> int:
     return sum(bool(meaning(word, True)) for word in words)
 
 
+def is_gateway(title: str) -> bool:
+    """Return whether a column has gateways: `New Gateway`, `gw`."""
+    return bool(re.search(r"gateway|(?<![a-z])gw(?![a-z])|网关", title, re.IGNORECASE))
+
+
 def is_outside(title: str) -> bool:
     """`EXTERNAL-IP`: what others call a host by, and no address of etcd."""
     return bool(re.search(r"(?<![a-z])external", title, re.IGNORECASE))

@@ -1,0 +1,30 @@
+"""Turns a table into the draft of a mapping."""
+
+from __future__ import annotations
+
+from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost
+from etcd_renumber.inputs.tables.reading import Table
+
+WORKERS = (
+    "Workers with addresses make this a move of the whole cluster, which needs `method: rolling` and "
+    "`addresses: both`. To change only the members, remove this list."
+)
+
+
+def draft_of(cluster: str, table: Table) -> Draft:
+    """Return the mapping that a table describes.
+
+    `networks` would turn a change of members into a move of the whole cluster, so only such a move gets it.
+    """
+    api = table.api_address
+    networks = table.networks if table.workers or api else ()
+    return Draft(
+        cluster,
+        members=tuple(DraftHost(row.name, row.old, row.new) for row in table.rows),
+        workers=tuple(DraftHost(row.name, row.old, row.new) for row in table.workers),
+        api_address=DraftAddress(api.old, api.new) if api else None,
+        networks=networks if table.has_prefixes else (),
+        suggested_networks=() if table.has_prefixes else networks,
+        settings=table.settings,
+        comments={"workers": WORKERS},
+    )
