@@ -25,6 +25,7 @@ IFUPDOWN = ConfigFile(
     "ifupdown", "/etc/network/interfaces", CHECKSUM, ("address 192.168.100.10/24", "gateway 192.168.100.1")
 )
 NGINX = ConfigFile("nginx", "/etc/nginx/nginx.conf", CHECKSUM, ("server 192.168.100.10:6443;",))
+UNICAST = ConfigFile("keepalived", "/etc/keepalived/keepalived.conf", CHECKSUM, ("unicast_src_ip 192.168.100.10",))
 KUBE_VIP = ConfigFile("kube-vip", "/etc/kubernetes/manifests/kube-vip.yaml", CHECKSUM, ("value: 192.168.100.5",))
 
 CALICO = replace(FLANNEL, plugin="calico", plugin_selector="k8s-app=calico-node", flannel_takes_annotation=False)
@@ -58,11 +59,11 @@ def only_workers_in_their_subnet(tmp: Path) -> Change:
 
 def only_the_vip(tmp: Path) -> Change:
     vip = ApiAddress(VIP.old, VIP.old + 1)
-    return planned(tmp, masters(1, KUBE_VIP, moves=False), workers(1, moves=False), api_address=vip, networks=())
+    return planned(tmp, masters(1, KUBE_VIP, moves=False), workers(1, NGINX, moves=False), api_address=vip, networks=())
 
 
 def only_one_member(tmp: Path) -> Change:
-    members = [node("master1", 10, HOSTS, IFUPDOWN), *masters(3, HOSTS, moves=False)[1:]]
+    members = [node("master1", 10, HOSTS, IFUPDOWN, UNICAST), *masters(3, HOSTS, moves=False)[1:]]
     return planned(tmp, members, [], CALICO)
 
 

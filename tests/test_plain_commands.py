@@ -122,7 +122,7 @@ def patterns() -> list[str]:
 
 def test_every_placeholder_is_defined_and_used() -> None:
     text = re.sub(r"\{\w+\}", " ", " ".join(patterns()))
-    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL", "DELETE", "PATCH"} == set(PLACEHOLDERS)
+    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL", "HUP", "DELETE", "PATCH"} == set(PLACEHOLDERS)
 
 
 def test_every_program_that_the_library_runs_is_declared() -> None:

@@ -58,6 +58,8 @@ PLACEHOLDERS = {
     "FLANNEL_ADDRESS": r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)",
     "FLANNEL_DEVICE": r"flannel[^\t/]*",
     "NAMESPACE": r"[a-z0-9-]+",
+    "VIP_PREFIX": r"[0-9]+|-",
+    "SERVICE": r"[^\t/]+\.service",
     "OBJECT": r"[a-z0-9.-]+",
     # For `host_network: auto`.
     "IP_VERSION": "-[46]",

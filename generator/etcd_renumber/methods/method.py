@@ -26,7 +26,7 @@ NodeHosts = Literal[
     "nodes that lose an address",
     "nodes with a new gateway",
     "nodes with a load balancer or VIP",
-    "nodes with the old VIP",
+    "nodes whose VRRP source moves",
 ]
 Hosts = MemberHosts | ApiServerHosts | NodeHosts | Literal["workers"]
 

@@ -21,6 +21,7 @@ WHOLE_CLUSTER = replace(
         endpoint.CHECK_BALANCERS,
         InBatches((nodes.TEST_PATHS,)),
         # Switch everything to them. A single API server already answers on its new address, so its clients go first.
+        InBatches((endpoint.SWITCH_VRRP,), disruptive=True),
         nodes.CLUSTER,
         nodes.CHECK_CONFIGMAPS,
         InBatches(

@@ -9,6 +9,7 @@ from etcd_renumber.methods.phases import addresses, manual
 from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.change import Cluster, Line, Mapping
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
+from etcd_renumber.planning.vip import has_vrrp_source
 
 LARGEST_DEFAULT_BATCH = 10
 
@@ -77,8 +78,8 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
             return [node.name for node in nodes if node.new_gateway]
         case "nodes with a load balancer or VIP":
             return [node.name for node in nodes if node.files_of(*BALANCER_KINDS, *VIP_KINDS)]
-        case "nodes with the old VIP":
-            return [node.name for node in nodes if mapping.api_address and node.files_of(*VIP_KINDS)]
+        case "nodes whose VRRP source moves":
+            return [node.name for node in nodes if node.moves and has_vrrp_source(node)]
 
 
 def _batch_by_batch(item: InBatches, cluster: Cluster, topology: Topology) -> Iterator[Entry]:

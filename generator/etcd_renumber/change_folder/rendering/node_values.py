@@ -8,6 +8,7 @@ from etcd_renumber.change_folder.rendering.bash import Code
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change
 from etcd_renumber.model.nodes import Node
+from etcd_renumber.planning.vip import new_vip_of
 
 # The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
 NETWORK_COLUMNS = ("old_cidr", "new_cidr", "old_interface", "new_interface", "old_gateway", "new_gateway")
@@ -46,6 +47,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "gains_address": any(node.gains_address for node in nodes),
         "loses_address": any(node.loses_address for node in nodes),
         "files_of": files_of,
+        "vip": new_vip_of(change.cluster),
         "addons": change.cluster.addons,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],

@@ -1,0 +1,61 @@
+"""The settings of a new VIP, which must be the same on every node."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from ipaddress import ip_interface
+
+from etcd_renumber.model.change import Address, Cluster
+from etcd_renumber.model.hashes import sha256
+from etcd_renumber.model.nodes import Node
+
+# Matches "virtual_router_id 51".
+ROUTER_ID = re.compile(r"\bvirtual_router_id\s+([0-9]+)")
+# Matches "unicast_peer {" and "mcast_src_ip 192.0.2.1".
+OWN_ADDRESS_SETTING = re.compile(r"\b(unicast_peer|unicast_src_ip|mcast_src_ip)\b")
+# Guides and installers use low IDs, so other routers in the new network are likely to have those.
+PREFERRED_ROUTER_IDS = range(128, 255)
+
+
+@dataclass(frozen=True)
+class NewVip:
+    """What keepalived or kube-vip needs besides the address. The prefix "-" keeps that of the old VIP."""
+
+    router_id: int
+    prefix: str
+
+
+def new_vip_of(cluster: Cluster) -> NewVip:
+    """Return the settings for the API's new address. They are unused if it stays."""
+    api_address = cluster.mapping.api_address
+    if api_address is None:
+        return NewVip(0, "-")
+    return NewVip(_free_router_id(cluster, api_address.new), _prefix_of(cluster, api_address.new))
+
+
+def has_vrrp_source(node: Node) -> bool:
+    """Return whether keepalived on this node depends on the node's own address."""
+    return any(OWN_ADDRESS_SETTING.search(line) for line in _keepalived_lines(node))
+
+
+def _free_router_id(cluster: Cluster, vip: Address) -> int:
+    """Return an ID that no node uses. It depends on the VIP, so that clusters which move to one network differ."""
+    lines = (line for node in cluster.nodes.values() for line in _keepalived_lines(node))
+    used = {int(number) for line in lines for number in ROUTER_ID.findall(line)}
+    start = int(sha256(str(vip)), 16) % len(PREFERRED_ROUTER_IDS)
+    candidates = (*PREFERRED_ROUTER_IDS[start:], *PREFERRED_ROUTER_IDS[:start], *range(1, 128))
+    # If every ID is in use, preflight refuses this one.
+    return next((number for number in candidates if number not in used), candidates[0])
+
+
+def _prefix_of(cluster: Cluster, vip: Address) -> str:
+    networks = [network.new for network in cluster.mapping.networks]
+    for node in cluster.nodes.values():
+        if node.new_link:
+            networks.append(ip_interface(f"{node.new}/{node.new_link.prefix}").network)
+    return next((str(network.prefixlen) for network in networks if vip in network), "-")
+
+
+def _keepalived_lines(node: Node) -> list[str]:
+    return [line for file in node.files_of("keepalived") for line in file.lines]
