@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import shutil
+from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.change import ApiAddress, Cluster, Problem, Worker
 from etcd_renumber.planning.checks.cluster import check
 from etcd_renumber.planning.ranges import ranges_left
 from tests.checked_example import EXAMPLE, pod
@@ -137,3 +138,24 @@ def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
     file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
     file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
     assert "192.168.96.0/21" not in ranges_left(load(tmp_path / "e"))
+
+
+def with_moves(workers: int, **keys: object) -> Cluster:
+    """Return the example with workers that move from 10.1.0.0/16 to 10.2.0.0/16."""
+    cluster = load(EXAMPLE)
+    old, new = ip_address("10.1.0.10"), ip_address("10.2.0.10")
+    entries = tuple(Worker(f"worker{n}", "master1", (), old + n, new + n) for n in range(workers))
+    return replace(cluster, mapping=replace(cluster.mapping, workers=entries, **keys))
+
+
+def test_the_ranges_that_workers_and_the_api_leave_are_searched_too() -> None:
+    api = ApiAddress(ip_address("203.0.113.10"), ip_address("198.51.100.10"))
+    networks = set(ranges_left(with_moves(2, api_address=api)))
+    assert {OLD, "10.1.0.0/16", "10.1.0.8/29", "203.0.113.0/24"} <= networks
+    assert "10.0.0.0/8" not in networks
+
+
+def test_thousands_of_workers_give_a_short_list_of_their_wider_ranges() -> None:
+    networks = ranges_left(with_moves(5000))
+    assert {"10.1.0.0/16", "10.1.19.0/24", "192.168.100.8/30"} <= set(networks)
+    assert len(networks) < 600

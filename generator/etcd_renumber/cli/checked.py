@@ -14,9 +14,7 @@ from etcd_renumber.inputs.mapping_form import cut_texts
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import last_rehearsal
-from etcd_renumber.planning.checks.addresses import address_rules
-from etcd_renumber.planning.checks.cluster import check
-from etcd_renumber.planning.checks.workers import worker_rules
+from etcd_renumber.planning.checks.cluster import check, check_mapping
 from etcd_renumber.planning.plan import plan
 
 CLEAN: set[str] = set()  # scripts that this process need not lint again
@@ -27,8 +25,8 @@ def planned(path: Path, method: str | None) -> tuple[Change, list[Problem]]:
     cluster, problems = read(path, method)
     if not problems:
         problems = [*cut_texts(cluster.mapping.places), *check(cluster)]
-    elif cluster.mapping.members:  # these rules need no facts
-        problems += [*address_rules(cluster), *worker_rules(cluster)]
+    elif cluster.mapping.members:
+        problems += check_mapping(cluster)
     if any(p.severity == "error" for p in problems):
         raise Refused(*problems)
     return plan(cluster), problems

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from etcd_renumber.change_folder.sign import OTHER_RELEASE
 from etcd_renumber.change_folder.write import SUMS, Written
+from etcd_renumber.cli import cluster_summary
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.tables.arrows import HEADINGS, UNKNOWN
 from etcd_renumber.inputs.tables.reading import Table
@@ -34,6 +35,7 @@ def plan(change: Change) -> str:
     sections = [
         f"{mapping.cluster}, {mapping.change}, method {mapping.method}: plan {change.digest}",
         addresses(change),
+        table(cluster_summary.summary_rows(change)) if mapping.moves_cluster else "",
         address_command(change),
         order(change),
         f"{fault_tolerance(len(mapping.members))}\n{meaning(change)}",
@@ -44,7 +46,9 @@ def plan(change: Change) -> str:
 
 
 def addresses(change: Change) -> str:
-    """Return the table of each member's old and new address."""
+    """Return the table of each member's old and new address, or of each node's."""
+    if change.cluster.mapping.moves_cluster:
+        return table(cluster_summary.node_rows(change))
     rows = [(m.name, str(m.old), _new_address(m)) for m in change.cluster.mapping.members]
     return table([("MEMBER", "OLD ADDRESS", "NEW ADDRESS"), *rows])
 
@@ -67,11 +71,11 @@ def address_command(change: Change) -> str:
 
 
 def order(change: Change) -> str:
-    """Return the numbered steps of the plan."""
-    mapping = change.cluster.mapping
-    beside = [*(w.name for w in mapping.workers), *(a.name for a in mapping.apiservers or ())]
-    width = max(map(len, [*(m.name for m in mapping.members), *beside]))
-    return "\n".join(f"{n.line:>4}  {n.host:<{width}}  {n.text}" for n in change.order)
+    """Return the numbered steps of the plan. A batch is one row."""
+    rows = cluster_summary.step_rows(change)
+    number_width = max(4, *(len(numbers) for numbers, _, _ in rows))
+    host_width = max(len(hosts) for _, hosts, _ in rows)
+    return "\n".join(f"{numbers:>{number_width}}  {hosts:<{host_width}}  {text}" for numbers, hosts, text in rows)
 
 
 def units(change: Change) -> str:
@@ -87,7 +91,12 @@ def units(change: Change) -> str:
 
 def meaning(change: Change) -> str:
     """What the tolerance means while the change runs; how long without writes goes by the election timeout of this etcd."""
-    text = change.method.meaning(len(change.cluster.mapping.members))
+    mapping = change.cluster.mapping
+    if not mapping.moves():
+        return "No member moves, so etcd does not restart."
+    if change.topology.one_address_at_a_time:
+        return "Each member is down from its `leave` until it has its new address and its `move` has run."
+    text = change.method.meaning(len(mapping.members))
     return text.replace(NO_WRITES, silence(NO_WRITES, change.cluster.election_timeouts))
 
 

@@ -9,52 +9,58 @@ from etcd_renumber.manifests.identities import BOTH
 from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address, Cluster, Member, Problem
-from etcd_renumber.planning.ranges import of_pods
+from etcd_renumber.model.change import Address, Cluster, Mapping, Problem
+from etcd_renumber.planning.checks.entries import Entry, entries_of, listed, location
+from etcd_renumber.planning.ranges import Network, of_pods
 
 TWO_CHANGES = "make two changes: first move to addresses that no host uses, then to the final addresses"
 
 
 def address_rules(cluster: Cluster) -> Iterator[Problem]:
-    """All of them, in the order of the mapping."""
-    places = cluster.mapping.places
-    members = cluster.mapping.members
-    yield from _names(cluster)
-    families = {a.version for m in members for a in (m.old, m.new)}
-    if len(families) > 1:
-        hint = "use one address family. To move from IPv4 to IPv6, every listener would first need both"
-        yield Problem(
-            "the mapping mixes IPv4 and IPv6 addresses",
-            places.get("members", ""),
-            "members",
-            hint,
-            code="mixed-address-families",
-        )
-    for number, member in enumerate(members):
-        for side in ("old", "new") if not member.stays else ("old",):
-            place = places.get(f"members.{number}.{side}", "")
-            yield from _usable(getattr(member, side), place, f"members.{number}.{side}")
-        if not member.stays:
-            place, key = places.get(f"members.{number}.new", ""), f"members.{number}.new"
-            yield from _new_is_new(member, members, place, key)
-            yield from _in_ranges(cluster, member, place, key)
-            yield from _virtual(cluster, member, place, key)
-    yield from _twice(cluster)
+    """Yield the problems of the members', the workers' and the API's addresses."""
+    mapping = cluster.mapping
+    entries = entries_of(mapping)
+    moving = [entry for entry in entries if not entry.stays]
+    yield from _names(mapping)
+    yield from _families(mapping, entries)
+    for entry in entries:
+        for side in ("old",) if entry.stays else ("old", "new"):
+            yield from _usable(getattr(entry, side), *location(mapping, f"{entry.key}.{side}"))
+    yield from _new_is_new(mapping, entries)
+    yield from _in_cluster_ranges(cluster, moving)
+    yield from _used_by_pods(cluster, [entry for entry in moving if not entry.is_api])
+    yield from _duplicates(mapping, entries)
 
 
-def _names(cluster: Cluster) -> Iterator[Problem]:
+def cluster_ranges(cluster: Cluster) -> dict[Network, str]:
+    """Return the ranges of pods and Services, each with the first flag and file in which it appears."""
+    found: dict[Network, str] = {}
+    for name, facts in cluster.facts.items():
+        for file, text in facts.manifests.items():
+            for flag, network in of_pods(text):
+                found.setdefault(network, f"--{flag} ({name}/{file})")
+    return found
+
+
+def _names(mapping: Mapping) -> Iterator[Problem]:
     seen: set[str] = set()
-    for number, member in enumerate(cluster.mapping.members):
+    for number, member in enumerate(mapping.members):
         if member.name.lower() in seen:
-            place = cluster.mapping.places.get(f"members.{number}.name", "")
-            yield Problem(
-                f"the member {member.name} is listed twice",
-                place,
-                f"members.{number}.name",
-                "remove one of the entries",
-                code="member-listed-twice",
-            )
+            fact, hint = f"the member {member.name} is listed twice", "remove one of the entries"
+            yield Problem(fact, *location(mapping, f"members.{number}.name"), hint, code="member-listed-twice")
         seen.add(member.name.lower())
+
+
+def _families(mapping: Mapping, entries: list[Entry]) -> Iterator[Problem]:
+    """Report each key of the mapping that has another IP version than the first member."""
+    versions = [(entry.key, {entry.old.version, entry.new.version}) for entry in entries]
+    for network in mapping.networks:
+        versions.append(("networks", {one.version for one in (network.old, network.new, network.gateway) if one}))
+    expected = {mapping.members[0].old.version}
+    hint = "use one address family. To move from IPv4 to IPv6, every listener would first need both"
+    for key in dict.fromkeys(key.partition(".")[0] for key, found in versions if found != expected):
+        fact = "the mapping mixes IPv4 and IPv6 addresses"
+        yield Problem(fact, *location(mapping, key), hint, code="mixed-address-families")
 
 
 def _usable(address: Address, place: str, key: str) -> Iterator[Problem]:
@@ -66,100 +72,105 @@ def _usable(address: Address, place: str, key: str) -> Iterator[Problem]:
         code, why = "address-unreachable", "not an address that other hosts can connect to"
     else:
         return
-    hint = "write the plain IP address that the other members use to connect to this member"
+    hint = "write the plain IP address to which the other hosts connect"
     yield Problem(f"{address} is {why}", place, key, hint, code=code)
 
 
-def _new_is_new(member: Member, members: tuple[Member, ...], place: str, key: str) -> Iterator[Problem]:
-    if member.new == member.old:
-        yield Problem(
-            f"the old and the new address of {member.name} are both {member.old}",
-            place,
-            key,
-            "if the member keeps its address, write `stays: true` instead of `new:`",
-            code="address-unchanged",
-        )
-        return
-    for other in members:
-        if other is not member and other.old == member.new:
-            fact = f"the new address {member.new} of {member.name} is the old address of {other.name}"
-            if other.stays:
-                yield Problem(
-                    f"{fact}, which keeps it", place, key, "choose another address", code="address-kept-by-other-member"
-                )
-            elif other.new == member.old:
-                yield Problem(f"{fact}: the two members swap addresses", place, key, TWO_CHANGES, code="address-swap")
-            else:
-                yield Problem(
-                    f"{fact}: the addresses form a chain or a cycle", place, key, TWO_CHANGES, code="address-chain"
-                )
+def _new_is_new(mapping: Mapping, entries: list[Entry]) -> Iterator[Problem]:
+    """Old and new addresses are in use at the same time, so no new address may be an old one."""
+    owners = {entry.old: entry for entry in reversed(entries)}
+    for entry in entries:
+        other = owners.get(entry.new)
+        if entry.stays or other is None:
+            continue
+        fact = f"the new address {entry.new} of {entry.name} is the old address of {other.name}"
+        if entry.new == entry.old:
+            code, fact = "address-unchanged", f"the old and the new address of {entry.name} are both {entry.old}"
+            hint = "if the host keeps its address, write `stays: true` instead of `new:`"
+            if entry.is_api:
+                hint = "if the API keeps its address, remove `api_address`"
+        elif other.stays:
+            code, fact, hint = "address-kept-by-other-member", f"{fact}, which keeps it", "choose another address"
+        elif other.new == entry.old:
+            code, fact, hint = "address-swap", f"{fact}: the two swap addresses", TWO_CHANGES
+        else:
+            code, fact, hint = "address-chain", f"{fact}: the addresses form a chain or a cycle", TWO_CHANGES
+        yield Problem(fact, *location(mapping, f"{entry.key}.new"), hint, code=code)
 
 
-def _twice(cluster: Cluster) -> Iterator[Problem]:
+def _duplicates(mapping: Mapping, entries: list[Entry]) -> Iterator[Problem]:
     for side in ("old", "new"):
-        seen: dict[Address, str] = {}
-        for number, member in enumerate(cluster.mapping.members):
-            address = getattr(member, side)
-            if address in seen:
-                key = f"members.{number}.{side}"
-                fact = f"{member.name} and {seen[address]} have the same {side} address {address}"
-                yield Problem(
-                    fact,
-                    cluster.mapping.places.get(key, ""),
-                    key,
-                    "give every member its own address",
-                    code="duplicate-address",
-                )
-            seen.setdefault(address, member.name)
-
-
-def _in_ranges(cluster: Cluster, member: Member, place: str, key: str) -> Iterator[Problem]:
-    """Pod and service ranges as kube-apiserver and kube-controller-manager have them.
-
-    Where the old address is in the same range the hosts work so today (Calico routes each pod's address on its own): that
-    the new one belongs to no pod and no Service is all that can be asked.
-    """
-    found = set()
-    for name, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
-            for flag, network in of_pods(text):
-                if member.new not in network or (flag, network) in found:
-                    continue
-                found.add((flag, network))
-                fact = f"{member.new} is inside the range {network} of --{flag} ({name}/{file})"
-                if member.old in network:
-                    hint = (
-                        "the hosts already work with an address in this range. Check that no pod or Service uses the "
-                        "new address (`kubectl get pods,services -A -o wide`), and exclude it from the address pool"
-                    )
-                    yield Problem(
-                        f"{fact}, and so is the old address {member.old}",
-                        place,
-                        key,
-                        hint,
-                        "warning",
-                        code="both-addresses-in-cluster-range",
-                    )
-                else:
-                    hint = "choose another address: packets to this address would never leave the host"
-                    yield Problem(fact, place, key, hint, code="address-in-cluster-range")
-
-
-def _virtual(cluster: Cluster, member: Member, place: str, key: str) -> Iterator[Problem]:
-    """An address that another static pod holds for the whole control plane (kube-vip, keepalived, haproxy)."""
-    moves = cluster.mapping.moves()
-    for name, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
-            if main_of(text).program in PROGRAMS or member.new not in {a for a, _ in addresses_in(text)}:
+        seen: dict[Address, Entry] = {}
+        for entry in entries:
+            address = getattr(entry, side)
+            first = seen.setdefault(address, entry)
+            if first is entry:
                 continue
-            prepared = {a for k in kept_in(text, moves) if k.code == BOTH for a, _ in addresses_in(k.value)}
-            if member.new not in prepared:
-                fact = (
-                    f"{member.new} already appears in {name}/{file}, as a virtual IP or as the address of another "
-                    "program"
-                )
+            where = location(mapping, f"{entry.key}.{side}")
+            if entry.is_api:
+                fact = f"the {side} API address {address} is the {side} address of the node {first.name}"
                 hint = (
-                    "choose another address, or remove this address from that manifest first. If it is part of a "
-                    "list, the list must also contain the old address"
+                    "`api_address` is only for a VIP, a load balancer or a public address. If clients connect to this "
+                    "node's own address, remove `api_address`: they follow the node"
                 )
-                yield Problem(fact, place, key, hint, code="address-used-by-pod")
+                yield Problem(fact, *where, hint, code="api-address-of-node")
+            else:
+                fact = f"{entry.name} and {first.name} have the same {side} address {address}"
+                yield Problem(fact, *where, "give every host its own address", code="duplicate-address")
+
+
+def _in_cluster_ranges(cluster: Cluster, moving: list[Entry]) -> Iterator[Problem]:
+    """Report new addresses in the range of pods or Services.
+
+    If the old address is in the same range, the hosts already work that way: Calico routes each pod's address.
+    """
+    for network, source in cluster_ranges(cluster).items():
+        inside = [entry for entry in moving if entry.new in network]
+        for group in _grouped([entry for entry in inside if entry.old not in network]):
+            yield Problem(
+                f"the range {network} of {source} contains {listed(entry.new for entry in group)}",
+                *location(cluster.mapping, f"{group[0].key}.new"),
+                "choose another address: packets to this address would never leave the host",
+                code="address-in-cluster-range",
+            )
+        for group in _grouped([entry for entry in inside if entry.old in network]):
+            yield Problem(
+                f"the range {network} of {source} contains {listed(entry.new for entry in group)}, and also the old "
+                f"address {group[0].old}",
+                *location(cluster.mapping, f"{group[0].key}.new"),
+                "the hosts already work with an address in this range. Check that no pod or Service uses the new "
+                "address (`kubectl get pods,services -A -o wide`), and exclude it from the address pool",
+                "warning",
+                code="both-addresses-in-cluster-range",
+            )
+
+
+def _grouped(entries: list[Entry]) -> list[list[Entry]]:
+    """Return all workers as one group, because there can be thousands, and each other entry alone."""
+    groups: dict[str, list[Entry]] = {}
+    for entry in entries:
+        groups.setdefault("workers" if entry.key.startswith("workers.") else entry.key, []).append(entry)
+    return list(groups.values())
+
+
+def _used_by_pods(cluster: Cluster, moving: list[Entry]) -> Iterator[Problem]:
+    """Report a new address that a static pod such as kube-vip, keepalived or HAProxy already uses."""
+    moves = {entry.old: entry.new for entry in moving}
+    owners = {entry.new: entry for entry in moving}
+    hint = (
+        "choose another address, or remove this address from that manifest first. If it is part of a list, the list "
+        "must also contain the old address"
+    )
+    for name, facts in cluster.facts.items():
+        for file, text in facts.manifests.items():
+            if main_of(text).program in PROGRAMS:
+                continue
+            used = [address for address, _ in addresses_in(text) if address in owners]
+            lists = [kept.value for kept in kept_in(text, moves) if kept.code == BOTH] if used else []
+            prepared = {address for value in lists for address, _ in addresses_in(value)}
+            for address in dict.fromkeys(address for address in used if address not in prepared):
+                fact = (
+                    f"{address} already appears in {name}/{file}, as a virtual IP or as the address of another program"
+                )
+                where = location(cluster.mapping, f"{owners[address].key}.new")
+                yield Problem(fact, *where, hint, code="address-used-by-pod")

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from etcd_renumber.manifests.renumber import manifests_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.methods.quorum import silence, tolerance
-from etcd_renumber.methods.rolling import NO_WRITES
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Cluster, Member, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 from etcd_renumber.model.hashes import fingerprint
 from etcd_renumber.planning.checks.addresses import address_rules
+from etcd_renumber.planning.checks.api_address import members_with_the_api_address
 from etcd_renumber.planning.checks.apiservers import apiserver_rules
+from etcd_renumber.planning.checks.availability import availability_rules
 from etcd_renumber.planning.checks.endpoint import endpoint_rules
 from etcd_renumber.planning.checks.etcd import etcd_rules
 from etcd_renumber.planning.checks.hosts import host_rules
@@ -23,7 +23,9 @@ from etcd_renumber.planning.checks.networks import network_rules
 from etcd_renumber.planning.checks.pods import pod_rules
 from etcd_renumber.planning.checks.reconnect import reconnect_rules
 from etcd_renumber.planning.checks.restore import restore_rules
+from etcd_renumber.planning.checks.subnets import subnet_rules
 from etcd_renumber.planning.checks.unit import place_of
+from etcd_renumber.planning.checks.whole_cluster import whole_cluster_key_rules, whole_cluster_rules
 from etcd_renumber.planning.checks.workers import worker_rules
 
 HALF_DONE = {
@@ -41,9 +43,11 @@ RANK = {"error": 0, "warning": 1, "note": 2}
 
 def check(cluster: Cluster) -> list[Problem]:
     """Everything that is wrong, errors first, then warnings, then notes; each in the order of the mapping."""
+    # Every other rule would only report what follows from this mistake.
+    if mistaken := list(members_with_the_api_address(cluster)):
+        return mistaken
     found = [
-        *address_rules(cluster),
-        *worker_rules(cluster),
+        *check_mapping(cluster),
         *apiserver_rules(cluster),
         *endpoint_rules(cluster),
         *etcd_rules(cluster),
@@ -51,14 +55,25 @@ def check(cluster: Cluster) -> list[Problem]:
         *network_rules(cluster),
         *identity_rules(cluster),
         *host_rules(cluster),
+        *whole_cluster_rules(cluster),
         *_authorities(cluster),
     ]
     if METHODS[cluster.mapping.method].begins_down and cluster.mapping.moves():
         found += reconnect_rules(cluster.mapping)
     if not METHODS[cluster.mapping.method].same_cluster:
         found += restore_rules(cluster)
-    found += [*_size(cluster), *_proof(cluster)]
+    found += [*availability_rules(cluster), *_proof(cluster)]
     return sorted(dict.fromkeys(found), key=lambda p: RANK[p.severity])
+
+
+def check_mapping(cluster: Cluster) -> list[Problem]:
+    """Return the problems that can be found even if the facts are missing."""
+    return [
+        *whole_cluster_key_rules(cluster.mapping),
+        *address_rules(cluster),
+        *subnet_rules(cluster),
+        *worker_rules(cluster),
+    ]
 
 
 def _authorities(cluster: Cluster) -> Iterator[Problem]:
@@ -101,28 +116,6 @@ def _authorities(cluster: Cluster) -> Iterator[Problem]:
             "copy /etc/kubernetes/pki/etcd/ca.crt from one of the hosts to this path",
             "warning",
             code="etcd-ca-missing",
-        )
-
-
-def _size(cluster: Cluster) -> Iterator[Problem]:
-    """One or two members have no failure to spare: a restart is one."""
-    size = len(cluster.mapping.members)
-    if tolerance(size)[1] == 0 and METHODS[cluster.mapping.method].keeps_quorum:
-        without = silence(NO_WRITES, cluster.election_timeouts)
-        yield Problem(
-            f"a {size}-member cluster has no fault tolerance: it accepts no writes for {without} during each move",
-            cluster.mapping.places.get("members", ""),
-            "members",
-            "schedule the change for a time of low load. The steps are the same as for a larger cluster",
-            "warning",
-            code="no-fault-tolerance",
-        )
-    if all(m.stays for m in cluster.mapping.members):
-        yield Problem(
-            "every member keeps its address, so there is nothing to do",
-            cluster.mapping.places.get("members", ""),
-            "members",
-            code="nothing-to-change",
         )
 
 

@@ -13,6 +13,10 @@ def endpoint_rules(cluster: Cluster) -> Iterator[Problem]:
     if not mapping.endpoint:
         return
     place, first = mapping.places.get("endpoint", ""), mapping.members[0]
+    if mapping.moves_cluster:
+        fact = "`endpoint` has no effect in a move of the whole cluster, in which the kubeconfigs of all nodes follow"
+        yield Problem(fact, place, "endpoint", "remove `endpoint`", "note", code="endpoint-not-needed")
+        return
     if mapping.endpoint != first.name:
         if mapping.endpoint in {m.name for m in mapping.members}:
             code, fact = "endpoint-not-first", f"the endpoint {mapping.endpoint} is not the first member"

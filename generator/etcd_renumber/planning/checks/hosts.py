@@ -9,6 +9,9 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
 from etcd_renumber.model.change import Cluster, Member, Problem
+from etcd_renumber.planning.checks.entries import host_file, listed, location
+from etcd_renumber.planning.checks.hosts_file import api_names_for, hosts_entries
+from etcd_renumber.planning.nodes import cluster_facts
 
 LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")  # of KubeKey and Sealos, in /etc/hosts
 FRESH = timedelta(days=1)
@@ -19,8 +22,12 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
     """Nothing for a host that was not asked."""
     asked = [(m, cluster.facts[m.name].about) for m in cluster.mapping.members]
     hosts = [(member, about) for member, about in asked if about]
-    yield from _who_has_moved(cluster, hosts)
-    yield from _local_balancers(cluster, hosts)
+    # A move of the whole cluster has the facts of every node, and its own rules for these.
+    if not cluster.mapping.moves_cluster:
+        yield from _who_has_moved(cluster, hosts)
+        yield from _local_balancers(cluster, hosts)
+        yield from _api_name_in_hosts_file(cluster, hosts)
+        yield from _hosts_with_both_addresses(cluster, hosts)
     for member, about in hosts:
         place = str(cluster.facts[member.name].folder / "host.txt")
         yield from _of_host(cluster, member, about, place)
@@ -55,11 +62,13 @@ def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) ->
     """Where kubelet calls its own host, workers do so, too: each has a balancer with the addresses of the control plane."""
     calls = [(m, server) for m, about in hosts for file, server in about.servers if file.endswith("/kubelet.conf")]
     local = [(m, server) for m, server in calls if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES]
-    if local and not cluster.mapping.workers:
+    nodes = cluster_facts(cluster).nodes
+    may_have_workers = nodes is None or any(not node.is_control_plane for node in nodes)
+    if local and may_have_workers and not cluster.mapping.workers:
         member, server = local[0]
         fact = (
-            f"kubelet on {member.name} connects to {server}, so each worker may have a local load balancer that lists "
-            "the old addresses"
+            f"kubelet on {member.name} connects to {server}, so workers, if there are any, may have a local load "
+            "balancer that lists the old addresses"
         )
         hint = (
             "add the new addresses to those load balancers before an old address is removed. If you list the workers "
@@ -75,12 +84,60 @@ def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) ->
         )
 
 
+def _api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    mapping = cluster.mapping
+    found = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
+    if not found:
+        return
+    fact = f"/etc/hosts on {listed(host for host, _ in found)} seems to lead the API's name {found[0][1]} to the old address"
+    restart = "restart kube-proxy before `check-references`, because a pod keeps its own copy of that file"
+    if mapping.hosts_file:
+        yield Problem(fact, *location(mapping, "hosts_file"), restart, "note", code="kube-proxy-needs-restart")
+    else:
+        hint = f"set `hosts_file: true`, or `move` fails because kubelet keeps the old address. Also {restart}"
+        yield Problem(fact, *location(mapping, "hosts_file"), hint, "warning", code="api-name-in-hosts-file")
+
+
+def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
+    """Return the servers in the kubeconfigs that /etc/hosts leads to the member's old address."""
+    if member.stays:
+        return []
+    # Facts of older releases do not have /etc/hosts.
+    if not about.role:
+        return [name for _, server in about.servers if (name := url_of(server).host) in LOCAL_NAMES]
+    return api_names_for(about, member.old)
+
+
+def _hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """A program that chooses its own address keeps the old one, if that stays on the host."""
+    mapping = cluster.mapping
+    nodes = [
+        (member.name, about)
+        for member, about in hosts
+        if member.old_stays and any(file.endswith("/kubelet.conf") for file, _ in about.servers)
+    ]
+    if names := [name for name, about in nodes if about.lacks_node_ip]:
+        fact = f"kubelet on {listed(names)} has no --node-ip, so its Node would keep the old address, which stays"
+        hint = (
+            "`preflight` fails without it. Add --node-ip with the old address to /var/lib/kubelet/kubeadm-flags.env, "
+            "and restart kubelet. If workers change their interface too, write `old:` and `new:` for them instead"
+        )
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "warning", code="node-ip-missing")
+    if names := [name for name, _ in nodes]:
+        fact = f"the network plugin may keep using the old address of {listed(names)}, which stays"
+        hint = (
+            "flannel and Calico choose an interface themselves. To move the pods' traffic too, set flannel's --iface "
+            "or Calico's IP_AUTODETECTION_METHOD"
+        )
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "note", code="plugin-may-keep-old-address")
+
+
 def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
     """Who goes by an old address, and is not in the plan."""
     mapping, name = cluster.mapping, member.name
     others = {m.old: m.name for m in mapping.members if not m.stays and m.name not in (name, mapping.endpoint)}
     for file, server in about.servers:
-        if (address := url_of(server).address) in others:
+        if (address := url_of(server).address) in others and not mapping.moves_cluster:
             hint = f"if this address is the controlPlaneEndpoint, add `endpoint: {others[address]}` to the mapping"
             yield Problem(
                 f"{file} on {name} points to {address}, the old address of another member",
@@ -141,6 +198,7 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
             )
         elif member.old not in there and member.old in recorded:
             down.append(member.name)
+    unchanged = [member for member, about in hosts if any(own.ip == member.old for own, _ in about.addresses)]
     if down and method.needs_quorum:
         fact = f"the old address is no longer configured on {', '.join(down)}, but etcd there still uses it"
         hint = "use `method: bridge`. Its first step makes the old addresses work again"
@@ -152,17 +210,25 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
             "warning",
             code="old-address-already-removed",
         )
-    elif not down and method.begins_down and len(hosts) == len(cluster.mapping.members):
+    elif method.begins_down and len(unchanged) == len(cluster.mapping.members):
         fact = "every host still has its old address"
-        hint = "use `method: rolling`, which keeps the cluster available"
+        hint = (
+            "this method is right if the hosts will be switched off and come up with their new addresses. If they "
+            "can have both addresses for a while, use `method: rolling`, which keeps the cluster available"
+        )
         yield Problem(
             fact, cluster.mapping.places.get("method", ""), "method", hint, "warning", code="bridge-not-needed"
         )
 
 
+def is_outdated(about: AboutHost) -> bool:
+    """Return whether these facts are more than a day old."""
+    return about.collected is not None and datetime.now(timezone.utc) - about.collected > FRESH
+
+
 def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
     name = member.name
-    if about.collected and datetime.now(timezone.utc) - about.collected > FRESH:
+    if is_outdated(about):
         fact = (
             f"the facts of {name} are more than a day old: they were collected on {about.collected:%Y-%m-%d %H:%M} UTC"
         )
@@ -194,12 +260,13 @@ def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> 
         )
     if member.stays:
         return
-    if str(member.old) in about.resolves.split() and not cluster.mapping.hosts_file:
+    is_reported = cluster.mapping.moves_cluster and member.old in hosts_entries(about)
+    if str(member.old) in about.resolves.split() and not cluster.mapping.hosts_file and not is_reported:
         fact = f"on {name}, the host's own name resolves to {member.old}"
         hint = "if the name is in /etc/hosts, set `hosts_file: true` in the mapping. Otherwise, update DNS"
         yield Problem(fact, place, name, hint, "note", code="host-name-resolves-to-old-address")
     for address, file in about.networks:
-        if address == str(member.old) and not member.old_stays:
+        if address == str(member.old) and not member.old_stays and cluster.mapping.host_network != "auto":
             fact = f"{file} on {name} will restore {member.old} at the next boot"
             yield Problem(
                 fact,

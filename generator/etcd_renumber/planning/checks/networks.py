@@ -10,25 +10,30 @@ from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.etcd import flags_in
 from etcd_renumber.manifests.kept import Place, where
 from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of, variables_of, words_of
+from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, may_hold_an_address, renumber
 from etcd_renumber.model.change import Address, Cluster, Facts, Problem
+from etcd_renumber.planning.checks.api_address import NEW_API_ADDRESS_BY_HAND
 from etcd_renumber.planning.checks.unit import place_of
 from etcd_renumber.planning.ranges import OF_PODS, Network
 
 RANGE = re.compile(r"(?<![\w.:/])[0-9A-Fa-f.:]+/\d{1,3}(?![\w./])")
 ONE_NETWORK = {4: 24, 6: 64}  # with so many bits in common two addresses are taken for neighbours
+MOST_IN_HINT = 10
 VIRTUAL = re.compile(r"kube-?vip|keepalived|vrrp", re.IGNORECASE)
 
 
 def network_rules(cluster: Cluster) -> Iterator[Problem]:
     """Nothing where the new addresses are in the same networks as the old ones."""
     yield from _ranges(cluster)
-    yield from _virtual_addresses(cluster)
+    # A move of the whole cluster has facts that show the subnet of each VIP. See api_address.py.
+    if not cluster.mapping.moves_cluster:
+        yield from _virtual_addresses(cluster)
 
 
 def _ranges(cluster: Cluster) -> Iterator[Problem]:
     """One problem for each setting and range, on all hosts: a member that stays calls the others, too."""
-    moves = cluster.mapping.moves()
+    moves = cluster.mapping.all_moves()
     found: dict[tuple[str, str, bool], list[Place]] = {}
     outside: dict[tuple[str, str, bool], dict[Address, Address]] = {}
     every = {host: list(_processes(facts)) for host, facts in cluster.facts.items()}
@@ -45,10 +50,10 @@ def _ranges(cluster: Cluster) -> Iterator[Problem]:
         lost = outside[name, text, is_proxied]
         old, new = next(iter(lost.items()))
         fact = f"{name} in {where(places)} contains the range {text}, which includes {old} but not {new}"
-        hint = (
-            f"add {','.join(map(str, lost.values()))} or their range to this setting on every host, then collect the "
-            "facts again"
-        )
+        missing = "the range of the new addresses"
+        if len(lost) <= MOST_IN_HINT:
+            missing = f"{','.join(map(str, lost.values()))} or their range"
+        hint = f"add {missing} to this setting on every host, then collect the facts again"
         code = "range-misses-new-address"
         if is_proxied:
             code = "no-proxy-misses-new-address"
@@ -114,13 +119,13 @@ def _virtual_addresses(cluster: Cluster) -> Iterator[Problem]:
             if not is_other and ONE_NETWORK[address.version] > _shared(address, later) < _shared(address, olds):
                 found.setdefault(address, []).append((host, file, 0))
                 first.setdefault(address, place)
+    hint = "a virtual IP that is announced by ARP needs a host in its own network. "
+    if METHODS[cluster.mapping.method].needs_quorum and cluster.mapping.addresses == "both":
+        hint += "To move it with the hosts, add `api_address`, list every worker with its address, and collect again"
+    else:
+        hint += f"This change cannot move it, and kubelets that use it will have no API. {NEW_API_ADDRESS_BY_HAND}"
     for address, places in found.items():
         fact = f"the virtual IP {address} in {where(places)} seems to be in the old network and may become unreachable"
-        hint = (
-            "a virtual IP that is announced by ARP needs a host in its own network. If it will disappear with the "
-            "old addresses, first give the API a DNS name or an address that stays. Add that to the API certificates "
-            "and to the kubeconfigs of all hosts, including workers"
-        )
         yield Problem(fact, first[address], "", hint, "warning", code="virtual-ip-in-old-network")
 
 

@@ -134,6 +134,9 @@ def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
         if not held:
             continue
         is_vrrp = re.search("keepalived|vrrp", text, re.IGNORECASE)
+        # In a move of the whole cluster, every node has its new address before the first manifest changes.
+        if cluster.mapping.moves_cluster and not is_vrrp:
+            continue
         code = "vrrp-lists-old-address" if is_vrrp else "pod-lists-old-address"
         fact = f"{file} of {member.name} contains {held[0]}, the old address of another member"
         hint = (

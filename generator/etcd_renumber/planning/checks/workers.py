@@ -39,6 +39,9 @@ def worker_rules(cluster: Cluster) -> Iterator[Problem]:
                 code="node-name-uppercase",
             )
         seen.add(name)
+        # In a move of the whole cluster, every worker follows whichever address it connects to.
+        if mapping.moves_cluster:
+            continue
         called = members.get(worker.calls.lower())
         key = f"workers.{number}.calls"
         place = mapping.places.get(key, mapping.places.get(f"workers.{number}", ""))
@@ -53,7 +56,10 @@ def worker_rules(cluster: Cluster) -> Iterator[Problem]:
                 code="worker-unknown-member",
             )
         elif called is not None and called.stays:
-            hint = "remove this worker from the mapping: it needs no change"
+            hint = (
+                "remove this worker from the mapping: it needs no change. If its own address changes, write `old:` "
+                "and `new:` for it"
+            )
             yield Problem(
                 f"the worker {worker.name} connects to {called.name}, which keeps its address",
                 place,

@@ -1,0 +1,57 @@
+"""The entries of a mapping that have an old and a new address, and how a message names many of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from etcd_renumber.model.change import Address, Mapping
+
+API_KEY = "api_address"
+MOST_NAMES = 5
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A member, a worker or the API's address. `key` is its dotted key in the mapping, such as `workers.2`."""
+
+    key: str
+    name: str
+    old: Address
+    new: Address
+    stays: bool = False
+
+    @property
+    def is_api(self) -> bool:
+        """Whether this is the API's own address."""
+        return self.key == API_KEY
+
+
+def entries_of(mapping: Mapping) -> list[Entry]:
+    """Return the members, the workers that have addresses, and the API's address."""
+    entries = [
+        Entry(f"{kind}.{number}", host.name, host.old, host.new, host.stays)
+        for kind, hosts in (("members", mapping.members), ("workers", mapping.workers))
+        for number, host in enumerate(hosts)
+        if host.old and host.new
+    ]
+    if api := mapping.api_address:
+        entries.append(Entry(API_KEY, "the API", api.old, api.new))
+    return entries
+
+
+def location(mapping: Mapping, key: str) -> tuple[str, str]:
+    """Return the place and the key of a problem with this key of the mapping. A key that is absent has no line."""
+    return mapping.places.get(key) or mapping.places.get("", ""), key
+
+
+def host_file(mapping: Mapping, host: str) -> str:
+    """Return the path of this host's host.txt."""
+    return str(mapping.facts / host / "host.txt")
+
+
+def listed(items: Iterable[object]) -> str:
+    """Return the first few items and the number of the others, such as "a, b, c, d, e and 95 more"."""
+    names = list(dict.fromkeys(map(str, items)))
+    others = len(names) - MOST_NAMES
+    return ", ".join(names[:MOST_NAMES]) + (f" and {others} more" if others > 0 else "")
