@@ -86,6 +86,25 @@ def test_a_step_must_wait_for_the_slowest_host_of_the_previous_batch(paper: Pape
     assert codes(paper) == ["steps-out-of-order"]
 
 
+def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Path) -> None:
+    paper = Paper(folder_of(tmp_path, complete(tmp_path, batch_size=2)))
+    begun = START + timedelta(minutes=paper.step("worker1", "confirm-gateway"), milliseconds=200)
+    # worker1 confirms while worker2 still switches its gateway. worker2 must wait for its own step.
+    gateway = START + timedelta(minutes=paper.step("worker1", "gateway"), seconds=30)
+    paper.edit("worker2/journal.jsonl", stamp(gateway), stamp(begun + timedelta(seconds=1)))
+    facts = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "steps-out-of-order"]
+    assert len(facts) == 1 and "confirm-gateway on worker2" in facts[0]
+
+
+def test_an_address_step_that_was_reversed_is_not_complete(tmp_path: Path) -> None:
+    paper = Paper(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
+    line = next(line for line in paper.made.change.order if line.action == "remove")
+    paper.entry(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
+    assert codes(paper) == ["step-not-completed"]
+    paper.entry(line.line, line.host, "remove", START + timedelta(hours=4), "end")
+    assert codes(paper) == []
+
+
 def test_an_unplanned_command_on_a_worker_is_found(paper: Paper) -> None:
     journal_command(paper, "worker2", "undo", "switch", "systemctl restart containerd")
     assert codes(paper) == ["unexpected-command"]

@@ -57,6 +57,18 @@ PLACEHOLDERS = {
     "REMOVE_NODE_IP": r's# --node-ip={old_in_sed}"#"#',
     "FLANNEL_ADDRESS": r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)",
     "FLANNEL_DEVICE": r"flannel[^\t/]*",
+    "CALICO_ADDRESS": r"projectcalico\.org/IPv[46]Address",
+    "CALICO_METHOD": r"IP6?_AUTODETECTION_METHOD(?:=[^\t]+|-)",
+    "OPERATOR_METHOD": (
+        r'\[\{"op":"add","path":"/spec/calicoNetwork/nodeAddressAutodetectionV[46]","value":(?:null|\{[^{}\t]*\})\}\]'
+    ),
+    "FELIX": r"felixconfigurations\.(?:crd\.)?projectcalico\.org",
+    "TUNNEL_SOURCES": (
+        r'\{"metadata":\{"resourceVersion":"[0-9]+"\},"spec":\{"externalNodesList":(?:null|\[["0-9a-fA-F.:/,]+\])\}\}'
+    ),
+    "KUBERNETES_ENDPOINTS": (
+        r'\{"endpoints":\[(?:\{"addresses":\["[0-9a-f.:]+"\],"conditions":\{"ready":true\}\},?)+\]\}'
+    ),
     "NAMESPACE": r"[a-z0-9-]+",
     "VIP_PREFIX": r"[0-9]+|-",
     "SERVICE": r"[^\t/]+\.service",

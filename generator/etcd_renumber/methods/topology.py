@@ -23,8 +23,14 @@ class Topology:
     automates_network: bool = False  # `host_network: auto`
     single_api_server: bool = False
     external_endpoint: bool = False  # a load balancer or DNS name that the operator must change
-    prepares_addons: bool = False  # Calico or kube-proxy must accept both networks during the change
+    moves_calico: bool = False
+    limits_node_ports: bool = False  # kube-proxy would not answer on both addresses of a node
     server_tls_bootstrap: bool = False
+
+    @property
+    def prepares_addons(self) -> bool:
+        """Whether Calico or kube-proxy must accept both networks during the change."""
+        return self.moves_calico or self.limits_node_ports
 
 
 Condition = Callable[[Topology], bool]

@@ -17,6 +17,7 @@ WHOLE_CLUSTER = replace(
         nodes.PREPARE,
         addons.WIDEN,
         InBatches((host_network.ADD_ADDRESS, host_network.ADD_BY_HAND)),
+        addons.OPEN_NODE_PORTS,
         InBatches((endpoint.OPEN,), disruptive=True),
         endpoint.CHECK_BALANCERS,
         InBatches((nodes.TEST_PATHS,)),

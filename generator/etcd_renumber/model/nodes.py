@@ -82,6 +82,8 @@ class Addons:
     calico_operator: bool = False
     kube_proxy_mode: Literal["", "iptables", "ipvs", "nftables"] = ""  # empty if there is no kube-proxy
     limits_node_ports: bool = False  # NodePorts do not answer on every address of a node
+    node_port_addresses: tuple[str, ...] = ()  # kube-proxy's setting: subnets, or "primary"
+    other_node_addresses: tuple[Address, ...] = ()  # InternalIPs of Nodes that are not in the mapping
     server_tls_bootstrap: bool = False  # kubelets request their serving certificates from the API
     external_endpoint: bool = False  # a load balancer or DNS name that no file on a node configures
     service_address: Address | None = None  # of the Service `kubernetes`

@@ -28,6 +28,7 @@ def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
         automates_network=mapping.host_network == "auto",
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
-        prepares_addons=nodes_move and (addons.plugin == "calico" or addons.limits_node_ports),
+        moves_calico=nodes_move and addons.plugin == "calico",
+        limits_node_ports=nodes_move and addons.limits_node_ports,
         server_tls_bootstrap=nodes_move and addons.server_tls_bootstrap,
     )

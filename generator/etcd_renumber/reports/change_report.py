@@ -112,7 +112,7 @@ def _lines(change: dict[str, Any], run: Run) -> Iterator[list[object]]:
     for line, d in zip(change["order"], run.lines, strict=True):
         if d.kind == "address":
             what = f"*{line['text'].replace('`', '')}*"
-            yield [d.line, d.host, what, d.by or "?", short(d.began) or "?", "", "", "", ""]
+            yield [d.line, d.host, what, d.by or "?", short(d.began) or "?", "", d.note and f"**{d.note}**", "", ""]
         elif not d.tries:
             yield [d.line, d.host, d.what, "", f"**{d.note}**", "", "", "", 0]
         else:

@@ -8,6 +8,7 @@ from etcd_renumber.change_folder.rendering.bash import Code
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change
 from etcd_renumber.model.nodes import Node
+from etcd_renumber.planning.node_ports import node_ports_of
 from etcd_renumber.planning.vip import new_vip_of
 
 # The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
@@ -49,6 +50,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "files_of": files_of,
         "vip": new_vip_of(change.cluster),
         "addons": change.cluster.addons,
+        "node_ports": node_ports_of(change.cluster) if change.topology.limits_node_ports else None,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
     }

@@ -125,7 +125,7 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
         listens_on_loopback=answers_here(facts.etcd, member.old.version),
         ca_fingerprint=ca_fingerprint(change.cluster),
         endpoint=[endpoint.old, endpoint.new] if endpoint and not mapping.moves_cluster else [],
-        needs_kubectl="cluster" in own,
+        needs_kubectl="cluster" in own or "widen-addons" in own,
         snapshot_hosts=snapshot_hosts(change, member),
         restores=restores,
         stopped=STOPPED,

@@ -63,10 +63,17 @@ CHECK_CONFIGMAPS = Phase(
     when=lambda topology: not topology.updates_configmaps and topology.moves_api,
 )
 
+WITHDRAW_API_SERVER = (
+    Command("ETCDCTL del /registry/masterleases/{old}"),
+    Command(
+        "admin_api PATCH /apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes KUBERNETES_ENDPOINTS"
+    ),
+)
+
 MOVE = replace(
     move.MOVE,
-    commands=(*move.MOVE.commands, *STAGE_HOST_ENTRIES),
-    undo_commands=(*move.MOVE.undo_commands, *UNSTAGE_HOST_ENTRIES),
+    commands=(*move.MOVE.commands, *WITHDRAW_API_SERVER, *STAGE_HOST_ENTRIES),
+    undo_commands=(*move.MOVE.undo_commands, *WITHDRAW_API_SERVER, *UNSTAGE_HOST_ENTRIES),
 )
 
 SWITCH_COMMANDS = (
@@ -76,6 +83,7 @@ SWITCH_COMMANDS = (
     Command("kill -TERM PIDS", members_only=True),
     Command("kill -KILL PIDS", members_only=True),
     annotate_node("FLANNEL_ADDRESS", '"{new}"'),
+    annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
     Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
     DELETE_OWN_POD,
 )

@@ -13,6 +13,8 @@ from etcd_renumber.reports.evidence.collected import Attempt, Evidence, HostEvid
 
 MEMBER = re.compile(r"^member ([0-9a-f]+) (\S+) (\S+)$", re.M)
 CLUSTER = re.compile(r"^cluster ([0-9a-f]+)$", re.M)
+# Each host runs these right after its own previous step, without waiting for the rest of the batch.
+STOPS_A_TIMER = ("confirm-gateway", "release")
 
 
 def findings(change: dict[str, Any], evidence: Evidence, sums: dict[str, str]) -> list[Problem]:
@@ -83,12 +85,16 @@ def _no_host(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
 
 def _lines(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     """A line of the order without a run that ended well; what people do leaves a trace only where run.sh saw it."""
-    seen = {(e.line, e.host) for e in evidence.entries if e.event == "end" and e.exit == 0}
+    last = {(e.line, e.host): e.event for e in evidence.entries if e.event in ("end", "undo-end") and e.exit == 0}
     for line in change["order"]:
         where = f"step {line['line']}, {line['host']}: {line['phase'] or line['action']}"
-        if line["kind"] == "phase" and last_good(attempts_of(change, line, evidence)) is None:
+        event = last.get((line["line"], line["host"]))
+        attempts = attempts_of(change, line, evidence)
+        # run.sh reverses an address step or a manual step without a run on the host.
+        is_reversed = event == "undo-end" and (line["kind"] == "address" or line.get("manual"))
+        if is_reversed or (line["kind"] == "phase" and last_good(attempts) is None):
             yield Problem(f"{where}: no successful run is recorded, or it was rolled back", code="step-not-completed")
-        elif line["kind"] == "address" and (line["line"], line["host"]) not in seen:
+        elif line["kind"] == "address" and event is None:
             yield Problem(
                 f"{where}: there is no record that it was done", severity="note", code="address-step-not-recorded"
             )
@@ -115,6 +121,9 @@ def _entries(evidence: Evidence) -> Iterator[Problem]:
         if e.event == "confirmed":
             fact = f"step {e.line}, {e.host}: {e.by} confirmed {e.what}, which the host could not check"
             yield Problem(fact, severity="note", code="step-confirmed")
+        if e.event == "undo-confirmed":
+            fact = f"step {e.line}, {e.host}: {e.by} confirmed the rollback of {e.what}, which the host could not check"
+            yield Problem(fact, severity="note", code="rollback-confirmed")
         if e.event == "passed":
             yield Problem(f"{e.by} skipped step {e.line}, {e.host}: {e.what}", severity="note", code="step-skipped")
 
@@ -141,8 +150,10 @@ def _order(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
             first.append((line, found))
     batches = [list(batch) for _, batch in groupby(first, key=lambda run: run[0].get("batch") or run[0]["line"])]
     for earlier, later in pairwise(batches):
-        line, a = max(earlier, key=lambda run: run[1].ended)
+        slowest = max(earlier, key=lambda run: run[1].ended)
+        by_host = {run[1].host: run for run in earlier}
         for after, b in later:
+            line, a = by_host.get(b.host, slowest) if b.phase in STOPS_A_TIMER else slowest
             if b.began >= a.ended or (a.phase == b.phase and a.phase in ("preflight", "quiesce", "stop")):
                 continue
             fact = (

@@ -53,7 +53,9 @@ def _by_a_person(line: dict[str, Any], entries: list[Entry]) -> Done:
     done = Done(line["line"], line["host"], "address", line["action"], at=0.0, seconds=0.0, exit=-1, tries=0)
     if not begun or not ended:
         return done
-    return replace(done, by=begun.by, began=begun.at, seconds=between(begun.at, ended.at), exit=0, tries=1)
+    last = [e.event for e in entries if e.event in ("end", "undo-end") and e.exit == 0][-1]
+    note = "rolled back" if last == "undo-end" else ""
+    return replace(done, by=begun.by, began=begun.at, seconds=between(begun.at, ended.at), exit=0, tries=1, note=note)
 
 
 def _by_a_runbook(line: dict[str, Any], attempts: list[Attempt]) -> Done:
