@@ -62,7 +62,7 @@ is_rolled_out() {
   local fields='{.spec.updateStrategy.type},{.metadata.generation},{.status.observedGeneration},'
   fields+='{.status.desiredNumberScheduled},{.status.updatedNumberScheduled},'
   fields+='{.status.numberAvailable}'
-  local lost=$((${#MEMBERS[@]} - ${#active_members[@]}))
+  local lost=${#left_out_hosts[@]}
   local values strategy generation observed desired updated available
 
   if ! values=$(kubectl_value "$fields" daemonset "$name" --namespace="$namespace"); then

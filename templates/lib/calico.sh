@@ -43,10 +43,10 @@ read_calico() {
 
 read_calico_variables() {
   local variables='.spec.template.spec.containers[?(@.name=="calico-node")].env'
-  local ip="${variables}[?(@.name==\"$(calico_ip_variable)\")]"
-  local method="${variables}[?(@.name==\"$(calico_ip_variable)_AUTODETECTION_METHOD\")]"
-  local values
+  local ip method values
 
+  ip="${variables}[?(@.name==\"$(calico_ip_variable)\")]"
+  method="${variables}[?(@.name==\"$(calico_ip_variable)_AUTODETECTION_METHOD\")]"
   if ! values=$(kubectl_value "{$ip.value};{$method.valueFrom};{$method.value}" \
     daemonset calico-node --namespace="$calico_namespace"); then
     cannot_read daemonset calico-node --namespace="$calico_namespace"

@@ -57,20 +57,20 @@ approve_serving_certificates() {
 # Succeeds when no kubelet is waiting any more. It does not matter who has approved its request.
 approve_waiting_kubelets() {
   local from to
-  local still_waiting='' addresses=''
+  local still_waiting='' lacking=''
 
   read_certificate_requests || return 1
   while read -r from to; do
     if [[ -n $to ]] && ! kubelet_certificate_fits "$from" "$to"; then
       approve_requests_for "$to"
       still_waiting+="$from $to"$'\n'
-      addresses+=" $to"
+      lacking+=" $to"
     fi
   done <<<"$waiting_kubelets"
   waiting_kubelets=$still_waiting
 
-  if [[ -n $addresses ]]; then
-    problem serving-certificate "these kubelets serve no certificate for their address:$addresses"
+  if [[ -n $lacking ]]; then
+    problem serving-certificate "these kubelets serve no certificate for their address:$lacking"
     hint "See: kubectl get csr. A request is approved only if all its names are its Node's." \
       "If a kubelet has a tlsCertFile, issue that again. Port $KUBELET_PORT must be reachable."
     return 1

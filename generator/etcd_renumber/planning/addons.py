@@ -47,6 +47,7 @@ def addons_from(cluster: Cluster, hosts: Collection[AboutHost], api: AboutCluste
     proxy = next((one for one in api.daemon_sets or () if one.label == KUBE_PROXY), None)
     has_proxy = proxy is not None or (api.daemon_sets is None and any(about.runs_kube_proxy for about in hosts))
     mode = _proxy_mode(api, proxy) if has_proxy else ""
+    limits_node_ports = has_proxy and _limits_node_ports(api, mode)
     # The change restarts these pods itself.
     restarted = tuple(f"{one.name}-" for one in (agent, proxy) if one)
     moving = _moving_nodes(cluster)
@@ -57,7 +58,9 @@ def addons_from(cluster: Cluster, hosts: Collection[AboutHost], api: AboutCluste
         flannel_takes_annotation=agent is not None and plugin == "flannel" and _takes_annotation(agent),
         calico_operator=agent is not None and agent.name == "calico-system/calico-node",
         kube_proxy_mode=mode,
-        limits_node_ports=has_proxy and _limits_node_ports(api, mode),
+        limits_node_ports=limits_node_ports,
+        node_port_addresses=api.kube_proxy.node_port_addresses if api.kube_proxy else (),
+        other_node_addresses=_other_node_addresses(cluster.mapping, api) if limits_node_ports else (),
         server_tls_bootstrap=any(about.server_tls_bootstrap for about in hosts),
         external_endpoint=_has_external_endpoint(cluster.mapping, hosts),
         service_address=_service_address(cluster),
@@ -101,6 +104,11 @@ def _limits_node_ports(api: AboutCluster, mode: ProxyMode) -> bool:
     if not ranges:
         return mode == "nftables"
     return not any(subnet.endswith("/0") for subnet in ranges)
+
+
+def _other_node_addresses(mapping: Mapping, api: AboutCluster) -> tuple[Address, ...]:
+    known = {address for host in (*mapping.members, *mapping.workers) for address in (host.old, host.new)}
+    return tuple(address for node in api.nodes or () for address in node.addresses if address not in known)
 
 
 def _moving_nodes(cluster: Cluster) -> set[str]:
