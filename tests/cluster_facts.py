@@ -6,6 +6,7 @@ tests/test_collect_script.py compares these facts with the output of collect.sh.
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable
 from datetime import datetime, timezone
 from hashlib import sha256
@@ -13,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.scenario import hosts, manifests
+from tests.scenario import EXAMPLE, hosts, manifests
 
 MEMBERS = {f"master{n}": f"192.168.100.{9 + n}" for n in (1, 2, 3)}
 WORKERS = {f"worker{n}": f"192.168.100.{19 + n}" for n in (1, 2)}
@@ -100,6 +101,7 @@ def write_facts(folder: Path, edit: Edit = lambda name, text: text) -> None:
         (folder / name / "host.txt").write_text(edit(name, host_text(name)))
     for member in hosts(3):
         (folder / member.name / "manifests").mkdir(exist_ok=True)
+        shutil.copytree(EXAMPLE.parent / "pki", folder / member.name / "pki", dirs_exist_ok=True)
         for file, text in manifests(member, hosts(3), version="3.6").items():
             (folder / member.name / "manifests" / file).write_text(text)
 

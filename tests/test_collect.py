@@ -128,8 +128,10 @@ def test_the_member_list_fills_in_a_host_that_does_not_answer(
 ) -> None:
     listed = "".join(f"member\tmaster{n + 1}\thttps://192.168.100.1{n}:2380\n" for n in range(3))
     (there / "master1/host.txt").write_text(OLD + NEW + listed)
+    shutil.rmtree(there / "master2")
     out = said(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
-    assert "Connection refused" in out and Expected("member-not-collected", "master2", "192.168.100.11") in reported
+    assert "Connection refused" in out
+    assert Expected("member-not-collected", "master2", "192.168.100.11", severity="warning") in reported
     text = (tmp_path / "prod/mapping.yaml").read_text()
     assert "ssh: master1}  # TODO: new address; the host also has 192.168.110.10" in text
     assert "{name: master2, old: 192.168.100.11, new: , ssh: 192.168.100.11}" in text

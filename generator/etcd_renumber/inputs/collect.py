@@ -10,6 +10,7 @@ import subprocess
 import tarfile
 from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import mode
 
@@ -26,6 +27,7 @@ from etcd_renumber.manifests.etcd import (
     program_flags,
 )
 from etcd_renumber.manifests.unit import unit_of
+from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
@@ -36,63 +38,97 @@ SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
 SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10")
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
 MARK = "-- collect.sh --"  # what a login script prints comes before it
-SECONDS = 60
+SECONDS = 150  # for one host; the timeouts of its queries to the API add up to 100 s
+CONNECTIONS = 32
 WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
 HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
 )
+UNKNOWN_KEY_HINT = (
+    "collect never accepts a host key. Connect to each of these hosts once with ssh, and accept the fingerprint only if "
+    "it matches the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console"
+)
+CHANGED_KEY_HINT = (
+    "find out whether another machine has this address. Only then remove the old key with `ssh-keygen -R`"
+)
 
 Files = dict[str, bytes]  # by path below facts/NAME
 
 
-def hosts_of(mapping: Path) -> tuple[Path, dict[str, list[str]], list[str]]:
-    """The facts folder, where ssh may find each host whose facts are needed, and which of them are members. Raises Refused for a
-    mapping that is none."""
+@dataclass(frozen=True)
+class Hosts:
+    """The hosts of a mapping whose facts are needed."""
+
+    facts: Path  # the facts folder
+    targets: dict[str, list[str]]  # the SSH targets of each host, in the order in which they are tried
+    members: frozenset[str]
+    workers: frozenset[str]
+
+
+def hosts_of(mapping: Path) -> Hosts:
+    """Return the hosts of a mapping whose new addresses may still be missing. Raises Refused if it is invalid."""
     path, data, places, problems = raw(mapping)
     if problems:
         raise Refused(*problems)
-    hosts = {}
-    for line in [*data["members"], *data.get("apiservers", ())]:
-        old = line.get("old") or line.get("address", "")
-        hosts[line["name"]] = [t for t in ssh_targets(line.get("ssh", ()), old, line.get("new", old)) if t]
-        if not hosts[line["name"]]:
+    # Only a move of the whole cluster needs the facts of workers, and only there they have addresses.
+    workers = [entry for entry in data.get("workers", ()) if "old" in entry]
+    targets = {}
+    for entry in [*data["members"], *data.get("apiservers", ()), *workers]:
+        name, old = entry["name"], entry.get("old") or entry.get("address", "")
+        if name in targets:  # `plan` reports this
+            continue
+        targets[name] = [target for target in ssh_targets(entry.get("ssh", ()), old, entry.get("new", old)) if target]
+        if not targets[name]:
             hint = "write the address after `old:`, or set `ssh:` to a name or address at which the host can be reached"
-            problems.append(
-                Problem(
-                    f"{line['name']} has no old address",
-                    places["members"],
-                    "members",
-                    hint,
-                    code="member-address-missing",
-                )
-            )
+            fact = f"{name} has no old address"
+            problems.append(Problem(fact, places["members"], "members", hint, code="member-address-missing"))
     if problems:
         raise Refused(*problems)
-    return path.parent / data.get("facts", "facts"), hosts, [m["name"] for m in data["members"]]
+    members = frozenset(entry["name"] for entry in data["members"])
+    worker_names = frozenset(entry["name"] for entry in workers) - members
+    return Hosts(path.parent / data.get("facts", "facts"), targets, members, worker_names)
 
 
-def fetch(hosts: Mapping[str, list[str]], members: Collection[str] = ()) -> tuple[dict[str, Files], list[Problem]]:
-    """Name to files, of all hosts side by side. One that does not answer is a problem, and so is one of `members` whose etcd has
-    another name."""
-    with ThreadPoolExecutor(16) as pool:
-        asked = {name: pool.submit(_first, name, targets, name in members) for name, targets in hosts.items()}
+def fetch(
+    hosts: Mapping[str, list[str]], members: Collection[str] = (), workers: Collection[str] = ()
+) -> tuple[dict[str, Files], list[Problem]]:
+    """Return the files of each host by name, and the problems of those that did not send them.
+
+    The hosts are collected concurrently. A member or a worker must have the name that is expected of it.
+    """
+    with ThreadPoolExecutor(CONNECTIONS) as pool:
+        asked = {
+            name: pool.submit(_first, name, targets, name in members, name in workers)
+            for name, targets in hosts.items()
+        }
     answers = {name: answer.result() for name, answer in asked.items()}
-    found = {name: files for name, (files, problems) in answers.items() if not problems}
-    problems = [p for _, its in answers.values() for p in its]
+    found, strangers = without_other_clusters({name: files for name, (files, its) in answers.items() if not its}, hosts)
+    return found, [*(problem for _, its in answers.values() for problem in its), *strangers]
+
+
+def without_other_clusters(
+    found: Mapping[str, Files], hosts: Mapping[str, list[str]]
+) -> tuple[dict[str, Files], list[Problem]]:
+    """Leave out each host whose etcd has another CA than most others. In a tie, the first host counts."""
     cas = {name: fingerprint(files[CA].decode(errors="replace")) for name, files in found.items() if CA in files}
-    for name in [name for name, ca in cas.items() if ca != mode(cas.values())]:
-        fact = f"the etcd on {name} belongs to another cluster: its CA differs from the CA of the other hosts"
-        problems.append(
-            Problem(fact, hosts[name][0], name, "correct its address or `ssh:` in the mapping", code="etcd-ca-differs")
+    strangers = [name for name, ca in cas.items() if ca != mode(cas.values())]
+    problems = [
+        Problem(
+            f"the etcd on {name} belongs to another cluster: its CA differs from the CA of the other hosts",
+            hosts[name][0],
+            name,
+            "correct its address or `ssh:` in the mapping",
+            code="etcd-ca-differs",
         )
-        del found[name]
-    return found, problems
+        for name in strangers
+    ]
+    return {name: files for name, files in found.items() if name not in strangers}, problems
 
 
-def _first(name: str, targets: list[str], is_member: bool) -> tuple[Files, list[Problem]]:
-    """From the first target that is this host: its old address may be gone, or somebody else's by now."""
+def _first(name: str, targets: list[str], is_member: bool, is_worker: bool) -> tuple[Files, list[Problem]]:
+    """Collect from the first target that is this host. Its old address may be gone, or belong to another host."""
     problems: list[Problem] = []
     for where in targets:
         try:
@@ -100,20 +136,38 @@ def _first(name: str, targets: list[str], is_member: bool) -> tuple[Files, list[
         except Refused as refused:
             problems += refused.problems
             continue
-        said = flags_of_etcd(files).get("name")
-        if (
-            said == name or not is_member or (said is None and files.keys() - {ABOUT, CA})
-        ):  # `plan` says what those lack
+        if is_worker:
+            files = {ABOUT: files.get(ABOUT, b"")}
+        mismatch = _other_member(name, files) if is_member else _other_node(name, files) if is_worker else None
+        if mismatch is None:
             return files, []
-        if said:
-            code, fact = (
-                "wrong-member-on-host",
-                f"the etcd member on this host is named {said}, but {name} was expected",
-            )
-        else:
-            code, fact = "no-etcd-on-host", f"no etcd was found on the host of {name}"
+        code, fact = mismatch
         problems.append(Problem(fact, where, name, "correct its name, address or `ssh:` in the mapping", code=code))
     return {}, problems
+
+
+def _other_member(name: str, files: Files) -> tuple[str, str] | None:
+    """Return a code and a fact if the host is not this member."""
+    found = flags_of_etcd(files).get("name")
+    # `plan` reports what is wrong with manifests in which etcd has no name.
+    if found == name or (found is None and files.keys() - {ABOUT, CA}):
+        return None
+    if found:
+        return "wrong-member-on-host", f"the etcd member on this host is named {found}, but {name} was expected"
+    return "no-etcd-on-host", f"no etcd was found on the host of {name}"
+
+
+def _other_node(name: str, files: Files) -> tuple[str, str] | None:
+    """Return a code and a fact if the host is not this Node."""
+    found = about_of(files).node_name
+    if found in ("", name):
+        return None
+    return "worker-name-mismatch", f"the Node on this host is named {found}, but {name} was expected"
+
+
+def about_of(files: Files) -> AboutHost:
+    """Return the host.txt among these files."""
+    return about_host(files.get(ABOUT, b"").decode(errors="replace"))
 
 
 def _ask(name: str, where: str, first: str) -> bytes:
@@ -146,6 +200,8 @@ def _ask(name: str, where: str, first: str) -> bytes:
             ) from None
         if where == first or b"Host key verification failed" not in ran.stderr:
             break
+    if ran.returncode and b"Host key verification failed" in ran.stderr:
+        raise Refused(_host_key_problem(name, where, has_changed=b"IDENTIFICATION HAS CHANGED" in ran.stderr))
     if ran.returncode:
         said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit status {ran.returncode}"]
         why = re.sub(r"[^ -~]", "?", said[-1])[:300]
@@ -155,6 +211,13 @@ def _ask(name: str, where: str, first: str) -> bytes:
             raise Refused(Problem(fact, where, name, code="collect-script-failed"))
         raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-failed"))
     return ran.stdout.split(f"{MARK}\n".encode(), 1)[-1]
+
+
+def _host_key_problem(name: str, where: str, has_changed: bool) -> Problem:
+    if has_changed:
+        fact = f"the SSH host key of {name} differs from the one in known_hosts"
+        return Problem(fact, where, name, CHANGED_KEY_HINT, code="host-key-changed")
+    return Problem(f"the SSH host key of {name} is not known", where, name, UNKNOWN_KEY_HINT, code="host-key-unknown")
 
 
 def unpacked(archive: bytes, name: str, where: str) -> Files:

@@ -1,71 +1,198 @@
-"""A mapping.yaml from what hosts have sent: every member that their etcd has, its new address open."""
+"""Drafts the mapping for a cluster that `collect` has found."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from ipaddress import IPv4Network, IPv6Network
 
-from etcd_renumber.inputs.collect import Files, flags_of_etcd
-from etcd_renumber.inputs.facts import ABOUT
-from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
-from etcd_renumber.inputs.tables.reading import NAME, Row
-from etcd_renumber.model.about_host import about_host
-from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Problem
+from etcd_renumber.inputs.discovery import FoundCluster, FoundHost, as_same_user
+from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost
+from etcd_renumber.model.addresses import addresses_in, url_of
+from etcd_renumber.model.change import Address, Network, Problem
+from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.nodes import NETWORK_KINDS
+
+Subnet = IPv4Network | IPv6Network
+
+THE_API = "the API"
+OPTIONAL = (
+    "This key is optional. To move the whole cluster, remove the # signs below, fill in the new addresses, and add "
+    "`networks`. `collect --to` writes all of that."
+)
 
 
-def collected_mapping(cluster: str, found: Mapping[str, Files]) -> tuple[str, dict[str, Files], list[Problem]]:
-    """Of the files of each [USER@]HOST: the text, the files by the name of their member, and what is wrong."""
-    rows: dict[str, Row] = {}
-    listed: dict[str, Row] = {}
-    ssh: dict[str, str] = {}
-    has, problems = {}, []
-    for host, files in found.items():
-        flags, about = flags_of_etcd(files), about_host(files.get(ABOUT, b"").decode(errors="replace"))
-        row = _row(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""))
-        if row is None:
-            hint = "use --host only for etcd members. Add other hosts to the mapping under `workers` or `apiservers`"
-            problems.append(
-                Problem(
-                    f"{host} has no etcd member with a name and an IP address in its peer URL",
-                    host,
-                    hint=hint,
-                    code="host-not-a-member",
-                )
-            )
-            continue
-        if row.name in rows:
-            problems.append(
-                Problem(
-                    f"{host} and {ssh[row.name]} both have an etcd member named {row.name}",
-                    host,
-                    hint="give --host only once for each member",
-                    code="member-on-two-hosts",
-                )
-            )
-            continue
-        rows[row.name], ssh[row.name] = row, host
-        further = [i for i, _ in about.addresses if i.ip != row.old and i.version == row.old.version]
-        has[row.name] = ", ".join(str(i.ip) for i in sorted(further, key=lambda i: i.network.num_addresses == 1)[:5])
-        listed |= {member.name: member for pair in about.members if (member := _row(*pair))}
-    named = {name: found[host] for name, host in ssh.items()}
-    for name in sorted(listed.keys() - rows.keys()):  # no ssh goes to an address that only a host has named
-        ssh[name] = "".join(next(iter(found)).rpartition("@")[:2]) + str(listed[name].old)
-        hint = "the member was added to the mapping. Check its `ssh:` there, then run collect again without --host"
-        problems.append(
-            Problem(
-                f"no facts were collected for the member {name} at {listed[name].old}",
-                key=name,
-                hint=hint,
-                code="member-not-collected",
-            )
-        )
-    members = tuple(
-        DraftHost(name, row.old, None, ssh[name], f"the host also has {has[name]}" if has.get(name) else "")
-        for name, row in (rows | listed).items()
+@dataclass(frozen=True)
+class Destination:
+    """The values of --to and --gateway."""
+
+    subnet: Subnet
+    gateway: Address | None = None
+
+
+def open_draft(cluster: str, change: str, found: FoundCluster) -> Draft:
+    """Return a draft without new addresses. Workers and the API's address are comments, so that only the members move."""
+    members = tuple(DraftHost(one.name, one.address, None, one.target, _other_addresses(one)) for one in found.members)
+    workers = tuple(DraftHost(one.name, one.address, None, one.target) for one in found.workers)
+    api = next(_api_addresses(found), None)
+    return Draft(
+        cluster,
+        change,
+        members,
+        workers,
+        api_address=DraftAddress(api) if api else None,
+        comments={"workers": OPTIONAL, "api_address": OPTIONAL},
+        as_comments=("workers", "api_address"),
     )
-    return mapping_text(Draft(cluster, members=members)), named, problems
 
 
-def _row(name: str, urls: str) -> Row | None:
-    address = url_of(urls.partition(",")[0]).address
-    return Row(name, address, None) if address and NAME.fullmatch(name) else None
+def complete_draft(cluster: str, change: str, found: FoundCluster, to: Destination) -> Draft:
+    """Return a draft in which the subnet of the first member moves. Raises Refused if that is not possible."""
+    _require_nodes(found)
+    network = Network(_old_subnet(found.members[0], to), to.subnet, to.gateway)
+    api = next((address for address in _api_addresses(found) if address in network.old), None)
+    moving = [host for host in found.hosts if host.address in network.old]
+    olds = {host.address: host.name for host in moving} | ({api: THE_API} if api else {})
+    moves = _moves(olds, network)
+
+    reason = _reason_for_manual(moving)
+    if not reason:
+        _require_gateway(moving, to)
+    return Draft(
+        cluster,
+        change,
+        members=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in found.members),
+        workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in found.workers),
+        networks=(network,),
+        api_address=DraftAddress(api, moves[api]) if api else None,
+        settings={"objects": "kubeadm", "hosts_file": True, "host_network": "manual" if reason else "auto"},
+        comments={"host_network": reason} if reason else {},
+    )
+
+
+def _other_addresses(host: FoundHost) -> str:
+    """One of them may be the new address. A VIP is usually a /32, so such addresses come last."""
+    others = [own for own, _ in host.about.addresses if own.ip != host.address and own.version == host.address.version]
+    others.sort(key=lambda own: own.network.num_addresses == 1)
+    return f"the host also has {', '.join(str(own.ip) for own in others[:5])}" if others else ""
+
+
+def _api_addresses(found: FoundCluster) -> Iterator[Address]:
+    """Yield the addresses through which clients reach the API, other than those of nodes."""
+    endpoint = url_of(f"https://{found.api.control_plane_endpoint or ''}")
+    candidates = [endpoint.address]
+    for host in found.hosts:
+        candidates += [url_of(server).address for _, server in host.about.servers]
+        candidates += [address for _, addresses in host.about.server_names for address in addresses]
+    vips = {vip for host in found.hosts for vip, _ in host.about.vips}
+    of_nodes = {host.address for host in found.hosts}
+    # kube-vip's DaemonSet is in no node's files, but it adds its VIP as a /32.
+    of_nodes |= {own.ip for host in found.hosts for own, _ in host.about.addresses if own.network.num_addresses > 1}
+    for address in dict.fromkeys(candidates):
+        if address and not address.is_loopback and (address in vips or address not in of_nodes):
+            yield address
+
+
+def _require_nodes(found: FoundCluster) -> None:
+    if found.api.nodes is not None:
+        return
+    first = found.members[0]
+    reason = next((reason for query, reason in first.about.not_checked if query in ("api", "nodes")), "")
+    fact = f"could not list the Nodes, so the workers are unknown: {reason or 'no member runs kube-apiserver'}"
+    hint = (
+        "--to needs stacked etcd, and a member on which `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` "
+        "works. Without --to, collect writes a mapping for the members"
+    )
+    raise Refused(Problem(fact, first.target, first.name, hint, code="cluster-facts-missing"))
+
+
+def _old_subnet(member: FoundHost, to: Destination) -> Subnet:
+    own = member.about.interface_of(member.address)
+    if own is None:
+        fact = f"{member.name} does not have its member's address {member.address}, so its old subnet is unknown"
+        hint = "if the addresses have already changed, run collect without --to, and use `method: bridge`"
+        raise Refused(Problem(fact, member.target, member.name, hint, code="old-subnet-unknown"))
+    old = own[0].network
+    if old.version != to.subnet.version:
+        fact = f"{to.subnet} is IPv{to.subnet.version}, but {member.name} is in {old}"
+        raise Refused(Problem(fact, "--to", hint=f"give an IPv{old.version} subnet", code="subnet-of-other-family"))
+    if old.network_address in to.subnet or to.subnet.network_address in old:
+        fact = f"{to.subnet} overlaps {old}, the subnet of {member.name}"
+        hint = "give another subnet. For new addresses inside the old one, run collect without --to and fill them in"
+        raise Refused(Problem(fact, "--to", hint=hint, code="subnet-overlaps-old"))
+    return old
+
+
+def _moves(names: dict[Address, str], network: Network) -> dict[Address, Address]:
+    """Return the new address for each old one. It has the same host part."""
+    moves, problems = {}, []
+    for old, name in names.items():
+        host_part = int(old) - int(network.old.network_address)
+        if host_part >= network.new.num_addresses or not is_host_address(network.new[host_part], network.new):
+            fact = f"the host part of {old} ({name}) does not fit into {network.new}"
+            hint = "give a larger subnet, or run collect without --to and fill in the new addresses"
+            problems.append(Problem(fact, "--to", name, hint, code="host-part-does-not-fit"))
+        # The gateway may be the API's load balancer too.
+        elif network.new[host_part] == network.gateway and name != THE_API:
+            fact = f"{name} would get {network.gateway}, which is the address of the gateway"
+            hint = "correct --gateway, or run collect without --to and fill in the new addresses"
+            problems.append(Problem(fact, "--gateway", name, hint, code="address-in-use"))
+        else:
+            moves[old] = network.new[host_part]
+    if problems:
+        raise Refused(*problems)
+    return moves
+
+
+def is_host_address(address: Address, subnet: Subnet) -> bool:
+    """Return whether a host in the subnet can have this address."""
+    reserved = (subnet.network_address, subnet.broadcast_address if subnet.version == 4 else None)
+    return address in subnet and (subnet.num_addresses <= 2 or address not in reserved)
+
+
+def _require_gateway(moving: Sequence[FoundHost], to: Destination) -> None:
+    if to.gateway:
+        return
+    for host in moving:
+        if gateway := host.about.gateway_behind(host.address):
+            fact = f"the default route of {host.name} leads through {gateway}, which it cannot reach from {to.subnet}"
+            hint = "add --gateway with the gateway of the new subnet"
+            raise Refused(Problem(fact, "--to", host.name, hint, code="gateway-missing"))
+
+
+def _moved_host(host: FoundHost, new: Address) -> DraftHost:
+    """run.sh follows USER@OLD to USER@NEW by itself. A name that leads to the old address needs a second target."""
+    is_old_address = host.target.rpartition("@")[2] == str(host.address)
+    if new != host.address and not is_old_address and host.about.reached == str(host.address):
+        return DraftHost(host.name, host.address, new, (host.target, as_same_user(host.target, new)))
+    return DraftHost(host.name, host.address, new, host.target)
+
+
+def _reason_for_manual(moving: Sequence[FoundHost]) -> str:
+    """Return why `host_network: auto` would not work, or an empty string. `plan` checks hosts that have no facts yet."""
+    names_by_reason: dict[str, list[str]] = {}
+    for host in moving:
+        if host.files and (reason := _obstacle(host)):
+            names_by_reason.setdefault(reason, []).append(host.name)
+    return " ".join(f"On {_some_of(names)}, {reason}." for reason, names in names_by_reason.items())
+
+
+def _obstacle(host: FoundHost) -> str:
+    about = host.about
+    manager = about.manager_of(host.address)
+    lines = "\n".join(line for file in about.files if file.kind == manager for line in file.lines)
+    if about.is_leased(host.address):
+        return "the old address is a lease from DHCP or SLAAC"
+    if about.cloud_init_network:
+        return "cloud-init may write the network configuration again"
+    if manager not in NETWORK_KINDS:
+        return "the interface is not configured by netplan, systemd-networkd, NetworkManager or ifupdown"
+    if any(kind in NETWORK_KINDS for kind, _ in about.refused_files):
+        return "the path of a network configuration file contains a blank or a control character"
+    if all(address != host.address for address, _ in addresses_in(lines)):
+        return "no network configuration file below /etc contains the old address"
+    return ""
+
+
+def _some_of(names: Sequence[str]) -> str:
+    return ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")

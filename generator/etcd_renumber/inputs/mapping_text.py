@@ -43,7 +43,7 @@ class DraftHost:
     name: str
     old: Address | None = None
     new: Address | None = None
-    ssh: str = ""
+    ssh: str | tuple[str, ...] = ""
     comment: str = ""
 
 
@@ -60,7 +60,7 @@ class Draft:
     """What is known for a new mapping.
 
     `settings` has any keys with a single value. `comments` has a sentence to write above a key, such as the reason for
-    its value. `suggested_networks` are guesses, and are written as a comment.
+    its value. `suggested_networks` are guesses, and are written as a comment. So are the keys in `as_comments`.
     """
 
     cluster: str
@@ -72,6 +72,7 @@ class Draft:
     settings: Dict[str, str | bool | int] = field(default_factory=dict)
     comments: Dict[str, str] = field(default_factory=dict)
     suggested_networks: tuple[Network, ...] = ()
+    as_comments: tuple[str, ...] = ()
 
 
 def mapping_text(draft: Draft) -> str:
@@ -89,7 +90,8 @@ def _paragraphs(draft: Draft) -> Iterator[str]:
 
     def paragraph(key: str, *lines: str) -> str:
         comments = (keys[key].description, HINTS.get(key, ""), _printable(draft.comments.get(key, "")))
-        return "\n".join([*_comment("\n".join(comments)), *lines])
+        prefix = "# " if key in draft.as_comments else ""
+        return "\n".join([*_comment("\n".join(comments)), *(prefix + line for line in lines)])
 
     todo = "" if draft.change else " # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)"
     yield f"{SCHEMA_LINE}\ncluster: {_scalar(draft.cluster)}\nchange: {_scalar(draft.change)}{todo}"
@@ -136,6 +138,8 @@ def _scalar(value: object) -> str:
     """Return a value as YAML: plain if every parser reads it as this value, and otherwise quoted (`on`, `007`, IPv6)."""
     if isinstance(value, bool | int):
         return json.dumps(value)
+    if isinstance(value, tuple):
+        return f"[{', '.join(map(_scalar, value))}]"
     text = "" if value is None else str(value)
     return text if not text or PLAIN_WORD.fullmatch(text) or IPV4.fullmatch(text) else json.dumps(text)
 

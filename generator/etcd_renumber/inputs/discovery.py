@@ -1,0 +1,146 @@
+"""Finds all nodes of a cluster from one of its hosts: the members through etcd, and the workers through the API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from etcd_renumber.inputs.collect import Files, about_of, fetch, flags_of_etcd, without_other_clusters
+from etcd_renumber.model.about_cluster import AboutCluster, merged
+from etcd_renumber.model.about_host import AboutHost
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.mapping_types import NAME
+
+
+@dataclass(frozen=True)
+class FoundHost:
+    """A member or a worker. `files` is empty if it could not be reached."""
+
+    name: str
+    address: Address
+    target: str  # [USER@]HOST
+    files: Files = field(default_factory=dict)
+
+    @cached_property
+    def about(self) -> AboutHost:
+        """Its host.txt."""
+        return about_of(self.files)
+
+
+@dataclass(frozen=True)
+class FoundCluster:
+    """The hosts of a cluster. The members that the user named come first."""
+
+    members: tuple[FoundHost, ...] = ()
+    workers: tuple[FoundHost, ...] = ()
+    api: AboutCluster = field(default_factory=AboutCluster)
+
+    @property
+    def hosts(self) -> tuple[FoundHost, ...]:
+        """The members, and then the workers."""
+        return (*self.members, *self.workers)
+
+
+def discover(targets: Sequence[str]) -> tuple[FoundCluster, list[Problem], list[Problem]]:
+    """Return the cluster, the problems of the given hosts, and the problems of the hosts that were discovered."""
+    answers, problems = fetch({target: [target] for target in targets})
+    given, wrong = _given_members(answers)
+    if not given:
+        return FoundCluster(), problems + wrong, []
+
+    login = given[0].target
+    # A VIP can move to another host at any time, so it is no SSH target.
+    settled = [member for member in given if not _was_reached_at_vip(member)]
+    members, unreached = _reach(list(_listed_members(given, settled, login)), login, are_members=True)
+    members, strangers = _of_one_cluster([*settled, *members])
+
+    api = merged(member.about.cluster for member in members)
+    workers, unreached_workers = _reach(list(_listed_workers(api, members, login)), login, are_members=False)
+    missing = [_not_collected(member) for member in members if not member.files]
+    found = FoundCluster(tuple(members), tuple(workers), api)
+    return found, problems + wrong, [*unreached, *strangers, *missing, *unreached_workers]
+
+
+def _given_members(answers: dict[str, Files]) -> tuple[list[FoundHost], list[Problem]]:
+    members: dict[str, FoundHost] = {}
+    problems = []
+    for target, files in answers.items():
+        flags = flags_of_etcd(files)
+        member = _member(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""), target)
+        if member is None:
+            fact = f"{target} has no etcd member with a name and an IP address in its peer URL"
+            hint = "use --host only for etcd members. Workers are found through the API"
+            problems.append(Problem(fact, target, hint=hint, code="host-not-a-member"))
+        elif member.name in members:
+            fact = f"{target} and {members[member.name].target} both have an etcd member named {member.name}"
+            hint = "give --host only once for each member"
+            problems.append(Problem(fact, target, hint=hint, code="member-on-two-hosts"))
+        else:
+            members[member.name] = replace(member, files=files)
+    return list(members.values()), problems
+
+
+def _member(name: str, peer_urls: str, target: str) -> FoundHost | None:
+    address = url_of(peer_urls.partition(",")[0]).address
+    return FoundHost(name, address, target) if address and NAME.fullmatch(name) else None
+
+
+def _was_reached_at_vip(member: FoundHost) -> bool:
+    return any(str(vip) == member.about.reached for vip, _ in member.about.vips)
+
+
+def _listed_members(given: Sequence[FoundHost], settled: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
+    """Yield the members that are still to be reached, by name."""
+    listed = (_member(name, urls, "") for host in given for name, urls in host.about.members)
+    addresses = {member.name: member.address for member in (*listed, *given) if member}
+    for name in sorted(addresses.keys() - {member.name for member in settled}):
+        yield FoundHost(name, addresses[name], as_same_user(login, addresses[name]))
+
+
+def _listed_workers(api: AboutCluster, members: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
+    """Yield the Linux Nodes that are not on a member's host. `plan` reports Nodes that are missing from the mapping."""
+    names = {name for member in members for name in (member.name, member.about.node_name)}
+    addresses = {member.address for member in members}
+    version = members[0].address.version
+    for node in api.nodes or ():
+        address = next((address for address in node.addresses if address.version == version), None)
+        if address and node.system == "linux" and node.name not in names and addresses.isdisjoint(node.addresses):
+            yield FoundHost(node.name, address, as_same_user(login, address))
+
+
+def as_same_user(login: str, host: Address | str) -> str:
+    """Return the SSH target of a host, with the user of the target `login`."""
+    user, at_sign, _ = login.rpartition("@")
+    return f"{user}{at_sign}{host}"
+
+
+def _reach(hosts: Sequence[FoundHost], login: str, are_members: bool) -> tuple[list[FoundHost], list[Problem]]:
+    """Collect the facts of these hosts. If the user's host is known by a name, the others may be too."""
+    reached, problems = _fetch_from(hosts, are_members)
+    if address_or_none(login.rpartition("@")[2]) is None:
+        by_name = [replace(host, target=as_same_user(login, host.name)) for host in hosts if host.name not in reached]
+        again, _ = _fetch_from(by_name, are_members)
+        # Another cluster may have a host of the same name.
+        reached |= {name: host for name, host in again.items() if host.about.interface_of(host.address)}
+    return [reached.get(host.name, host) for host in hosts], [p for p in problems if p.key not in reached]
+
+
+def _fetch_from(hosts: Sequence[FoundHost], are_members: bool) -> tuple[dict[str, FoundHost], list[Problem]]:
+    targets = {host.name: [host.target] for host in hosts}
+    found, problems = fetch(targets, members=targets) if are_members else fetch(targets, workers=targets)
+    return {host.name: replace(host, files=found[host.name]) for host in hosts if host.name in found}, problems
+
+
+def _of_one_cluster(members: Sequence[FoundHost]) -> tuple[list[FoundHost], list[Problem]]:
+    targets = {member.name: [member.target] for member in members}
+    found, problems = without_other_clusters({member.name: member.files for member in members}, targets)
+    return [replace(member, files=found.get(member.name, {})) for member in members], problems
+
+
+def _not_collected(member: FoundHost) -> Problem:
+    fact = f"no facts were collected for the member {member.name} at {member.address}"
+    hint = "the member was added to the mapping. Check its `ssh:` there, then run collect again without --host"
+    return Problem(fact, key=member.name, hint=hint, code="member-not-collected")
