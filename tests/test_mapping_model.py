@@ -216,6 +216,12 @@ def test_a_wrong_value_is_reported_once_in_its_line(line: str, tmp_path: Path) -
     assert problem == WRONG[line] and "mapping.yaml:5:" in problem.place
 
 
+def test_an_empty_required_key_and_a_code_fence_are_reported_in_their_lines(tmp_path: Path) -> None:
+    empty = refused(tmp_path, SMALL.replace("name: m1", "name: "))
+    assert empty == (Expected("missing-key", key="members.0.name"),) and "mapping.yaml:4:" in empty[0].place
+    assert refused(tmp_path, f"```yaml\n{SMALL}```\n") == (Expected("invalid-yaml", place=":1:1", hint="```"),)
+
+
 def test_problems_of_form_and_of_addresses_come_at_once(tmp_path: Path) -> None:
     text = LARGE.replace("size: 5", "size: x").replace(", new: 10.3.0.21", "").replace("10.3.0.10", "m1")
     assert {problem.key for problem in refused(tmp_path, text)} == {"batch_size", "workers.0.new", "members.0.new"}

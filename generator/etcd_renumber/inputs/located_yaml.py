@@ -60,6 +60,8 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
             raise Refused(*mistyped) from None
         place = f"{path}:{mark.line + 1}:{mark.column + 1}" if mark else str(path)
         hint = "indent with spaces, put a space after each colon, and quote values that start with a special character"
+        if "".join(before.splitlines()[-1:]).lstrip().startswith("```"):
+            hint = "remove the lines with ```. They come from the Markdown page from which the text was copied"
         raise Refused(
             Problem(f"invalid YAML: {error.problem or error.context}", place, hint=hint, code="invalid-yaml")
         ) from None

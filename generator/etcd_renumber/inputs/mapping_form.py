@@ -5,6 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Iterator
+from collections.abc import Mapping as Dict
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -60,7 +61,7 @@ def cleaned(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
     return clean(data, Key(Mapping), ""), problems
 
 
-def cut_texts(places: dict[str, str]) -> Iterator[Problem]:
+def cut_texts(places: Dict[str, str]) -> Iterator[Problem]:
     """Yield a note for each text that a word such as #sre-oncall follows. YAML reads that as a comment."""
     for path in (path.removesuffix(":comment") for path in places if path.endswith(":comment")):
         key = key_at(Mapping, path)
@@ -73,6 +74,9 @@ def cut_texts(places: dict[str, str]) -> Iterator[Problem]:
 def problem_of(error: ErrorDetails, places: dict[str, str]) -> Problem:
     """Return an error of pydantic as a problem, with its place in the file."""
     path = ".".join(map(str, error["loc"]))
+    if error["type"] == "missing" and path in places:
+        hint = "write a value after the colon"
+        return Problem(f"the key {error['loc'][-1]!r} has no value", places[path], path, hint, code="missing-key")
     if error["type"] == "missing":
         path, _, name = path.rpartition(".")
         hint = "add the key. `etcd-renumber init DIR` writes a mapping with all required keys"

@@ -161,7 +161,7 @@ class Mapping(Section):
         "auto: the runbook changes the addresses, the gateway and the network configuration files.",
         "manual",
     )
-    batch_size: Annotated[StrictInt, Field(ge=1)] | None = key("How many workers are changed at the same time.", None)
+    batch_size: Annotated[StrictInt, Field(ge=1)] | None = key("How many hosts run a step at the same time.", None)
 
     # Not a key. The reader records `FILE:LINE:COLUMN` here for each path, such as `members.0.new`.
     places: Dict[str, str] = field(default_factory=dict, compare=False)
