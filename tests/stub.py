@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.change_folder.write import sha256
+from etcd_renumber.model.change import Member, Worker
 from etcd_renumber_rehearsal.testbed.host_spec import HostSpec
 from etcd_renumber_rehearsal.testbed.process import Ran, Running, start
 from etcd_renumber_rehearsal.testbed.testbed import Bed
@@ -130,10 +131,14 @@ class Stubs:
         return self.bed[host].path(self.made.state)
 
     def add_new(self, name: str) -> None:
-        self.bed[name].add_address(f"{next(m.new for m in self.made.members if m.name == name)}/24")
+        self.bed[name].add_address(f"{self.addresses(name).new}/24")
 
     def remove_old(self, name: str) -> None:
-        self.bed[name].remove_address(f"{next(m.old for m in self.made.members if m.name == name)}/24")
+        self.bed[name].remove_address(f"{self.addresses(name).old}/24")
+
+    def addresses(self, name: str) -> Member | Worker:
+        mapping = self.made.change.cluster.mapping
+        return next(host for host in (*mapping.members, *mapping.workers) if host.name == name)
 
 
 @contextmanager

@@ -213,7 +213,9 @@ def test_an_address_is_replaced_only_after_etcd_has_stopped(three: Stubs) -> Non
     ("words", "code"),
     [
         ("do", "usage"),
+        ("undo", "undo-not-supported"),
         ("apply --force", "usage"),
+        ("apply --allow-reference hosts", "usage"),
         ("apply --from one", "usage"),
         ("apply --to", "usage"),
         ("apply --snapshot master1:/root/mine.db", "usage"),

@@ -4,9 +4,8 @@
 change_address() {
   local step=$1
   local host=${STEP_HOST[step]} action=${STEP_NAME[step]} instruction=${STEP_INSTRUCTION[step]}
-  local deadline
 
-  if ! address_has_changed "$host" "$action"; then
+  if ! refresh "$host" || ! address_step_is_done "$host" "$action"; then
     case $action in
       remove) require_old_address_unused "$host" ;;
       replace) require_etcd_stopped "$host" ;;
@@ -14,13 +13,24 @@ change_address() {
     if [[ -n $ADDRESS_COMMAND ]]; then
       run_address_command "$host" "$action"
     else
-      print_for "$host" "NOW: $instruction, also in the host's network configuration." \
-        "Waiting for up to $operator_seconds s."
+      print_address_change "$host" "$instruction"
     fi
   fi
+  wait_for_address_change "$host" "$instruction" address_has_changed "$host" "$action"
+}
 
-  deadline=$(($(uptime_seconds) + operator_seconds))
-  until address_has_changed "$host" "$action"; do
+# print_address_change HOST INSTRUCTION
+print_address_change() {
+  print_for "$1" "NOW: $2, also in the host's network configuration." \
+    "Waiting for up to $operator_seconds s."
+}
+
+# wait_for_address_change HOST INSTRUCTION CHECK...
+wait_for_address_change() {
+  local host=$1 instruction=$2
+  local deadline=$(($(uptime_seconds) + operator_seconds))
+
+  until "${@:3}"; do
     if (($(uptime_seconds) >= deadline)); then
       problem address-not-changed "timed out after $operator_seconds s waiting for this change:" \
         "$instruction${connection_error:+. $connection_error}"
@@ -32,10 +42,11 @@ change_address() {
 }
 
 # address_has_changed HOST ACTION
+# If ssh may use the new address, only that one counts, so that it is tested in time.
 address_has_changed() {
   local host=$1 action=$2
 
-  connect "$host" "$(targets_after_change "$host")" && address_step_is_done "$host" "$action"
+  connect_to_address "$host" "${NEW_ADDRESS[$host]}" && address_step_is_done "$host" "$action"
 }
 
 # address_step_is_done HOST ACTION
@@ -49,24 +60,10 @@ address_step_is_done() {
   esac
 }
 
-# If ssh may use the new address, prints only that target, so that it is tested in time.
-targets_after_change() {
-  local host=$1
-  local target
-
-  for target in ${SSH_TARGETS[$host]}; do
-    if [[ ${target##*@} == "${NEW_ADDRESS[$host]}" ]]; then
-      printf '%s\n' "$target"
-      return 0
-    fi
-  done
-  all_targets "$host"
-}
-
 require_old_address_unused() {
   local host=$1
 
-  wait_for_host "$host" "$(targets_after_change "$host")"
+  wait_for_address "$host" "${NEW_ADDRESS[$host]}"
   run_until_ready "$host" verify "$VERIFY_BEFORE_REMOVE"
 }
 
@@ -74,7 +71,7 @@ require_old_address_unused() {
 require_etcd_stopped() {
   local host=$1
 
-  if ! connect "$host"; then
+  if ! refresh "$host"; then
     return 0
   fi
   if ! has_completed "$host" leave && ! has_completed "$host" quiesce; then
@@ -92,7 +89,7 @@ run_address_command() {
   read -ra command <<<"$ADDRESS_COMMAND"
   command+=("$host" "$action" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}")
   print_for "$host" "# ${command[*]}"
-  "${command[@]}" || status=$?
+  "${command[@]}" > >(print_stream_for "$host") 2>&1 || status=$?
   if ((status != 0)); then
     problem address-command-failed "exit status $status from: ${command[*]}"
     fail_step 1

@@ -80,7 +80,7 @@ copy_folder() {
   print_for "$host" "Copying $folder to $STATE/folder"
   # The checksums decide whether the copy has succeeded.
   pack_listed_files "$HERE/$folder" | on_host "$host" unpack_folder 2>/dev/null || true
-  wait_for_host "$host"
+  refresh "$host" || wait_for_host "$host"
   if ! has_reviewed_copy "$host"; then
     problem copy-differs "the copy of $folder on the host is not as it was rendered." \
       "The host's disk may be full, or the folder was changed on this machine"
@@ -103,10 +103,13 @@ pack_listed_files() {
 }
 
 # record_event begin|end|confirmed|passed STEP STATUS
-# "etcd-renumber report" reads this file.
+# "etcd-renumber report" reads this file. The events of an undo begin with "undo-".
 record_event() {
   local event=$1 step=$2 status=$3
 
+  if [[ $VERB == undo ]]; then
+    event=undo-$event
+  fi
   mkdir -p "$EVIDENCE"
   printf '{"at":"%s","event":"%s","line":%d,"host":"%s","what":"%s","exit":%d,"by":"%s"}\n' \
     "$(timestamp)" "$event" "$step" "${STEP_HOST[step]}" "${STEP_NAME[step]}" "$status" \

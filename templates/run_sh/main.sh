@@ -1,13 +1,15 @@
 # ------------------------------------------------------------------------------------ command line
 
-# The options. Lists of words have a space before and after each word.
+# The verb and the options. Lists of words have a space before and after each word.
+VERB=''
 assume_yes=no
 accept_outage=no
 from_step=''
-to_step=999999
+to_step=''
 only_host=''
 left_out=' '
 confirmed=' '
+allowed_references=()
 own_snapshot=''
 retry_seconds=600
 operator_seconds=3600
@@ -16,10 +18,8 @@ operator_seconds=3600
 repeated_options=''
 
 main() {
-  local verb=''
-
   if [[ $# -gt 0 && $1 != -* && $1 != help ]]; then
-    verb=$1
+    VERB=$1
     shift
   fi
   load_hosts
@@ -29,14 +29,44 @@ main() {
 
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null
+  trap clean_up EXIT
+  trap 'on_signal 130' INT
+  trap 'on_signal 143' TERM HUP
+  create_work_directory
 
-  case $verb in
+  case $VERB in
     '') list_steps ;;
     apply) apply ;;
+    undo) undo ;;
     status) for_each_host show_status || fail_for_hosts ;;
     collect) for_each_host collect_evidence || fail_for_hosts ;;
-    *) usage_error "unknown verb: $verb" ;;
+    *) usage_error "unknown verb: $VERB" ;;
   esac
+}
+
+on_signal() {
+  local status=$1
+
+  trap - EXIT
+  trap '' INT TERM HUP
+  clean_up
+  if [[ -z $current_step ]]; then
+    problem interrupted 'interrupted before any step had started'
+    hint 'Run the same command again.'
+  else
+    problem interrupted "interrupted at step $current_step." \
+      'A phase that has started continues on its host'
+    hint "To wait for it and continue, run: $(resume_command "$current_step")"
+  fi
+  fail "$status"
+}
+
+clean_up() {
+  if [[ -n $WORK ]]; then
+    stop_jobs
+    close_all_connections
+    rm -rf "$WORK"
+  fi
 }
 
 parse_options() {
@@ -54,7 +84,7 @@ parse_options() {
         accept_outage=yes
         repeated_options+=" $1"
         ;;
-      --from | --to | --wait | --only | --without | --confirm | --snapshot)
+      --from | --to | --wait | --only | --without | --confirm | --allow-reference | --snapshot)
         set_option "$1" "${2-}"
         shift
         ;;
@@ -72,6 +102,7 @@ set_option() {
     --from | --to | --wait) require_number "$option" "$value" ;;
     --only | --without) require_host_name "$option" "$value" ;;
     --confirm) require_manual_step "$value" ;;
+    --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
   esac
 
@@ -85,6 +116,7 @@ set_option() {
     --only) only_host=$value ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
+    --allow-reference) allowed_references+=("$value") ;;
     --snapshot) own_snapshot=$value ;;
   esac
 
@@ -128,6 +160,18 @@ require_manual_step() {
   problem not-a-manual-step "--confirm: '$value' is not a manual step"
   hint "Give the number of a manual step, or one of these names: ${MANUAL_PHASES[*]}"
   fail 2
+}
+
+require_reference_id() {
+  # Matches "node:worker3". systemd-run would expand "$" and "%".
+  local reference_id='^[a-z][^$%[:space:][:cntrl:]]*$'
+
+  if [[ $MOVES_CLUSTER == no ]]; then
+    usage_error '--allow-reference is valid only for a move of the whole cluster'
+  fi
+  if [[ ! $1 =~ $reference_id ]]; then
+    usage_error "--allow-reference needs an ID as the runbook has printed it, not '$1'"
+  fi
 }
 
 require_snapshot_location() {

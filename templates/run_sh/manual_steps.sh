@@ -19,8 +19,10 @@ run_manual_step() {
 
     # A confirmation replaces only a check that is impossible, never a check that has failed.
     if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
-      require_confirmation "$step"
-      record_event confirmed "$step" 0
+      if ! is_confirmed "$step"; then
+        print_manual_step "$step"
+      fi
+      require_confirmation "$step" "$runbook_error"
       confirmation=(--confirm)
       continue
     fi
@@ -56,20 +58,27 @@ is_confirmed() {
   [[ $confirmed == *" $step "* || $confirmed == *" ${STEP_NAME[step]} "* ]]
 }
 
+# require_confirmation STEP REASON
+# Without a confirmation, the job ends. run_batch then asks the operator, and starts it again.
 require_confirmation() {
-  local step=$1
+  local step=$1 reason=$2
 
-  if is_confirmed "$step"; then
-    return 0
+  if ! is_confirmed "$step"; then
+    problem confirmation-required "step $step, ${STEP_HOST[step]}:" \
+      "the manual step ${STEP_NAME[step]} needs your confirmation: $reason"
+    exit_job 3
   fi
-  print_manual_step "$step"
-  if [[ $assume_yes == no ]] && operator_agrees 'The host cannot check this. Is it done?'; then
-    return 0
-  fi
-  problem confirmation-required "the manual step ${STEP_NAME[step]} needs your confirmation:" \
-    "$runbook_error"
-  fail_step 3 "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$step")" \
-    "--confirm $step"
+  record_event confirmed "$step" 0
+}
+
+# operator_confirms STEP...
+operator_confirms() {
+  local step names=''
+
+  for step in "$@"; do
+    names+=" ${STEP_HOST[step]}"
+  done
+  [[ $assume_yes == no ]] && operator_agrees "This cannot be checked. Is it done for$names?"
 }
 
 # require_manual_steps_before STEP

@@ -54,14 +54,13 @@ print_lines_for() {
   done <<<"${text%$'\n'}"
 }
 
-# The clock can jump when NTP corrects it. The uptime cannot, but only Linux has this file.
-uptime_seconds() {
-  local uptime=$SECONDS
+# print_stream_for HOST
+print_stream_for() {
+  local line
 
-  if [[ -r /proc/uptime ]]; then
-    read -r uptime _ </proc/uptime
-  fi
-  printf '%s\n' "${uptime%.*}"
+  while IFS= read -r line || [[ -n $line ]]; do
+    print_for "$1" "$line"
+  done
 }
 
 # ------------------------------------------------------------------ shared with the hosts' library

@@ -20,7 +20,7 @@ run_phase() {
 run_until_ready() {
   local host=$1 verb=$2
   local deadline=$(($(uptime_seconds) + retry_seconds))
-  local output=all reported=''
+  local output=all reported='' pause=1
 
   while true; do
     run_runbook "$host" "$output" "${@:2}"
@@ -33,10 +33,11 @@ run_until_ready() {
     if [[ $runbook_error != "$reported" ]]; then
       reported=$runbook_error
       print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
-        "Retrying every 10 s for up to $((deadline - $(uptime_seconds))) s."
+        "Retrying for up to $((deadline - $(uptime_seconds))) s."
     fi
     output=progress
-    sleep 10
+    sleep "$pause"
+    pause=$((pause < 5 ? pause * 2 : 10))
   done
 }
 
@@ -46,6 +47,10 @@ is_not_ready() {
 }
 
 fail_for_runbook() {
+  if [[ $runbook_code == rolled-back && -n ${ARMING_STEP[current_step]-} ]]; then
+    print_for "${STEP_HOST[current_step]}" \
+      "The host has rolled back step ${ARMING_STEP[current_step]} by itself."
+  fi
   if [[ $runbook_status == [1-5] ]]; then
     problem "$runbook_code" "$runbook_error"
     fail_step "$runbook_status"
@@ -59,19 +64,21 @@ fail_for_runbook() {
 run_runbook() {
   local host=$1 output=$2
   local -a arguments=("${@:3}")
-  local name
+  local name id
 
-  # A runbook accepts only the names of members.
+  # Other runbooks do not know the workers, and accept only the names of members.
   for name in $left_out; do
-    if is_member "$name"; then
+    if [[ $MOVES_CLUSTER == yes ]] || is_member "$name"; then
       arguments+=(--without "$name")
     fi
+  done
+  for id in ${allowed_references[@]+"${allowed_references[@]}"}; do
+    arguments+=(--allow-reference "$id")
   done
   if [[ $accept_outage == yes ]] && is_member "$host"; then
     arguments+=(--accept-outage)
   fi
 
-  wait_for_host "$host"
   copy_folder "$host"
   follow_runbook "$host" "$output" "${arguments[@]}"
 }
@@ -84,6 +91,8 @@ follow_runbook() {
   local host=$1 output=$2 verb=$3 phase=$4
   local next_line=1 held_back=''
   local run line
+  local -a identity=("$host" "${MANIFEST[$host]}" "${MANIFEST_CHECKSUMS[$host]}"
+    "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}" "${FOLDER_CHECKSUM[$host]}")
 
   run=$(timestamp | tr -dc 0-9)-$verb-$phase
   runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
@@ -91,7 +100,7 @@ follow_runbook() {
   while true; do
     while IFS= read -r line; do
       case $line in
-        '') continue ;;
+        '' | not-started) continue ;;
         'exit '*)
           runbook_status=${line#exit }
           continue
@@ -109,18 +118,30 @@ follow_runbook() {
         print_lines_for "$host" "$held_back"
         held_back=''
       fi
-    done < <(on_host "$host" follow "$run" "$next_line" "$OPERATOR" \
+    done < <(on_host "$host" check_and_follow "${identity[@]}" "$run" "$next_line" "$OPERATOR" \
       bash runbook.sh "${@:3}" 2>/dev/null)
 
     if [[ -n $runbook_status ]]; then
       break
     fi
-    wait_for_host "$host"
+    reconnect "$host"
+    copy_folder "$host"
   done
 
   runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
   if ! is_not_ready "$verb" "$runbook_status"; then
     print_lines_for "$host" "$held_back"
+  fi
+}
+
+# Connects again after the connection has broken during the current step.
+reconnect() {
+  if [[ -n ${ARMING_STEP[current_step]-} ]]; then
+    wait_until_confirmable "$1"
+  elif [[ $VERB == apply && -n ${CONFIRMING_STEP[current_step]-} ]]; then
+    retry_connection "$1" 900 "$ROLLBACK_NOTE" connect "$1"
+  else
+    wait_for_host "$1"
   fi
 }
 

@@ -1,23 +1,29 @@
 # ---------------------------------------------------------------------------------------- the plan
 
 # The columns of STEPS, by step number.
-STEP_HOST=() STEP_KIND=() STEP_NAME=() STEP_INSTRUCTION=()
+STEP_BATCH=() STEP_HOST=() STEP_KIND=() STEP_NAME=() STEP_INSTRUCTION=()
+
+# The columns of TIMED_STEPS: each of the two steps, by the number of the other one.
+CONFIRMING_STEP=() ARMING_STEP=()
 
 # The numbers of the selected steps that are not done.
 open_steps=' '
 
-# The step that is running.
-current_step=''
-
 load_steps() {
-  local row step host kind name instruction
+  local row step batch host kind name instruction confirming
 
   for row in "${STEPS[@]}"; do
-    read -r step host kind name instruction <<<"$row"
+    read -r step batch host kind name instruction <<<"$row"
+    STEP_BATCH[step]=$batch
     STEP_HOST[step]=$host
     STEP_KIND[step]=$kind
     STEP_NAME[step]=$name
     STEP_INSTRUCTION[step]=$instruction
+  done
+  for row in ${TIMED_STEPS[@]+"${TIMED_STEPS[@]}"}; do
+    read -r step confirming <<<"$row"
+    CONFIRMING_STEP[step]=$confirming
+    ARMING_STEP[confirming]=$step
   done
 }
 
@@ -60,19 +66,22 @@ describe_step() {
 find_open_steps() {
   local step host name completed
   local -A remaining=()
+  local -a open=()
 
-  open_steps=' '
   for step in $(selected_steps); do
     host=${STEP_HOST[step]}
     name=${STEP_NAME[step]}
     completed=${remaining[$host]-${completed_on[$host]-}}
-    if [[ $completed == *" $name "* ]]; then
+    if [[ $completed == *" $name "* ]] && ! is_reversed_manual_step "$step"; then
       # A phase can appear twice, so only what was completed after it counts for later steps.
       remaining[$host]=" ${completed#*" $name "}"
     elif ! address_step_is_done "$host" "$name"; then
-      open_steps+="$step "
+      open[step]=yes
+      # A timer takes back what was not confirmed.
+      open[${ARMING_STEP[step]-$step}]=yes
     fi
   done
+  open_steps=" ${!open[*]} "
 }
 
 list_steps() {
@@ -102,97 +111,79 @@ list_steps() {
 }
 
 apply() {
-  local first=$from_step
+  local first=$from_step last=${to_step:-999999}
   local step
+  local -a steps=()
 
-  require_reviewed_folder
-  require_signatures
-  for_each_host show_target || fail_for_hosts
+  begin_run
   find_open_steps
   if [[ -z $first ]]; then
     read -r first _ <<<"$open_steps 999999"
   fi
 
-  trap 'for_each_host collect_evidence || true' EXIT
-  trap 'on_signal 130' INT
-  trap 'on_signal 143' TERM HUP
-
   for step in $(selected_steps); do
-    if ((step < first || step > to_step)); then
+    if ((step < first || step > last)); then
       continue
     fi
-    if [[ -z $current_step ]]; then
-      require_manual_steps_before "$step"
+    # A step that confirms another one runs together with it, even if --to would end before it.
+    if [[ -n ${ARMING_STEP[step]-} ]] && ((ARMING_STEP[step] >= first)); then
+      continue
     fi
-    run_step "$step"
+    steps+=("$step")
   done
+
+  if ((${#steps[@]} > 0)); then
+    require_manual_steps_before "${steps[0]}"
+    run_in_batches "${steps[@]}"
+  fi
   printf '\nAll selected steps are done.\n'
 }
 
-run_step() {
+# What apply and undo do first.
+begin_run() {
+  require_reviewed_folder
+  require_signatures
+  for_each_host show_target || fail_for_hosts
+  trap end_run EXIT
+}
+
+end_run() {
+  for_each_host collect_evidence || true
+  clean_up
+}
+
+# apply_step STEP
+apply_step() {
+  local step=$1
+  local confirming=${CONFIRMING_STEP[step]-}
+
+  begin_step "$step"
+  if [[ -n $confirming ]]; then
+    run_arming_phase "$step"
+  elif [[ -n ${ARMING_STEP[step]-} ]]; then
+    run_confirming_phase "$step"
+  else
+    case ${STEP_KIND[step]} in
+      phase) run_phase "${STEP_HOST[step]}" "${STEP_NAME[step]}" ;;
+      manual) run_manual_step "$step" ;;
+      address) change_address "$step" ;;
+    esac
+  fi
+  end_step 0
+
+  # The timer is running, so this host does not wait for the others in its batch.
+  if [[ -n $confirming ]]; then
+    apply_step "$confirming"
+  fi
+}
+
+# resume_command STEP
+resume_command() {
   local step=$1
 
-  current_step=$step
-  printf '\n== Step %s of %s, %s: %s\n' \
-    "$step" "${#STEPS[@]}" "${STEP_HOST[step]}" "$(describe_step "$step")"
-  if [[ $assume_yes == no ]]; then
-    require_yes "$step" 'Run this step?'
-  fi
-
-  record_event begin "$step" 0
-  case ${STEP_KIND[step]} in
-    phase) run_phase "${STEP_HOST[step]}" "${STEP_NAME[step]}" ;;
-    manual) run_manual_step "$step" ;;
-    address) change_address "$step" ;;
-  esac
-  record_event end "$step" 0
-}
-
-# require_yes STEP QUESTION
-require_yes() {
-  local step=$1 question=$2
-
-  if ! operator_agrees "$question"; then
-    problem stopped "stopped before step $step"
-    hint "To continue, run: $(resume_command "$step")"
-    fail 3
-  fi
-}
-
-operator_agrees() {
-  local answer=''
-
-  read -r -u 3 -p "   $1 Type y; anything else stops run.sh: " answer || true
-  [[ $answer == y ]]
-}
-
-resume_command() {
-  printf 'bash run.sh apply --from %s%s\n' "$1" "$repeated_options"
-}
-
-# fail_step STATUS [HINT...]
-# Records the end of the current step, prints the latest problem and exits.
-fail_step() {
-  local status=$1 advice=${*:2}
-  local host=${STEP_HOST[current_step]}
-
-  record_event end "$current_step" "$status"
-  problem "$problem_code" "step $current_step, $host: $problem_text"
-  if [[ -n $advice ]]; then
-    hint "$advice"
+  if [[ $VERB == undo ]]; then
+    printf 'bash run.sh undo%s\n' "$repeated_options"
   else
-    hint "Fix the cause, then run: $(resume_command "$current_step")." \
-      "To roll back, see RUNBOOK.md, and run its commands on $host in $STATE/folder"
+    printf 'bash run.sh apply --from %s%s\n' "${ARMING_STEP[step]-$step}" "$repeated_options"
   fi
-  fail "$status"
-}
-
-on_signal() {
-  local status=$1
-
-  trap - EXIT
-  problem interrupted "interrupted at step ${current_step:-1}." \
-    'A phase that has started continues on its host'
-  hint "To wait for it and continue, run: $(resume_command "${current_step:-1}")"
-  fail "$status"
 }

@@ -3,12 +3,12 @@
 # completed_phases and timestamp.
 
 # remote_describe_host NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW
-# Prints "wrong-host", or "host NAME COPY_CHECKSUM HAS_NEW HAS_OLD COMPLETED_PHASE...".
+# Prints "wrong-host", or "host NAME COPY_CHECKSUM HAS_NEW HAS_OLD ,STARTED,PHASES, COMPLETED...".
 remote_describe_host() {
-  local name=$1 manifest=$2 manifest_checksums=$3 old=$4 new=$5
+  local old=$4 new=$5
   local has_new=no has_old=no ignored_device=none
 
-  if ! remote_is_host "$name" "$manifest" "$manifest_checksums"; then
+  if ! remote_is_host "$@"; then
     echo wrong-host
     return 0
   fi
@@ -22,18 +22,20 @@ remote_describe_host() {
   if remote_has_address "$old" "$ignored_device"; then
     has_old=yes
   fi
-  printf 'host %s %s %s %s %s\n' "$name" "$(remote_copy_checksum)" "$has_new" "$has_old" \
-    "$(completed_phases "$STATE/journal.jsonl")"
+  printf 'host %s %s %s %s %s %s\n' "$1" "$(remote_copy_checksum)" "$has_new" "$has_old" \
+    "$(remote_started_phases)" "$(completed_phases "$STATE/journal.jsonl")"
 }
 
-# remote_is_host NAME MANIFEST MANIFEST_CHECKSUMS
+# remote_is_host NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW
 # A member is identified by its reviewed etcd manifest, and any other host by its Node name.
+# A worker of another cluster can have the same name, so its addresses count too if they are known.
 remote_is_host() {
-  local name=$1 manifest=$2 manifest_checksums=$3
+  local name=$1 manifest=$2 manifest_checksums=$3 old=$4 new=$5
   local found
 
   if [[ $manifest == - ]]; then
-    [[ ,$(remote_kubelet_subject), == *",CN=system:node:$name,"* ]]
+    [[ ,$(remote_kubelet_subject), == *",CN=system:node:$name,"* ]] || return
+    [[ $old == - ]] || remote_has_address "$old" none || remote_has_address "$new" none
     return
   fi
   # While etcd is stopped, its manifest may not be in its usual place.
@@ -72,17 +74,60 @@ remote_copy_checksum() {
   fi
 }
 
+# Prints the phases that may have changed something and have not been undone: ",prepare,move,".
+remote_started_phases() {
+  if [[ ! -r $STATE/journal.jsonl ]]; then
+    echo ,
+    return 0
+  fi
+  awk -F '"' '
+    { event = $8; verb = $12; phase = $16 }
+    verb == "apply" && event == "begin" { runs[phase]++; has_run_command = 0 }
+    event == "run" { has_run_command = 1 }
+    # With these exit statuses, a precondition has stopped the phase.
+    verb == "apply" && event == "end" && /"exit":[234],/ && !has_run_command { runs[phase]-- }
+    verb == "undo" && event == "end" && /"exit":0,/ { runs[phase] = 0 }
+    END {
+      for (phase in runs) if (runs[phase] > 0) printf ",%s", phase
+      print ","
+    }
+  ' "$STATE/journal.jsonl"
+}
+
+# Prints "none" unless a rollback timer is waiting, or its rollback is running.
+remote_rollback_timer() {
+  local units
+
+  units=$(systemctl list-units --no-legend --state=active,activating 'etcd-renumber-rollback*')
+  echo "${units:-none}"
+}
+
 remote_unpack_folder() {
   rm -rf "$STATE/folder"
   install -d -m 0700 "${STATE%/*/*}" "${STATE%/*}" "$STATE" "$STATE/folder"
   tar --no-same-owner -C "$STATE/folder" -xf -
 }
 
+# remote_check_and_follow NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW COPY_CHECKSUM RUN ARGUMENT...
+# Like remote_follow, but starts nothing on another host or from a copy that has changed.
+remote_check_and_follow() {
+  local checksum=$6 run=$STATE/output/$7
+
+  if [[ ! -e $run.run ]]; then
+    if ! remote_is_host "${@:1:5}" || [[ $(remote_copy_checksum) != "$checksum" ]]; then
+      echo not-started
+      return 0
+    fi
+  fi
+  remote_follow "${@:7}"
+}
+
 # remote_follow RUN FIRST_LINE OPERATOR COMMAND...
 # Starts the command, unless this run has been started before. Prints its output from FIRST_LINE
-# on, with "| " before each line. The last line is "exit STATUS" if the command had already ended.
+# on, with "| " before each line. The last line is "exit STATUS" if the command ends within 200 s.
 remote_follow() {
-  local run=$STATE/output/$1 first_line=$2 operator=$3
+  local run=$STATE/output/$1 next_line=$2 operator=$3
+  local line waiter
 
   exec 2>&1
   # Without this line, run.sh would take an error in this function for a broken connection.
@@ -90,22 +135,27 @@ remote_follow() {
   if [[ ! -e $run.run ]]; then
     remote_start_detached "$run" "$operator" "${@:4}"
   fi
-  for _ in {1..200}; do
+  for _ in {1..1000}; do
     if [[ -e $run.out ]]; then
       break
     fi
-    sleep 0.1
+    sleep 0.02
   done
+  # This fails if the command could not be started.
+  true <"$run.out"
+  trap - EXIT
 
   # The run keeps its lock until it ends, even if it is killed.
+  flock -s "$run.lock" true &>/dev/null &
+  waiter=$!
+  while IFS= read -r line; do
+    printf '| %s\n' "$line"
+    next_line=$((next_line + 1))
+  done < <(timeout 200 tail -s 0.05 -n "+$next_line" -f --pid="$waiter" "$run.out")
+
   if flock -ns "$run.lock" true; then
-    tail -n "+$first_line" "$run.out" | sed 's/^/| /'
-    trap - EXIT
+    tail -n "+$next_line" "$run.out" | sed 's/^/| /'
     printf '\nexit %s\n' "$(cat "$run.exit" 2>/dev/null || echo killed)"
-  else
-    trap - EXIT
-    flock -s "$run.lock" true &>/dev/null &
-    timeout 200 tail -s 0.2 -n "+$first_line" -f --pid=$! "$run.out" | sed -u 's/^/| /'
   fi
 }
 
@@ -127,8 +177,8 @@ remote_start_detached() {
       bash "$run.sh" "$run" "${@:3}"; then
     return 0
   fi
-  # A container may have no systemd, or no D-Bus.
-  setsid bash "$run.sh" "$run" "${@:3}" </dev/null >/dev/null 2>&1 &
+  # A container may have no systemd or D-Bus. The subshell takes the run out of this process tree.
+  (setsid bash "$run.sh" "$run" "${@:3}" </dev/null >/dev/null 2>&1 &)
 }
 
 # remote_run_and_record RUN_PATH COMMAND...

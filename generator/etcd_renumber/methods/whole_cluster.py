@@ -42,3 +42,9 @@ WHOLE_CLUSTER = replace(
     last_change="check-references",
     page="whole_cluster",
 )
+
+# Each of these phases arms a rollback timer on its host. The other phase stops it, over a new connection.
+CONFIRMING_PHASE = {
+    host_network.GATEWAY.name: host_network.CONFIRM_GATEWAY.name,
+    host_network.REMOVE_ADDRESS.name: nodes.RELEASE.name,
+}
