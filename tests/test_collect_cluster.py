@@ -13,6 +13,7 @@ import yaml
 from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
+from etcd_renumber.inputs.collect import passwords_in
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Problem
 from etcd_renumber.planning.checks.cluster import check
@@ -145,6 +146,21 @@ def test_hosts_that_are_known_by_name_get_a_target_for_after_the_move(site: Site
         ["admin@worker1", "admin@192.168.110.20"],
         "admin@192.168.100.21",
     ]
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "count"),
+    [
+        ("bgp_peerpass", "abc", 1),
+        ("bgp_peerpass", '""', 0),
+        ("bgp_peers", "192.0.2.1:65000::false,[2001:db8::1]:65000:abc:false", 1),
+        ("bgp_peers", "192.0.2.1:65000::false,[2001:db8:1:2::1]:65000::false", 0),
+        ("KEEPALIVED_PASSWORD", "'abc'", 1),
+    ],
+)
+def test_a_password_in_a_manifest_is_a_warning(name: str, value: str, count: int) -> None:
+    found = {"master1": {"manifests/vip.yaml": f"    - name: {name}\n      value: {value}\n".encode()}}
+    assert passwords_in(found, Path()) == [Expected("password-in-manifest", key="master1", severity="warning")] * count
 
 
 def test_the_vip_is_not_kept_as_an_ssh_target(site: Site) -> None:

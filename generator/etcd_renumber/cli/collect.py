@@ -12,7 +12,7 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.output import complain, say, status
-from etcd_renumber.inputs.collect import Files, fetch, hosts_of, write
+from etcd_renumber.inputs.collect import Files, fetch, hosts_of, passwords_in, write
 from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.inputs.collected_mapping import Destination, complete_draft, is_host_address, open_draft
 from etcd_renumber.inputs.discovery import discover
@@ -109,7 +109,7 @@ def _refresh(mapping: Path) -> None:
     with status(COLLECTING):
         found, problems = fetch(hosts.targets, hosts.members, hosts.workers)
     _store(hosts.facts, found, hosts.workers)
-    _finish(problems, f"etcd-renumber plan {mapping}")
+    _finish(problems + passwords_in(found, hosts.facts), f"etcd-renumber plan {mapping}")
 
 
 def _begin(folder: Path, targets: list[str], destination: Destination | None, change: str) -> None:
@@ -138,7 +138,8 @@ def _begin(folder: Path, targets: list[str], destination: Destination | None, ch
     else:
         missing = [*([] if destination else ["the new addresses"]), *([] if change else ["the change ID"])]
         next_step = f"fill in {' and '.join(missing)}, then run etcd-renumber plan {folder}"
-    _finish(problems + of_discovered, next_step, f"etcd-renumber collect {folder}")
+    problems += [*of_discovered, *passwords_in(files, folder / "facts")]
+    _finish(problems, next_step, f"etcd-renumber collect {folder}")
 
 
 def _summary(draft: Draft) -> Iterator[str]:

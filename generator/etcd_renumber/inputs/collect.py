@@ -42,6 +42,12 @@ SECONDS = 150  # for one host; the timeouts of its queries to the API add up to 
 CONNECTIONS = 32
 WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
+# The variables in which the static pods of kube-vip and keepalived get a password.
+# Examples: "name: bgp_peerpass" and then "value: abc"; "name: bgp_peers" and then "value: 192.0.2.1:65000:abc:false"
+PASSWORD = re.compile(
+    r"""name: *["']?(?:bgp_peerpass|KEEPALIVED_PASSWORD)["']?,?\s+value: *["']?[^\s"']"""
+    r"""|name: *["']?bgp_peers["']?,?\s+value:.*(?:\.\d+|\]):\d+:[^\s:,"']"""
+)
 HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
@@ -261,6 +267,23 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
                 Problem(f"{path} on {name} contains a {secret}; nothing was written", where, name, hint, code=code)
             )
     return files
+
+
+def passwords_in(found: Mapping[str, Files], facts: Path) -> list[Problem]:
+    """Return a warning for each manifest with a password. A member's manifests are needed whole, so it stays in them."""
+    return [
+        Problem(
+            "this manifest contains a password, which would also be copied into the change folder",
+            str(facts / name / path),
+            name,
+            "share the facts and the change folder only with people who may know it, or change it afterwards",
+            "warning",
+            code="password-in-manifest",
+        )
+        for name, files in found.items()
+        for path, text in _texts(files).items()
+        if path.startswith("manifests/") and PASSWORD.search(text)
+    ]
 
 
 def _texts(files: Files) -> dict[str, str]:
