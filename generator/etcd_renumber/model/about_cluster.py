@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
+from typing import Any
 
 from etcd_renumber.model.etcd_on_host import Address
 from etcd_renumber.model.fact_lines import FactLines, addresses_of
@@ -96,7 +97,7 @@ def about_cluster(lines: FactLines) -> AboutCluster:
 
 def merged(results: Iterable[AboutCluster]) -> AboutCluster:
     """Return the first result of each query, from several control plane nodes."""
-    found = {}
+    found: dict[str, Any] = {}
     for result in reversed(list(results)):
         found |= {field.name: value for field in fields(result) if (value := getattr(result, field.name)) is not None}
     return AboutCluster(**found)

@@ -10,7 +10,7 @@ from typing import Literal
 from etcd_renumber.model.about_cluster import AboutCluster, DaemonSet
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import is_loopback, url_of
-from etcd_renumber.model.change import Address, Cluster, Mapping
+from etcd_renumber.model.change import Address, Cluster, Mapping, Member, Worker
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.nodes import Addons, Plugin
 from etcd_renumber.planning.shape import api_flags
@@ -107,7 +107,8 @@ def _limits_node_ports(api: AboutCluster, mode: ProxyMode) -> bool:
 
 
 def _other_node_addresses(mapping: Mapping, api: AboutCluster) -> tuple[Address, ...]:
-    known = {address for host in (*mapping.members, *mapping.workers) for address in (host.old, host.new)}
+    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    known = {address for host in hosts for address in (host.old, host.new)}
     return tuple(address for node in api.nodes or () for address in node.addresses if address not in known)
 
 

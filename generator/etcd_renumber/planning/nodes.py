@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from etcd_renumber.model.about_cluster import AboutCluster, merged
 from etcd_renumber.model.about_host import AboutHost, Link
-from etcd_renumber.model.change import Address, Cluster, Network
+from etcd_renumber.model.change import Address, Cluster, Member, Network, Worker
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.addons import addons_from
 from etcd_renumber.planning.host_network import link_for
@@ -31,7 +31,8 @@ def nodes_of(cluster: Cluster) -> dict[str, Node]:
     mapping = cluster.mapping
     facts, selector = host_facts(cluster), FileSelector(mapping)
     nodes = {}
-    for host in (*mapping.members, *mapping.workers):
+    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    for host in hosts:
         if host.old and host.new:
             about = facts.get(host.name, NO_FACTS)
             node = Node(host.name, about.node_name or host.name, host.old, host.new, old_stays=host.old_stays)
