@@ -1,4 +1,4 @@
-"""The facts of hosts over ssh: templates/collect.sh runs there and sends an archive, of which known files alone are taken."""
+"""Collects the facts of hosts over SSH. collect.sh runs there and sends an archive, from which only known files are taken."""
 
 from __future__ import annotations
 
