@@ -231,11 +231,18 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "a gateway of another IP version": ("mixed-address-families", (MANUAL, key("networks.0.gateway", "fd00::1"))),
     "a chain of subnets": ("network-chain", (lambda given: given.mapping["networks"].append(SECOND_NETWORK),)),
     "an unknown prefix": ("prefix-unknown", (*ONLY_WORKERS, MANUAL, NO_NETWORKS)),
+    "an unknown interface": ("interface-unknown", (replaced("/24|eth0|", "/24|e$h0|", "worker1"),)),
+    "the facts of another Node": (
+        "worker-name-mismatch", (replaced("node-name|worker2", "node-name|worker1"),)),
+    "two gateways for one subnet": (
+        "networks-overlap",
+        (lambda given: given.mapping["networks"].append({"old": "10.9.0.0/24", "new": "192.168.110.0/24"}),)),
     "no new gateway": ("gateway-missing", (key("networks.0.gateway"),)),
     "auto with DHCP": ("auto-with-dhcp", (LEASE,)),
     "auto with cloud-init": ("auto-with-cloud-init", (fact(f"cloud-init|network|{NETPLAN}", "worker1"),)),
     "auto with wicked": ("auto-without-manager", (replaced("eth0|netplan", "eth0|wicked", "master2"),)),
     "auto without a file": ("auto-without-file", (replaced("file|netplan", "ignored|", "worker1"),)),
+    "auto without the gateway in a file": ("auto-without-file", (replaced("|via: 192.168.100.1", "|", "worker1"),)),
     "auto with two interfaces": ("auto-with-two-interfaces", (fact("address|192.168.110.20/24|eth1|stays", "worker1"),)),
     "auto with address_command": ("auto-with-address-command", (key("address_command", "true"),)),
     "a VIP that is left behind": ("vip-left-behind", (NO_API,)),
@@ -254,6 +261,8 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
 REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "Cilium": (
         "network-plugin-untested", (replaced("app=flannel", "k8s-app=cilium"), replaced("cni|flannel", "cni|cilium-cni"))),
+    "kube-vip": (
+        "kube-vip-untested", (replaced("file|keepalived", "file|kube-vip"), replaced("\nvirtual|", "\nkube-vip|"))),
     "an old flannel": ("flannel-switches-late", (replaced("v0.28.4", "v0.22.0"),)),
     "the downward API": ("pods-with-node-address", (fact("pod-with-node-address|monitoring/agent|worker1"),)),
     "one control plane node": ("api-pauses", (one_master,)),

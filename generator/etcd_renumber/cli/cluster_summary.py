@@ -12,7 +12,7 @@ from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, VIP_KINDS, 
 MOST_WORKERS_SHOWN = 20
 
 
-def node_rows(change: Change) -> list[tuple[str, ...]]:
+def node_rows(change: Change) -> list[tuple[str, str, str, str]]:
     """Return a table with each member and the first workers. Workers that move come before those that stay."""
     members, workers = _members_and_workers(change)
     shown = sorted(workers, key=lambda node: not node.moves)[:MOST_WORKERS_SHOWN]

@@ -60,7 +60,7 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
         )
     for name in members:
         if name not in there:
-            hint = f"run `etcd-renumber collect {folder.parent}`"
+            hint = f"run `etcd-renumber collect {folder.parent}`. A VIP is not a member: move it with `api_address`"
             problems.append(
                 Problem(
                     f"there are no facts for {name}", str(folder / name / "manifests"), name, hint, code="facts-missing"

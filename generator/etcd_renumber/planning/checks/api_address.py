@@ -23,6 +23,7 @@ def api_address_rules(survey: Survey) -> Iterator[Problem]:
     if api := survey.mapping.api_address:
         yield from _unused(survey, api)
         yield from _new_address(survey, api)
+    yield from _kube_vip(survey)
     yield from _external_endpoint(survey)
 
 
@@ -121,17 +122,24 @@ def _uses(about: AboutHost, address: Address) -> bool:
     return address in others or about.interface_of(address) is not None
 
 
+def _kube_vip(survey: Survey) -> Iterator[Problem]:
+    if names := [node.name for node, _ in survey.hosts if node.files_of("kube-vip")]:
+        fact = f"kube-vip on {listed(names)} announces the VIP, and its move has not been tested on a cluster"
+        hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
+        yield Problem(fact, *location(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
+
+
 def _external_endpoint(survey: Survey) -> Iterator[Problem]:
     mapping = survey.mapping
     if not survey.addons.external_endpoint or not (mapping.moves() or mapping.api_address):
         return
     work = [f"make the API answer on {mapping.api_address.new} too"] if mapping.api_address else []
     if mapping.moves():
-        work.append("add the members' new addresses beside the old ones")
+        work.append("add the members' new addresses to a load balancer, or replace the old ones in DNS")
     yield Problem(
         "the API is reached through a load balancer, a public address or a DNS name that no node configures",
         *location(mapping, "api_address" if mapping.api_address else "members"),
-        f"at the manual step `check-balancers`, {' and '.join(work)}. Remove the old addresses only at the end",
+        f"at the manual step `check-balancers`, {' and '.join(work)}. Remove old backends only at the end",
         "note",
         code="external-endpoint",
     )

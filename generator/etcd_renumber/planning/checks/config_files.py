@@ -94,7 +94,8 @@ def _manifests(survey: Survey) -> Iterator[Problem]:
             f"{address} is left unchanged in {where(places)}",
             f"{mapping.facts / host / 'manifests' / file}:{line}",
             file,
-            f"if the pod connects to it, change it to {others[address]} after the last step, or use a name before",
+            f"a pod that connects to it is cut off once it is removed. Use a DNS name there before the change, or "
+            f"write {others[address]} after the last step",
             "warning",
             code="manifest-keeps-old-address",
         )

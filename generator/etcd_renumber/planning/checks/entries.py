@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from etcd_renumber.model.change import Address, Mapping
+from etcd_renumber.model.change import Address, Mapping, Member, Worker
 
 API_KEY = "api_address"
 MOST_NAMES = 5
@@ -29,9 +29,10 @@ class Entry:
 
 def entries_of(mapping: Mapping) -> list[Entry]:
     """Return the members, the workers that have addresses, and the API's address."""
+    lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
     entries = [
         Entry(f"{kind}.{number}", host.name, host.old, host.new, host.stays)
-        for kind, hosts in (("members", mapping.members), ("workers", mapping.workers))
+        for kind, hosts in lists.items()
         for number, host in enumerate(hosts)
         if host.old and host.new
     ]

@@ -24,12 +24,12 @@ OBSTACLES = {
         "configure it with one of these",
     ),
     "auto-without-file": (
-        "no network configuration file below /etc contains the old address",
-        "write the old address into the network configuration",
+        "no network configuration file below /etc contains the old address, or the gateway that changes",
+        "write both into the network configuration",
     ),
     "auto-with-two-interfaces": (
         "the new address is on another interface than the old one",
-        "configure the new address and its routes, and write `old_stays: true`",
+        "move the new subnet to the interface of the old address",
     ),
 }
 
@@ -43,6 +43,14 @@ def host_network_rules(survey: Survey) -> Iterator[Problem]:
 
 def _unknown_links(survey: Survey) -> Iterator[Problem]:
     mapping = survey.mapping
+    if names := [
+        node.name
+        for node, about in survey.hosts
+        if node.moves and not about.interface_of(node.old) and any(own.ip == node.old for own, _ in about.addresses)
+    ]:
+        fact = f"the facts of {listed(names)} have no usable name for the interface with the old address"
+        hint = "collect the facts again. The name may contain only letters, digits and the characters _.:-"
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, code="interface-unknown")
     unknown = [
         node
         for node, about in survey.hosts
@@ -96,8 +104,7 @@ def _lacks_gateway(mapping: Mapping, node: Node) -> bool:
 def _automatic(survey: Survey) -> Iterator[Problem]:
     hosts_by_code: dict[str, list[str]] = {}
     for node, about in survey.hosts:
-        is_changed = node.gains_address or node.loses_address or node.new_gateway
-        if is_changed and about.interface_of(node.old) and (code := _obstacle(node, about)):
+        if node.moves and about.interface_of(node.old) and (code := _obstacle(node, about)):
             hosts_by_code.setdefault(code, []).append(node.name)
     for code, names in hosts_by_code.items():
         reason, remedy = OBSTACLES[code]
@@ -115,7 +122,7 @@ def _obstacle(node: Node, about: AboutHost) -> str:
     if about.manager_of(node.old) not in NETWORK_KINDS:
         return "auto-without-manager"
     lines = "\n".join(line for file in node.files_of(*NETWORK_KINDS) for line in file.lines)
-    if not any(address == node.old for address, _ in addresses_in(lines)):
+    if {node.old, node.old_gateway or node.old} - {address for address, _ in addresses_in(lines)}:
         return "auto-without-file"
     if node.old_link and node.new_link and node.old_link.interface != node.new_link.interface:
         return "auto-with-two-interfaces"

@@ -89,7 +89,8 @@ def _api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHos
     found = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
     if not found:
         return
-    fact = f"/etc/hosts on {listed(host for host, _ in found)} seems to lead the API's name {found[0][1]} to the old address"
+    names = listed(host for host, _ in found)
+    fact = f"/etc/hosts on {names} seems to lead the API's name {found[0][1]} to the old address"
     restart = "restart kube-proxy before `check-references`, because a pod keeps its own copy of that file"
     if mapping.hosts_file:
         yield Problem(fact, *location(mapping, "hosts_file"), restart, "note", code="kube-proxy-needs-restart")

@@ -57,7 +57,7 @@ def _failed_queries(survey: Survey) -> Iterator[Problem]:
         yield Problem(fact, place, members[0], hint, "warning", code="pods-not-checked")
     elif api.pods_with_node_address is None:
         fact = "pods that use their node's address were not listed. `collect` skips that query in a large cluster"
-        hint = "search the pods for `status.hostIP`, and those on the host network for `status.podIP`. They keep the old address"
+        hint = "look for pods that read `status.hostIP`, or `status.podIP` on the host network. Restart them afterwards"
         yield Problem(fact, place, members[0], hint, "warning", code="pods-not-checked")
 
 
@@ -122,7 +122,7 @@ def _workers(survey: Survey) -> Iterator[Problem]:
 
 def _addresses_on_hosts(survey: Survey) -> Iterator[Problem]:
     mapping = survey.mapping
-    lacking = [(node, about) for node, about in survey.hosts if not about.interface_of(node.old)]
+    lacking = [(node, about) for node, about in survey.hosts if all(own.ip != node.old for own, _ in about.addresses)]
     if moved := [node for node, about in lacking if about.interface_of(node.new)]:
         fact = f"the old address is no longer configured on {listed(node.name for node in moved)}"
         hint = (
