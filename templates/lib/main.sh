@@ -94,7 +94,10 @@ require_root() {
 # All workers share one runbook.sh, and so do all external API servers. They look up who they are.
 identify_host() {
   case $ROLE in
-    member) find_etcdctl ;;
+    member)
+      find_etcdctl
+      identify_member_node
+      ;;
     worker) identify_worker ;;
     apiserver) identify_api_server ;;
   esac
