@@ -36,17 +36,17 @@ wait_for_renewal_of() {
   local deadline=$(($(uptime_seconds) + 12))
   local first
 
-  first=$(revision_of "$key") || return 1
+  first=$(revision_of_key "$key") || return 1
   while [[ -n $first ]] && (($(uptime_seconds) < deadline)); do
     sleep 0.4
-    if [[ $(revision_of "$key") != "$first" ]]; then
+    if [[ $(revision_of_key "$key") != "$first" ]]; then
       return 0
     fi
   done
   return 1
 }
 
-revision_of() {
+revision_of_key() {
   query_etcd "$(local_endpoint)" get --keys-only "$1" -w fields 2>/dev/null |
     field_value ModRevision
 }
