@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from etcd_renumber_rehearsal.build_record import Options, Seen, record
 from etcd_renumber_rehearsal.drills import Drills, drills
 from etcd_renumber_rehearsal.etcd_binaries import choose
 from etcd_renumber_rehearsal.etcd_binaries.choose import Chosen
+from etcd_renumber_rehearsal.etcd_steps import describe, etcd_steps, skipped_steps
 from etcd_renumber_rehearsal.open_change import opened
 from etcd_renumber_rehearsal.output_folder import put, results
 from etcd_renumber_rehearsal.progress import Progress, Tell
@@ -40,7 +42,8 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
     `tell` hears about every line, many times a second. `keep` is called with the replica before it goes. Raises Refused,
     before anything was built, for what cannot be rehearsed.
     """
-    change = opened(folder)
+    whole = opened(folder)
+    change = etcd_steps(whole)
     asked = drills(list(options.fail), change)
     chosen = choose.choose(options.etcd, _images(change), lambda line: tell(Progress(0, 0, "", line, 0, 0, 0)))
     _fits(change, options, chosen)
@@ -58,6 +61,9 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
         with bed.writer(options.writers, RATE * options.writers) as writer:
             stage, seen, faults = carried_out(replica, writer, options, asked, tell)
         run = record(stage, seen, tuple(faults), options, chosen, began)
+        if skipped := skipped_steps(whole, change):
+            note = f"steps that need a real cluster and were not rehearsed: {describe(skipped)}"
+            run = replace(run, skipped_steps=len(skipped), assumed=(note, *run.assumed))
         put(scratch, {**reports(run), FILE: to_json(run)})
         if keep:
             keep(replica)

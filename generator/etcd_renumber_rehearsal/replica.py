@@ -217,7 +217,7 @@ class Replica:
 
     def old_connections(self) -> list[str]:
         """Connections of etcd with an address that went, at either end, on any host."""
-        gone = {str(m.old) for m in self.roster if not m.stays}
+        gone = {str(m.old) for m in self.roster if not m.stays and not m.old_stays}
         found = []
         for m in self.roster:
             for row in self.bed[m.name].must(["ss", "-Htnp", "state", "established"]).splitlines():

@@ -93,6 +93,8 @@ def in_words(change: Change, snapshot: Path | None) -> tuple[str, ...]:
         f"processes run; it is ready {api.READY_AFTER:g} s after kube-apiserver starts (a real one takes 5 to 6 s)",
         f"data: {data}, plus the keys written during the rehearsal",
         *without_workers(change),
-        "manual steps: only their checks ran; nothing here has a load balancer, a ConfigMap or a network plugin",
+        "addresses: added and removed with `ip`; no network configuration was edited"
+        if change.topology.moves_cluster
+        else "manual steps: only their checks ran; nothing here has a load balancer, a ConfigMap or a network plugin",
         NOT_SHOWN,
     )

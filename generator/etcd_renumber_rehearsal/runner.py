@@ -199,7 +199,7 @@ class Stage:
 
     @property
     def _of(self) -> int:
-        return len(self.replica.change.order)
+        return self.replica.change.order[-1].line
 
     def _progress(self, line: Line, host: str, seconds: float, exit_: int | None = None) -> Progress:
         what = line.phase or line.action

@@ -74,7 +74,7 @@ def _host(replica: Replica, change: Change, member: Member) -> list[str]:
     faults = []
     if not replica.has(member.name, member.new):
         faults.append(f"{member.name} does not have its new address {member.new}")
-    if not member.stays and replica.has(member.name, member.old):
+    if not member.stays and not member.old_stays and replica.has(member.name, member.old):
         faults.append(f"{member.name} still has its old address {member.old}")
     for manifest in change.manifests[member.name]:
         path = replica[member.name].path(manifest.path or f"{MANIFESTS}/{manifest.file}")

@@ -118,6 +118,7 @@ class Run:
     assumed: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     control_plane: ControlPlane | None = None
+    skipped_steps: int = 0  # how many steps of the plan could not be rehearsed
     format: int = FORMAT
 
     @property

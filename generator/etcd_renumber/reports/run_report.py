@@ -71,6 +71,8 @@ def verdict(run: Run) -> str:
         return f"FAILED: {run.faults[0]}"
     assert run.load
     text = f"passed: {run.load.acked:,} writes acknowledged, none lost, longest write gap {run.load.gap:.2f} s"
+    if run.skipped_steps:
+        text += f"; {run.skipped_steps} steps could not be rehearsed without --control-plane"
     if plane := run.control_plane:
         text += f"; Kubernetes {plane.kubernetes}: {plane.acked:,} API writes, none lost, longest write gap {plane.gap:.2f} s"
         if plane.traffic:

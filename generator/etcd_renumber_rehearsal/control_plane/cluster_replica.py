@@ -36,6 +36,8 @@ class ClusterReplica(Replica):
         """Update DNS, the ConfigMaps or flannel, as the step asks."""
         if phase == "check-balancers":
             manual_steps.update_endpoint_name(self.cluster)
+        elif self.change.topology.moves_cluster:
+            return  # its phases update the ConfigMaps and flannel themselves
         elif phase == "check-references":
             # With external etcd, this step runs on an API server, and covers all members.
             for member in [member for member in self.roster if member.name == host] or self.roster:
@@ -46,6 +48,8 @@ class ClusterReplica(Replica):
     def heard(self, host: str, phase: str, ran: Ran) -> None:
         """A folder of an older release has no manual steps. Perform them when the old address has been released."""
         super().heard(host, phase, ran)
+        if phase in ("add-address", "remove-address"):
+            self._announce_address(host, phase)
         if any(line.manual for line in self.change.order):
             return
         last_reopen = [line.host for line in self.change.order if line.phase == "reopen"][-1:]
@@ -53,6 +57,14 @@ class ClusterReplica(Replica):
             self._follow([self.member(host)])
         elif phase == "reopen" and [host] == last_reopen:
             self._follow(self.roster)
+
+    def _announce_address(self, host: str, phase: str) -> None:
+        """Make the writers follow an address that a runbook has added or removed."""
+        machine, node = self.cluster[host], self.change.cluster.nodes[host]
+        if phase == "add-address":
+            machine.met(machine.spec.network, self.interface(node.new))
+        else:
+            machine.left(self.interface(node.old))
 
     def _follow(self, members: Iterable[Member]) -> None:
         nodes = {node.name for node in self.cluster.spec.nodes}

@@ -17,7 +17,7 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.run import FILE, Run, to_json
 from etcd_renumber.reports.run_report import reports
 from etcd_renumber_rehearsal.build_record import Options, record
-from etcd_renumber_rehearsal.control_plane import said, seen
+from etcd_renumber_rehearsal.control_plane import cluster_move, said, seen
 from etcd_renumber_rehearsal.control_plane.again import refuse_other_templates, rendered_again, same_but_for_values
 from etcd_renumber_rehearsal.control_plane.clock import Clock, expected
 from etcd_renumber_rehearsal.control_plane.cluster_replica import ClusterReplica
@@ -55,7 +55,7 @@ class Furnished:
 def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica], None] | None = None) -> Run:
     """As `rehearse` of the replica with stand-ins. Raises Refused, before anything was built, for what cannot be."""
     change = opened(folder)
-    asked = drills(list(options.fail), change)
+    drills(list(options.fail), change)
     _fits(change, options)
     requirements.check()
     with results(folder) as scratch, ExitStack() as up:
@@ -68,6 +68,8 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
                 made = _furnished(cluster, want, change, folder, scratch)
             except (RuntimeError, TimeoutError, subprocess.SubprocessError) as error:
                 raise _does_not_come_up(error, folder) from None
+        # The lab's plan can have other step numbers.
+        asked = drills(list(options.fail), made.replica.change)
         run = _carried_out(cluster, made, want, (change, folder), options, asked, tell)
         put(scratch, {**reports(run), FILE: to_json(run)})
         if keep:
@@ -105,7 +107,9 @@ def _furnished(cluster: Cluster, want: Wanted, change: Change, folder: Path, scr
         if failed:
             refuse_other_templates(change, folder)
     ours, there = change, folder
-    if why_not:
+    if change.topology.moves_cluster:
+        ours, there = cluster_move.collect_and_render(cluster, change, scratch.resolve() / "again")
+    elif why_not:
         cluster.facts(scratch / "facts")
         ours, there = rendered_again(change, scratch / "facts", scratch / "again")
         _refuse_other_bodies(change, folder, there)

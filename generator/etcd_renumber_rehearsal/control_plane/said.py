@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.change import Change
+from etcd_renumber_rehearsal.control_plane import cluster_move
 from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, differences, manifests_of
 from etcd_renumber_rehearsal.control_plane.wanted import Wanted
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
@@ -21,11 +22,14 @@ def unlike(wanted: Wanted, own: bool, why_not: list[str], yours: Change, ours: C
         found.append(
             "the change folder's runbooks and manifests ran unmodified; the lab's programs ran under your image names"
         )
+    elif yours.topology.moves_cluster:
+        found += cluster_move.differences(yours, ours)
     else:
         found.append(
             "the change folder's files were NOT run: the same mapping was rendered with the same templates from the lab's "
             "facts; the runbooks differ only in their values, and the manifests are those of this version of kubeadm"
         )
+    if not own:
         found += [f"reason: {text}" for text in why_not]
         found += wanted.left_out
         found += _flags(yours, ours)
@@ -40,10 +44,11 @@ def unlike(wanted: Wanted, own: bool, why_not: list[str], yours: Change, ours: C
     found.append(
         "the pod network is flannel with VXLAN and kube-proxy uses iptables, regardless of what your cluster uses"
     )
-    found.append(
-        "the lab performed the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
-        "flannel on each moved node, and replaced an old address in kube-proxy's ConfigMap"
-    )
+    if not yours.topology.moves_cluster:
+        found.append(
+            "the lab performed the manual steps of RUNBOOK.md: it changed addresses and default routes, restarted "
+            "flannel on each moved node, and replaced an old address in kube-proxy's ConfigMap"
+        )
     return found
 
 
@@ -60,6 +65,8 @@ def _flags(yours: Change, ours: Change) -> list[str]:
 def _endpoint(spec: Spec) -> str:
     if spec.endpoint == "none":
         return "there is no control plane endpoint, as requested: every client connects to its own host"
+    if spec.endpoint == "vip":
+        return f"the API's address is a VIP of the lab on keepalived and HAProxy; it moves from {spec.vip} to {spec.new_vip}"
     if spec.endpoint == "first":
         return f"the control plane endpoint is {spec.control_plane_endpoint}, the address of the first host, as in the mapping"
     return (

@@ -11,6 +11,7 @@ from typing import Any
 from etcd_renumber.manifests.etcd import container_of, minor_of_image
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
+from etcd_renumber_rehearsal.control_plane import cluster_move
 from etcd_renumber_rehearsal.control_plane.against import against, minor
 from etcd_renumber_rehearsal.control_plane.flags import COMPONENTS, flags, kept, known_of, manifests_of
 from etcd_renumber_rehearsal.etcd_binaries import download
@@ -146,8 +147,11 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
     same_minor = is_same_minor(images_of(change), version)
     etcd = _etcd(change, version, same_minor)
     reasons = against(change, version, images_of(change), known, etcd)
+    if change.topology.moves_cluster:
+        reasons.append(cluster_move.REASON)
     networks = _networks(change)
-    pods = pod_network(networks.get("pods", ""), (*members(change), *nodes(change)), networks.get("services", ""))
+    machines = (*members(change), *nodes(change), *workers(change))
+    pods = pod_network(networks.get("pods", ""), machines, networks.get("services", ""))
     if networks.get("pods", pods) != pods:
         reasons.append(f"the lab's flannel cannot use the pod network {networks['pods']}; it uses {pods}")
     networks["pods"] = pods
@@ -160,6 +164,8 @@ def wanted(change: Change, asked: str | None, tell: Callable[[str], None]) -> Wa
         **networks,
         **how,
     )
+    if change.cluster.mapping.api_address and asked is None:
+        spec = cluster_move.with_moving_vip(spec)
     if not reasons:
         return Wanted(spec, why, (), (), same_minor)
     arguments, left = kept(change, known, spec.etcd_minor)
@@ -171,12 +177,15 @@ def _flags_used(change: Change, component: str) -> list[tuple[str, str]]:
 
 
 def workers(change: Change) -> tuple[Node, ...]:
-    """The first two of the mapping, each on an address beside the first member's old one that nobody else has."""
+    """Return the first two workers. One without addresses gets a free one beside the first member's old address."""
     there = (*members(change), *nodes(change))
     subnet = str(ip_network(f"{there[0].old}/{bits(there[0].old)}", strict=False))
     taken = {a for node in there for a in (node.old, node.new)}
     found: list[Node] = []
     for one in change.cluster.mapping.workers[:WORKERS]:
+        if one.old and one.new:
+            found.append(Node(one.name, one.old, one.new))
+            continue
         address = ip_interface(free(subnet, taken)).ip
         taken.add(address)
         found.append(Node(one.name, address, address))
