@@ -79,7 +79,7 @@ address1={old}/{prefix},{old_gateway}
 route1={branch}/{host_prefix},{old_gateway}
 route1_options=src={old}
 [ipv{other_version}]
-method=disabled
+method={other_method}
 """
 IFUPDOWN = """auto eth0
 iface eth0 {inet} static
@@ -132,6 +132,7 @@ class Worker:
             renderer="NetworkManager" if service == "NetworkManager" else "networkd",
             host_prefix=32 if is_ipv4 else 128,
             other_version=6 if is_ipv4 else 4,
+            other_method="link-local" if is_ipv4 else "disabled",
             inet="inet" if is_ipv4 else "inet6",
             netmask="255.255.255.0" if is_ipv4 else 64,
         )

@@ -74,7 +74,7 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
             output += worker.must("apply", "release", "finish")
             worker.must("verify", "add-address", "gateway", "confirm-gateway", "remove-address", "release", "finish")
             worker.expect({at.new, at.vip}, at.new_gateway, at.new)
-        assert "[reload-due]" not in output
+        assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
         assert [route["gateway"] for route in worker.ip("route", "show", "proto", "147")] == [at.new_gateway]
 
         # ifupdown does not react to the link, and the kernel keeps the addresses.
@@ -84,7 +84,8 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
 
         # Without its first step, to show that `undo remove-address` also reverts the files.
         with no_packet_lost(worker, at.new):
-            worker.must("undo", "remove-address", "gateway")
+            output = worker.must("undo", "remove-address", "gateway")
+        assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
         with no_packet_lost(worker, at.old):
             worker.must("undo", "add-address")
         worker.expect({at.old}, at.old_gateway, at.old)
@@ -209,3 +210,11 @@ def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> Non
         worker.must("plan", "add-address", "gateway", "confirm-gateway", "remove-address", "release")
         assert (worker.state(), worker.node.read_text(worker.path)) == (before, worker.original)
         assert not worker.has_timer()
+
+
+def test_networkmanager_is_not_reloaded_if_that_would_remove_an_ipv6_vip(tmp_path: Path) -> None:
+    with booted_worker("NetworkManager", SAME_SUBNET, tmp_path) as worker:
+        worker.node.must(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
+        worker.must("apply", *TO_GATEWAY, "check-references", "remove-address", "release")
+        assert "[reload-due]" in worker.must("apply", "finish")
+        assert "fd00:9::5" in worker.node.must(["ip", "address", "show", "dev", "eth0"])

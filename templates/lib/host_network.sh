@@ -44,9 +44,18 @@ add_live_address() {
   local address=${cidr%/*}
 
   if [[ -z $(ip -o address show to "$address") ]]; then
-    run ip address add "$cidr" dev "$interface"
+    # shellcheck disable=SC2046 # One option per word.
+    run ip address add "$cidr" dev "$interface" $(broadcast_option)
   fi
   wait_for 10 "$address can be used" address_is_usable "$address"
+}
+
+# The network managers set a broadcast address. systemd-networkd does not recognise an address
+# without one as its own.
+broadcast_option() {
+  if [[ $FAMILY == 4 ]]; then
+    echo 'broadcast +'
+  fi
 }
 
 # address_is_usable ADDRESS
@@ -84,6 +93,8 @@ remove_address_under_timer() {
   # A route cannot start from an IPv6 address until duplicate address detection has finished.
   if [[ $FAMILY == 6 ]]; then
     add_again+=' nodad'
+  else
+    add_again+=" $(broadcast_option)"
   fi
   if ! network_files_have_reached forward new-only; then
     arm_rollback_timer remove-address \

@@ -19,6 +19,10 @@ def _is_manual(topology: Topology) -> bool:
     return not topology.automates_network
 
 
+def _add_address(words: str) -> tuple[Command, ...]:
+    return (Command(f"ip address add {words}"), Command(f"ip address add {words} broadcast +"))
+
+
 def _write_files(version: str) -> tuple[Command, ...]:
     return (
         *stage_config(f"network_version {version} NETWORK_KIND"),
@@ -72,7 +76,7 @@ ADD_ADDRESS = Phase(
     hosts="nodes that gain an address",
     description="Adds {new} beside {old}, now and in the network configuration for the next boot.",
     rollback="`bash runbook.sh undo add-address`",
-    commands=(PROMOTE_SECONDARIES, Command("ip address add {new_cidr} dev {new_interface}"), *_write_files("both")),
+    commands=(PROMOTE_SECONDARIES, *_add_address("{new_cidr} dev {new_interface}"), *_write_files("both")),
     undo_commands=(
         *_forget_rollback("gateway"),
         *_write_files("original"),
@@ -123,7 +127,7 @@ REMOVE_ADDRESS = Phase(
         Command("ip route prepend SUBNET dev {new_interface} proto static src {new}"),
     ),
     undo_commands=(
-        Command("ip address add {old_cidr} dev {old_interface}"),
+        *_add_address("{old_cidr} dev {old_interface}"),
         REPLACE_ROUTE,
         *_write_files("new-gateway"),
         *_forget_rollback("remove-address"),
