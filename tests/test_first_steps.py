@@ -33,6 +33,7 @@ COMMANDS = (
     "verify",
     "report",
     "bundle",
+    "schema",
 )
 
 

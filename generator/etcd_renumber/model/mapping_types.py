@@ -140,7 +140,8 @@ def _matching(pattern: re.Pattern[str]) -> dict[str, Any]:
     return {"type": ["string", "number"], "pattern": f"^{pattern.pattern}$"}
 
 
-AS_TEXT = PlainSerializer(str, return_type=str)
+# pydantic 2.7 does not accept the classes str and list themselves as serializers.
+AS_TEXT = PlainSerializer(lambda value: str(value), return_type=str)
 TEXT_SCHEMA = WithJsonSchema({"type": "string", "minLength": 1})
 NOT_EMPTY = AfterValidator(_entries)
 
@@ -149,12 +150,14 @@ NodeName = Annotated[str, PlainValidator(_name(NODE_NAME, 253)), WithJsonSchema(
 MethodName = Annotated[str, PlainValidator(_method), WithJsonSchema({"enum": [*METHODS]})]
 OneLine = Annotated[str, PlainValidator(_line), WithJsonSchema({"type": "string"})]
 FreeText = Annotated[str, PlainValidator(_free_text), WithJsonSchema({"type": ["string", "number"], "minLength": 1})]
-Folder = Annotated[Path, PlainValidator(lambda value: Path(_line(_free_text(value)))), AS_TEXT, TEXT_SCHEMA]
+Folder = Annotated[
+    Path, PlainValidator(lambda value: Path(_line(_free_text(value)))), AS_TEXT, WithJsonSchema({"type": "string"})
+]
 IpAddress = Annotated[Address, PlainValidator(_address), AS_TEXT, TEXT_SCHEMA]
 Subnet = Annotated[IPv4Network | IPv6Network, PlainValidator(_subnet), AS_TEXT, TEXT_SCHEMA]
 SshTargets = Annotated[
     tuple[str, ...],
     PlainValidator(_ssh_targets),
-    PlainSerializer(list, return_type=list[str]),
+    PlainSerializer(lambda targets: list(targets), return_type=list[str]),
     WithJsonSchema({"anyOf": [_matching(SSH_TARGET), {"type": "array", "items": _matching(SSH_TARGET)}]}),
 ]
