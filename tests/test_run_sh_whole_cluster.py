@@ -40,7 +40,9 @@ def is_waiting(cluster: Stubs, *names: str) -> bool:
 
 def test_the_whole_change_runs_and_is_rolled_back(cluster: Stubs, tmp_path: Path) -> None:
     order, env = cluster.made.change.order, logging_transport(tmp_path)
-    cluster.run("apply", "--yes", env=env)
+    cluster.does("worker2", "switch", "echo '    WARNING: reload it [reload-due]'")
+    summary = cluster.run("apply", "--yes", env=env).out.partition("== Summary")[2]
+    assert re.search(r"^worker2 .*\[reload-due\]$", summary, re.M) and re.search(r"^ +switch +\d", summary, re.M)
     for name in NODES:
         assert cluster.calls(name) == [f"apply {step.phase}" for step in order if step.host == name]
         new = str(cluster.addresses(name).new)

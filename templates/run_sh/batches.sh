@@ -30,7 +30,7 @@ run_in_batches() {
     run_batch $batch
     add_to_summary "$(($(uptime_tenths) - started))" "${batch##* }"
   done
-  print_summary "${#batches[@]}"
+  print_summary
 }
 
 # announce_batch PROGRESS STEP...

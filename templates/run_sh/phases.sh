@@ -111,6 +111,9 @@ follow_runbook() {
           ;;
       esac
       parse_runbook_error "$line"
+      if [[ $line == '    WARNING: '* ]]; then
+        print_for "$host" "${line#    }" >>"$WORK/warnings"
+      fi
       held_back+=$line$'\n'
       # The runbook prints each command that it runs with this prefix.
       if [[ $output == all || $line == '    # '* ]]; then
@@ -136,7 +139,7 @@ follow_runbook() {
 
 # Connects again after the connection has broken during the current step.
 reconnect() {
-  if [[ -n ${ARMING_STEP[current_step]-} ]]; then
+  if [[ $VERB == apply && -n ${ARMING_STEP[current_step]-} ]]; then
     wait_until_confirmable "$1"
   elif [[ $VERB == apply && -n ${CONFIRMING_STEP[current_step]-} ]]; then
     retry_connection "$1" 900 "$ROLLBACK_NOTE" connect "$1"

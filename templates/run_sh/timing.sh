@@ -1,4 +1,4 @@
-# -------------------------------------------------------------------------------------------- times
+# -------------------------------------------------------------------------------- times and summary
 
 # The clock can jump when NTP corrects it. The uptime cannot, but only Linux has this file.
 uptime_tenths() {
@@ -51,12 +51,16 @@ add_to_summary() {
   summary_tenths[$name]=$((${summary_tenths[$name]-0} + tenths))
 }
 
-# print_summary NUMBER_OF_BATCHES
 print_summary() {
   local name
 
-  printf '\n== Summary: %s of %s batches, %s elapsed\n' "$1" "$1" "$(time_since "$RUN_STARTED")"
+  printf '\n== Summary: %s elapsed\n' "$(time_since "$RUN_STARTED")"
   for name in "${summary_names[@]}"; do
     printf '   %-26s %12s\n' "$name" "$(format_time "${summary_tenths[$name]}")"
   done
+  # Among the output of many hosts, a warning is easily missed.
+  if [[ -e $WORK/warnings ]]; then
+    printf '\n== Warnings of this run\n'
+    sort -u "$WORK/warnings"
+  fi
 }
