@@ -10,6 +10,8 @@
 #   from_line, to_line  Runs only these steps. After a failure, the message has the next from_line.
 #   confirm             Manual steps that you have done and that a host cannot check, by number or
 #                       name: -e confirm=10,check-network
+#   allow_reference     In a move of the whole cluster, references to an old address that may remain:
+#                       -e allow_reference=hosts,node:worker3
 #   address_tasks       A file with your tasks for changing an address. See tasks/address.yml.
 - name: Give one cluster its new addresses
   hosts: "{{ cluster | default('clusters') }}"
@@ -18,7 +20,13 @@
     node: "{{ host }}@{{ inventory_hostname }}"
     remote_copy: /root/etcd-renumber/{{ digest }}
     folder: "{{ remote_copy }}/{{ inventory_hostname }}/{{ hostvars[node].part }}"
-    chosen: "{{ lines[from_line | default(1) | int - 1 : to_line | default(lines | length) | int] }}"
+    numbers: "{{ range(from_line | default(1) | int, to_line | default(lines | length) | int + 1) | list }}"
+    # A step that stops a rollback timer directly follows the step that has armed it, whatever to_line is.
+    chosen: >-
+      {{ (lines | selectattr('number', 'in', numbers) | list + lines | selectattr('starts_at', 'in', numbers) | list)
+         | unique | sort(attribute='starts_at,number') }}
+    allowed: "{{ [allow_reference | default([])] | flatten | join(' ') | replace(',', ' ') | split }}"
+    runbook_options: "{{ ['--allow-reference'] | product(allowed) | flatten }}"
     confirmed: "{{ [confirm | default([])] | flatten | join(' ') | replace(',', ' ') | split }}"
     earlier_manual_steps: >-
       {{ lines[: from_line | default(1) | int - 1] | selectattr('kind', 'eq', 'manual')

@@ -14,6 +14,7 @@ from etcd_renumber.change_folder.rendering.render import sums
 from etcd_renumber.change_folder.review import CHANGE, listed, must_be_a_change_folder
 from etcd_renumber.change_folder.write import SUMS, put, sha256, write
 from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE, WHOLE_CLUSTER
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Problem
@@ -21,7 +22,7 @@ from etcd_renumber.model.errors import Refused, refusing
 from etcd_renumber.planning.change_json import read_change
 
 INVENTORY = "inventory.yml"
-TASKS = ("host", "phase", "address", "manual", "earlier_manual")
+TASKS = ("host", "phase", "timed", "address", "manual", "earlier_manual")
 PLAYBOOKS = ("clusters.yml", "hosts.yml", *(f"tasks/{name}.yml" for name in TASKS))
 RESERVED_NAMES = ("all", "ungrouped", "localhost", "clusters", "nodes")  # of hosts and groups in the inventory
 HEAD = "---\n# Written by `etcd-renumber export ansible`. Put your own settings in group_vars/ and host_vars/.\n"
@@ -207,16 +208,32 @@ def _order(change: dict[str, Any], digest: str) -> dict[str, Any]:
         "state_folder": f"/var/lib/etcd-renumber/{mapping['cluster']}/{mapping['change']}-{digest}",
         "needs_snapshot": not METHODS[mapping["method"]].same_cluster,
         "address_command": [Text(word) for word in (mapping.get("address_command") or "").split()],
-        "lines": [
+        "verify_before_remove": WHOLE_CLUSTER.last_change if change.get("nodes") else "move",
+        "lines": _lines(change["order"]),
+    }
+
+
+def _lines(order: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the steps. A phase that stops a rollback timer `starts_at` the step that has armed that timer."""
+    arming_steps = {
+        (step["host"], CONFIRMING_PHASE[step["phase"]]): step["line"]
+        for step in order
+        if step["phase"] in CONFIRMING_PHASE
+    }
+    lines = []
+    for step in order:
+        arming_step = arming_steps.get((step["host"], step["phase"]))
+        kind = "manual" if step.get("manual") else step["kind"]
+        lines.append(
             {
                 "number": step["line"],
+                "starts_at": arming_step or step["line"],
                 "host": step["host"],
-                "kind": "manual" if step.get("manual") else step["kind"],
+                "kind": "timed" if arming_step or step["phase"] in CONFIRMING_PHASE else kind,
                 "what": step["phase"] or step["action"],
             }
-            for step in change["order"]
-        ],
-    }
+        )
+    return lines
 
 
 def _checksum(folder: Path) -> str:

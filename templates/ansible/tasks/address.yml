@@ -9,6 +9,7 @@
     new: "{{ hostvars[node].new_address }}"
     address_test: test -n "$(/sbin/ip -o address show to {{ new }})"{{ '' if line.what == 'add' else old_is_gone }}
     old_is_gone: ' && test -z "$(/sbin/ip -o address show to {{ old }})"'
+    verified_phase: "{{ verify_before_remove if line.what == 'remove' else 'leave' }}"
   block:
     - name: Check step {{ title }}
       ansible.builtin.command:
@@ -27,7 +28,7 @@
 
     - name: Verify that nothing needs the old address
       ansible.builtin.command:
-        cmd: bash runbook.sh verify {{ 'move' if line.what == 'remove' else 'leave' }}
+        argv: "{{ ['bash', 'runbook.sh', 'verify', verified_phase] + runbook_options }}"
         chdir: "{{ folder }}"
       delegate_to: "{{ node }}"
       become: true

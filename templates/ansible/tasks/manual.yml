@@ -10,12 +10,13 @@
   delegate_to: "{{ node }}"
   become: true
   vars:
+    check: "{{ ['bash', 'runbook.sh', 'apply', line.what] + runbook_options }}"
     cannot_check: '(?m)^runbook\.sh: .* \[confirmation-required\]$'
     is_confirmed: "{{ line.what in confirmed or line.number | string in confirmed }}"
   block:
     - name: Check step {{ title }}
       ansible.builtin.command:
-        argv: [bash, runbook.sh, apply, "{{ line.what }}"]
+        argv: "{{ check }}"
         chdir: "{{ folder }}"
       register: first_check
       changed_when: false
@@ -30,7 +31,7 @@
 
     - name: Repeat the check for about an hour
       ansible.builtin.command:
-        argv: [bash, runbook.sh, apply, "{{ line.what }}"]
+        argv: "{{ check }}"
         chdir: "{{ folder }}"
       register: last_check
       until: last_check.rc | default(1) != 3 or last_check.stderr is search(cannot_check)
@@ -54,7 +55,7 @@
 
         - name: Record the confirmation in the host's journal
           ansible.builtin.command:
-            argv: [bash, runbook.sh, apply, "{{ line.what }}", --confirm]
+            argv: "{{ check + ['--confirm'] }}"
             chdir: "{{ folder }}"
           changed_when: false
 

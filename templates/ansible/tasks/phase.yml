@@ -2,7 +2,7 @@
 # A step that runbook.sh runs. It is not retried: read why it has stopped, then continue.
 - name: Run step {{ title }}
   ansible.builtin.command:
-    argv: [bash, runbook.sh, "{{ 'plan' if ansible_check_mode else 'apply' }}", "{{ line.what }}"]
+    argv: "{{ ['bash', 'runbook.sh', 'plan' if ansible_check_mode else 'apply', line.what] + runbook_options }}"
     chdir: "{{ folder }}"
   delegate_to: "{{ node }}"
   become: true
@@ -21,5 +21,5 @@
   ansible.builtin.fail:
     msg: >-
       {{ ran.stderr | default(ran.msg, true) | trim }} (in {{ folder }} on {{ host }}).
-      To continue, add: -e from_line={{ line.number }}
+      To continue, add: -e from_line={{ line.starts_at }}
   when: ran.rc | default(1) != 0
