@@ -8,7 +8,7 @@ from ipaddress import ip_network
 
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.rendering.library import release_checksum
-from etcd_renumber.change_folder.rendering.markdown import cells, literal
+from etcd_renumber.change_folder.rendering.markdown import cells, listed, literal
 from etcd_renumber.change_folder.rendering.page_batches import batch_rows
 from etcd_renumber.change_folder.rendering.page_cluster import cluster_move
 from etcd_renumber.change_folder.rendering.page_steps import step_rows
@@ -76,6 +76,7 @@ def page(change: Change, files: dict[str, str]) -> str:
             steps=steps,
             manual_count=sum(line.manual or line.kind == "address" for line in change.order),
             knows_links=all(change.cluster.network(member.name).old_link for member in moving),
+            have_new_address=listed([one.name for one in moving if change.cluster.network(one.name).has_new_address]),
             has_reconnect="reconnect.sh" in files,
             needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),
             listings=_listings(change, files),

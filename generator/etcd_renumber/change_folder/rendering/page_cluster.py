@@ -12,6 +12,7 @@ from etcd_renumber.change_folder.rendering.page_batches import batches_of
 from etcd_renumber.change_folder.rendering.page_files import ShownFile, shown_files
 from etcd_renumber.model.change import Address, Change
 from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.planning.vip import new_vip_of
 
 MOST_WORKERS = 20  # in the table of addresses
 MOST_PODS = 20
@@ -50,6 +51,7 @@ class ClusterMove:
     plugin_ports: str
     pods: str
     kinds: set[str]  # of the nodes' files
+    router_id: int  # of the new VIP
     files: list[ShownFile]
     files_left_out: int
     switch_batch: int  # the most nodes that restart kubelet at once
@@ -79,6 +81,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         plugin_ports=PLUGINS[addons.plugin][1],
         pods=listed(addons.pods_with_node_address, MOST_PODS),
         kinds={file.kind for node in nodes for file in node.files},
+        router_id=new_vip_of(change.cluster).router_id,
         files=files,
         files_left_out=files_left_out,
         switch_batch=max((len(batch) for batch in batches if batch[0].phase == "switch"), default=0),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -10,6 +11,7 @@ from etcd_renumber.change_folder.rendering.markdown import code, listed, verbati
 from etcd_renumber.model.addresses import renumber
 from etcd_renumber.model.change import Address, Change
 from etcd_renumber.model.nodes import NETWORK_KINDS, ConfigFile, Node
+from etcd_renumber.planning.vip import new_vip_of
 
 MOST_FILES = 30
 MOST_LINES = 20
@@ -23,7 +25,6 @@ class ShownFile:
     path: str
     host: str
     other_hosts: str
-    by_hand: bool  # no phase edits it
     lines: list[str]  # each with a label, such as "before:"
     lines_left_out: int
 
@@ -39,7 +40,8 @@ def shown_files(change: Change) -> tuple[list[ShownFile], int]:
             groups.setdefault(key, (file, []))[1].append(node)
     distinct = list(groups.values())
     moves = change.cluster.mapping.all_moves()
-    shown = [_shown(change, file, hosts, moves) for file, hosts in distinct[:MOST_FILES]]
+    vip_prefix = new_vip_of(change.cluster).prefix
+    shown = [_shown(change, file, hosts, moves, vip_prefix) for file, hosts in distinct[:MOST_FILES]]
     return shown, sum(len(hosts) for _, hosts in distinct[MOST_FILES:])
 
 
@@ -52,21 +54,23 @@ def _group_key(file: ConfigFile, node: Node, is_unique: bool) -> object:
     return file.path, text, len(file.lines), network if file.kind in NETWORK_KINDS else None
 
 
-def _shown(change: Change, file: ConfigFile, nodes: list[Node], moves: Mapping[Address, Address]) -> ShownFile:
+def _shown(
+    change: Change, file: ConfigFile, nodes: list[Node], moves: Mapping[Address, Address], vip_prefix: str
+) -> ShownFile:
     mapping, node = change.cluster.mapping, nodes[0]
     lines = []
     for before in file.lines[:MOST_LINES]:
         after = _in_new_network(before, node) if file.kind in NETWORK_KINDS else renumber(before, moves)
+        if file.kind == "keepalived" and mapping.api_address:
+            after = _with_vip_prefix(after, mapping.api_address.new, vip_prefix)
         if after != before:
             stays = file.kind in NETWORK_KINDS and node.old_stays and renumber(before, {node.old: node.new}) != before
             lines += [f"stays:  {before}", f"added:  {after}"] if stays else [f"before: {before}", f"after:  {after}"]
-    automatic = mapping.host_network == "auto" if file.kind in NETWORK_KINDS else True
     return ShownFile(
         kind=file.kind,
         path=code(file.path),
         host=node.name,
         other_hosts=listed([other.name for other in nodes[1:]], 5),
-        by_hand=not (mapping.hosts_file if file.kind == "hosts" else automatic),
         lines=[verbatim(line) for line in lines],
         lines_left_out=max(0, len(file.lines) - MOST_LINES),
     )
@@ -81,3 +85,10 @@ def _in_new_network(line: str, node: Node) -> str:
     if node.old_link and node.new_link:
         line = line.replace(f"{node.new}/{node.old_link.prefix}", f"{node.new}/{node.new_link.prefix}")
     return line
+
+
+def _with_vip_prefix(line: str, vip: Address, prefix: str) -> str:
+    """Return the line with the prefix length of the VIP's new network. A VIP without a subnet keeps its own."""
+    if prefix == "-":
+        return line
+    return re.sub(rf"{re.escape(str(vip))}/(?!{vip.max_prefixlen}\b)[0-9]+", f"{vip}/{prefix}", line)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcd_renumber.change_folder.rendering.markdown import listed
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change, Member
-from etcd_renumber.model.nodes import Node
+from etcd_renumber.model.nodes import VIP_KINDS, Node
 
 AFTER_ROLLBACK = (
     "<br>Your ssh session must not use it. "
@@ -16,6 +17,9 @@ AFTER_ROLLBACK = (
 
 # In place of a host's name, for a text that applies to all workers.
 SEVERAL_HOSTS = ""
+
+CONFIRMS_REMOVAL = "Run this in a new ssh session. It stops the timer, and saves the removal for the next boot. "
+ENDPOINT_PROGRAMS = {"haproxy": "HAProxy", "nginx": "nginx", "keepalived": "keepalived", "kube-vip": "kube-vip"}
 
 PLACEHOLDERS = {
     "host": "the node",
@@ -68,7 +72,10 @@ def snapshot_hosts(change: Change, member: Member) -> list[str]:
 
 def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
     """Return the fields that name what a phase does on any of these nodes."""
-    addons = change.cluster.addons
+    addons, api_address = change.cluster.addons, change.cluster.mapping.api_address
+    kinds = {file.kind for node in nodes for file in node.files}
+    moves_vip = api_address if kinds & set(VIP_KINDS) else None
+    restarts_late = addons.plugin_selector and not addons.switches_plugin_early
     moves = any(node.moves for node in nodes)
     restarted = ["kubelet"]
     if addons.kube_proxy_mode and (moves or change.topology.moves_api):
@@ -77,7 +84,12 @@ def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
         restarted.append("the network plugin")
     return {
         "services": "etcd, the Kubernetes control plane and kubelet",
-        "switched": " and ".join(filter(None, (", ".join(restarted[:-1]), restarted[-1]))),
+        "switched": listed(restarted),
+        "endpoint_programs": listed([name for kind, name in ENDPOINT_PROGRAMS.items() if kind in kinds]),
+        "new_vip": f" The VIP {moves_vip.new} comes up beside the old one." if moves_vip else "",
+        "old_vip": f" Clients of the VIP {moves_vip.old} are cut off." if moves_vip else "",
+        "confirms_removal": CONFIRMS_REMOVAL if change.topology.automates_network else "",
+        "late_plugin": ", restarts the network plugin" if restarts_late else "",
     }
 
 

@@ -117,7 +117,7 @@ RELEASE = Phase(
     "release",
     template="node/release",
     hosts="nodes that lose an address",
-    description="Run this in a new ssh session. It makes the removal of {old} permanent, and checks the node again.",
+    description="{confirms_removal}Closes the connections that still use {old}{late_plugin}, and checks the node again.",
     commands=(
         Command("ss -Kt state established src {at_old}"),
         DELETE_OWN_POD,
