@@ -29,6 +29,7 @@ EXCEPTIONS = {
     ("network_version_is_valid", "rm"),
     ("begin_journal", "install"),
     ("write_signing_files", "install"),
+    ("stage_config", "sync"),
     ("close_test_listener", "kill"),
     ("search_files", "mktemp"),
     ("search_files", "rm"),

@@ -258,7 +258,7 @@ has_server_setting_with() {
   # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
   local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
 
-  grep -qiE "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)" <<<"$json"
+  grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
 }
 
 restart_advice() {
