@@ -26,7 +26,6 @@ from tests.whole_cluster import planned
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED = "/etc/keepalived/keepalived.conf"
 CHECK_SCRIPT = "/etc/keepalived/check_apiserver.sh"
-NGINX = "/etc/nginx/nginx.conf"
 PKI = "/etc/kubernetes/pki"
 PORT = 8443
 # The worker also has this address, from which it plays a client outside the cluster.

@@ -123,7 +123,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
             assert watcher.wait(2).exit == 7
             remove_old_addresses(lab)
             time.sleep(5)
-        assert lab.holders(VIP.old) == []
+        assert [lab.holders(vip) for vip in (VIP.old, VIP.new, INGRESS_VIP)] == [[], ["master1"], ["master1"]]
         for text in (*lab.texts(HAPROXY), *lab.texts(KEEPALIVED), *lab.texts(CHECK_SCRIPT)):
             assert "192.168.100." not in text.replace(str(INGRESS_VIP), "")
         # An earlier phase that runs again must not bring the old VIP back.

@@ -182,7 +182,7 @@ kubeconfig_endpoints() {
 
   for server in $(kubeconfig_servers "$KUBERNETES"/{kubelet,admin}.conf | sort -u); do
     if [[ $server =~ $url ]]; then
-      printf '%s %s\n' "${BASH_REMATCH[1]//[][]/}" "${BASH_REMATCH[3]:-443}"
+      printf '%s %s\n' "${BASH_REMATCH[1]}" "${BASH_REMATCH[3]:-443}" | tr -d '[]'
     fi
   done
 }

@@ -80,10 +80,13 @@ is_mounted_in_container() {
 }
 
 # service_of PID
-# Prints nothing for a process in a container.
+# Prints nothing for a process in a container, or one that another service such as sshd has started.
 service_of() {
+  # Matches the end of "0::/system.slice/haproxy.service".
+  local own_service='/([^/]*(haproxy|nginx|kube-lb|keepalived)[^/]*[.]service)$'
+
   if ! is_in_container "$1"; then
-    sed -nE 's#.*/([^/]+[.]service)$#\1#p' "/proc/$1/cgroup" | tail -n 1
+    sed -nE "s#.*$own_service#\\1#p" "/proc/$1/cgroup" | tail -n 1
   fi
 }
 
@@ -96,7 +99,8 @@ require_valid_staged_files() {
 
   pids=$(main_processes_of "$kind")
   if [[ -z $pids ]]; then
-    problem program-not-running "no $kind runs with these files: $(config_files "$kind" | xargs)"
+    problem program-not-running "no $kind runs with these files:" \
+      "$(config_files "$kind" | paste -sd ' ')"
     hint 'Start it. If it is meant to be off, add --confirm to change its files without a check.'
     refuse_unless_confirmed
   fi
