@@ -7,6 +7,7 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from pathlib import Path
 
 from etcd_renumber.change_folder.rendering.render import render
@@ -170,7 +171,7 @@ class EndpointLab:
         finally:
             done.set()
             thread.join()
-        assert 1 in samples and max(map(min, zip(samples, samples[1:], strict=False))) == 1, samples
+        assert 1 in samples and max(map(min, pairwise(samples))) == 1, samples
 
     def reboot(self, *names: str) -> None:
         for name in names:

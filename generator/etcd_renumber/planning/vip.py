@@ -44,7 +44,7 @@ def _free_router_id(cluster: Cluster, vip: Address) -> int:
     lines = (line for node in cluster.nodes.values() for line in _keepalived_lines(node))
     used = {int(number) for line in lines for number in ROUTER_ID.findall(line)}
     start = int(sha256(str(vip)), 16) % len(PREFERRED_ROUTER_IDS)
-    candidates = (*PREFERRED_ROUTER_IDS[start:], *PREFERRED_ROUTER_IDS[:start], *range(1, 128))
+    candidates: tuple[int, ...] = (*PREFERRED_ROUTER_IDS[start:], *PREFERRED_ROUTER_IDS[:start], *range(1, 128))
     # If every ID is in use, preflight refuses this one.
     return next((number for number in candidates if number not in used), candidates[0])
 
