@@ -145,7 +145,7 @@ def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(at: Addresses, tmp_pa
 
 
 @pytest.mark.parametrize("manager", ["netplan", "networkd", "NetworkManager", "ifupdown"])
-def test_every_phase_is_killed_after_each_command_and_run_again(manager: str, tmp_path: Path) -> None:
+def test_every_phase_is_killed_at_ever_later_commands_and_run_again(manager: str, tmp_path: Path) -> None:
     at = IPV4
     with booted_worker(manager, at, tmp_path) as worker:
 
