@@ -62,7 +62,10 @@ find_references() {
     search_objects_once "$pattern" "$#"
   fi
   if [[ $ROLE == member && $OLD != "$NEW" ]]; then
-    search_routes
+    # With "host_network: auto", the runbook moves the routes itself.
+    if ! has_own_phase remove-address; then
+      search_routes
+    fi
     search_clients
   fi
 }

@@ -7,17 +7,19 @@ from etcd_renumber.inputs.tables.reading import Table
 
 WORKERS = (
     "Workers with addresses make this a move of the whole cluster, which needs `method: rolling` and "
-    "`addresses: both`. To change only the members, remove this list."
+    "`addresses: both`. Without this list, only the members move."
 )
 
 
 def draft_of(cluster: str, table: Table) -> Draft:
     """Return the mapping that a table describes.
 
-    `networks` would turn a change of members into a move of the whole cluster, so only such a move gets it.
+    `networks` would turn a change of members into a move of the whole cluster, so only such a move gets it. If the table
+    has no new address for any worker or the VIP, they become comments: the mapping is complete without them.
     """
     api = table.api_address
-    networks = table.networks if table.workers or api else ()
+    moves_cluster = any(row.new for row in table.workers) or bool(api and api.new)
+    networks = table.networks if moves_cluster else ()
     return Draft(
         cluster,
         members=tuple(DraftHost(row.name, row.old, row.new) for row in table.rows),
@@ -27,4 +29,5 @@ def draft_of(cluster: str, table: Table) -> Draft:
         suggested_networks=() if table.has_prefixes else networks,
         settings=table.settings,
         comments={"workers": WORKERS},
+        as_comments=() if moves_cluster else ("workers", "api_address"),
     )
