@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
@@ -11,10 +12,15 @@ import pytest
 
 from etcd_renumber.change_folder.rendering.page_batches import batch_rows
 from etcd_renumber.change_folder.rendering.render import render
+from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.nodes import ConfigFile, Node
+from etcd_renumber.planning.checks.cluster import check
+from etcd_renumber.planning.plan import plan
+from tests.cluster_facts import write_cluster
 from tests.cluster_moves import PLANS
+from tests.conftest import ROOT
 from tests.scenario import hosts, scenario
 from tests.test_plain_page import table, tables
 from tests.topologies import files_of
@@ -152,3 +158,14 @@ def test_one_address_at_a_time_needs_routes_and_restores_the_default_route() -> 
 def test_an_old_address_that_stays_comes_with_a_note_on_the_plugins_interface() -> None:
     assert "`--iface`" in page_of("an old address that stays")
     assert "`--iface`" not in page_of("rolling")
+
+
+def test_the_mappings_of_the_guide_are_accepted(tmp_path: Path) -> None:
+    path = write_cluster(tmp_path)
+    mappings = re.findall(r"(?m)^    cluster: .*\n(?:    .*\n)+", (ROOT / "docs/move-a-cluster.md").read_text())
+    assert len(mappings) == 2
+    for text in mappings:
+        path.write_text(textwrap.dedent(text))
+        cluster = load(path)
+        assert [problem.code for problem in check(cluster) if problem.severity != "note"] == []
+        assert "switch" in {line.phase for line in plan(cluster).order}

@@ -183,7 +183,7 @@ def test_nothing_names_a_page_that_an_installed_package_lacks(path: Path) -> Non
 
 
 def test_the_commands_of_the_first_screen_work_in_an_empty_folder(tmp_path: Path) -> None:
-    first = (ROOT / "README.md").read_text().partition("## A change")[0]
+    first = (ROOT / "README.md").read_text().partition("## Try it")[2].partition("\n## ")[0]
     commands = re.findall(r"^    etcd-renumber (.*?) *(?:#.*)?$", first, re.M)
     assert len(commands) == 3
     said = [cli(*command.split(), cwd=tmp_path) for command in commands]
