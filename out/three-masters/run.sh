@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
-# run.sh -- runs the steps of RUNBOOK.md over ssh, one at a time
+# run.sh -- runs the steps of RUNBOOK.md over ssh, one step or one batch of hosts at a time
 #
 # Usage:  bash run.sh            list the steps and show which are done; changes nothing
 #         bash run.sh apply      run the steps, from the first one that is not done
+#         bash run.sh undo       roll back a move of the whole cluster, from the last step upwards
 #         bash run.sh status     print each host's view of the cluster
 #         bash run.sh collect    copy the journals and outputs of the hosts to evidence/
 #
 # Options:
 #   --yes                   do not ask before each step
-#   --from N, --to N        run only these steps; repeating a completed step changes nothing
+#   --from N, --to N        run only these steps; repeating a completed step changes nothing.
+#                           With undo, --to N is the last step that is rolled back
 #   --only HOST             run only the steps of this host
 #   --without NAME          leave out a host that is permanently lost (repeatable)
 #   --confirm N|PHASE       confirm a manual step that the host cannot check (repeatable)
+#   --allow-reference ID    continue although this reference to an old address remains (repeatable)
 #   --wait SECONDS          how long to retry a step that is not ready (default 600), and to wait
 #                           for an address change or a manual step (default 3600)
 #   --accept-outage         stop an etcd even if --without leaves no majority meanwhile
@@ -27,53 +30,62 @@
 #   4    A file, a signature or a host is not as reviewed.
 #   5    Changes were made, then a check failed.
 #   255  A host could not be reached.
+# If several hosts fail, the status is the first of 5, 1, 4, 2, 255 and 3 that any of them has.
 set -o errexit -o nounset -o pipefail
 umask 022
 unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=87fc17e5f2b9
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=1d76666afd43
+readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 65d2eced1784a5defe3d2fc52fa0bcea07b9b91a9df30b8e926d6cd6a8fc4b8a /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 9546749a10758df56b62e229f4680ccbbca5de541518594617e348289b977f1a /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 05e8c717ed1bbd1e65c862c9610a124bd734de7b4ad9a63675b3333bf2f161ff /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 e40b2932ba2bf1db0f86d7002871c4cbf343a870bc88b9c7ab83f05f1583c4ce /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 8ad66293739204894d260a85995c645628da6f87de2bf4793977e514ebdaeb3f /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 a2c0be96f0f0818a0d75ddc4625c396c457bd5bd2cfe43f64924bbcc950970bf /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
-# NUMBER HOST phase|manual|address NAME [INSTRUCTION]
+# NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
+# Steps with the same BATCH run at the same time.
 readonly -a STEPS=(
-  '1 master1 phase preflight'
-  '2 master2 phase preflight'
-  '3 master3 phase preflight'
-  '4 master1 phase prepare'
-  '5 master2 phase prepare'
-  '6 master3 phase prepare'
-  '7 master1 address add add 192.168.110.10'
-  '8 master2 address add add 192.168.110.11'
-  '9 master3 address add add 192.168.110.12'
-  '10 master1 manual check-balancers Add all new addresses to the API'"'"'s load balancers and DNS names, beside the old ones. An external load balancer needs `--confirm`.'
-  '11 master1 phase move'
-  '12 master1 manual check-references Replace 192.168.100.10 with 192.168.110.10 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
-  '13 master1 address remove remove 192.168.100.10'
-  '14 master1 phase release'
-  '15 master1 manual check-network Restart the network plugin'"'"'s pod on master1 at once. Until then, other nodes cannot reach its pods.'
-  '16 master2 phase move'
-  '17 master2 manual check-references Replace 192.168.100.11 with 192.168.110.11 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
-  '18 master2 address remove remove 192.168.100.11'
-  '19 master2 phase release'
-  '20 master2 manual check-network Restart the network plugin'"'"'s pod on master2 at once. Until then, other nodes cannot reach its pods.'
-  '21 master3 phase move'
-  '22 master3 manual check-references Replace 192.168.100.12 with 192.168.110.12 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
-  '23 master3 address remove remove 192.168.100.12'
-  '24 master3 phase release'
-  '25 master3 manual check-network Restart the network plugin'"'"'s pod on master3 at once. Until then, other nodes cannot reach its pods.'
-  '26 master1 phase finish'
-  '27 master2 phase finish'
-  '28 master3 phase finish'
+  '1 1 master1 phase preflight'
+  '2 2 master2 phase preflight'
+  '3 3 master3 phase preflight'
+  '4 4 master1 phase prepare'
+  '5 5 master2 phase prepare'
+  '6 6 master3 phase prepare'
+  '7 7 master1 address add add 192.168.110.10'
+  '8 8 master2 address add add 192.168.110.11'
+  '9 9 master3 address add add 192.168.110.12'
+  '10 10 master1 manual check-balancers Add all new addresses to the API'"'"'s load balancers and DNS names, beside the old ones. An external load balancer needs `--confirm`.'
+  '11 11 master1 phase move'
+  '12 12 master1 manual check-references Replace 192.168.100.10 with 192.168.110.10 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '13 13 master1 address remove remove 192.168.100.10'
+  '14 14 master1 phase release'
+  '15 15 master1 manual check-network Restart the network plugin'"'"'s pod on master1 at once. Until then, other nodes cannot reach its pods.'
+  '16 16 master2 phase move'
+  '17 17 master2 manual check-references Replace 192.168.100.11 with 192.168.110.11 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '18 18 master2 address remove remove 192.168.100.11'
+  '19 19 master2 phase release'
+  '20 20 master2 manual check-network Restart the network plugin'"'"'s pod on master2 at once. Until then, other nodes cannot reach its pods.'
+  '21 21 master3 phase move'
+  '22 22 master3 manual check-references Replace 192.168.100.12 with 192.168.110.12 wherever it is still used: kubeadm'"'"'s ConfigMaps, load balancers, DNS, kubeconfigs, routes.'
+  '23 23 master3 address remove remove 192.168.100.12'
+  '24 24 master3 phase release'
+  '25 25 master3 manual check-network Restart the network plugin'"'"'s pod on master3 at once. Until then, other nodes cannot reach its pods.'
+  '26 26 master1 phase finish'
+  '27 27 master2 phase finish'
+  '28 28 master3 phase finish'
+)
+# ARMING CONFIRMING: the first step starts a rollback timer, and the second one stops it.
+readonly -a TIMED_STEPS=(
+)
+# NUMBER INSTRUCTION
+readonly -a UNDO_STEPS=(
 )
 # The steps that run once per cluster.
 readonly FIRST_MEMBER_STEPS=10
@@ -96,14 +108,16 @@ readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST
 
 # ------------------------------------------------------------------------------------ command line
 
-# The options. Lists of words have a space before and after each word.
+# The verb and the options. Lists of words have a space before and after each word.
+VERB=''
 assume_yes=no
 accept_outage=no
 from_step=''
-to_step=999999
+to_step=''
 only_host=''
 left_out=' '
 confirmed=' '
+allowed_references=()
 own_snapshot=''
 retry_seconds=600
 operator_seconds=3600
@@ -112,10 +126,8 @@ operator_seconds=3600
 repeated_options=''
 
 main() {
-  local verb=''
-
   if [[ $# -gt 0 && $1 != -* && $1 != help ]]; then
-    verb=$1
+    VERB=$1
     shift
   fi
   load_hosts
@@ -125,14 +137,44 @@ main() {
 
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null
+  trap clean_up EXIT
+  trap 'on_signal 130' INT
+  trap 'on_signal 143' TERM HUP
+  create_work_directory
 
-  case $verb in
+  case $VERB in
     '') list_steps ;;
     apply) apply ;;
+    undo) undo ;;
     status) for_each_host show_status || fail_for_hosts ;;
     collect) for_each_host collect_evidence || fail_for_hosts ;;
-    *) usage_error "unknown verb: $verb" ;;
+    *) usage_error "unknown verb: $VERB" ;;
   esac
+}
+
+on_signal() {
+  local status=$1
+
+  trap - EXIT
+  trap '' INT TERM HUP
+  clean_up
+  if [[ -z $current_step ]]; then
+    problem interrupted 'interrupted before any step had started'
+    hint 'Run the same command again.'
+  else
+    problem interrupted "interrupted at step $current_step." \
+      'A phase that has started continues on its host'
+    hint "To wait for it and continue, run: $(resume_command "$current_step")"
+  fi
+  fail "$status"
+}
+
+clean_up() {
+  if [[ -n $WORK ]]; then
+    stop_jobs
+    close_all_connections
+    rm -rf "$WORK"
+  fi
 }
 
 parse_options() {
@@ -150,7 +192,7 @@ parse_options() {
         accept_outage=yes
         repeated_options+=" $1"
         ;;
-      --from | --to | --wait | --only | --without | --confirm | --snapshot)
+      --from | --to | --wait | --only | --without | --confirm | --allow-reference | --snapshot)
         set_option "$1" "${2-}"
         shift
         ;;
@@ -168,6 +210,7 @@ set_option() {
     --from | --to | --wait) require_number "$option" "$value" ;;
     --only | --without) require_host_name "$option" "$value" ;;
     --confirm) require_manual_step "$value" ;;
+    --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
   esac
 
@@ -181,6 +224,7 @@ set_option() {
     --only) only_host=$value ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
+    --allow-reference) allowed_references+=("$value") ;;
     --snapshot) own_snapshot=$value ;;
   esac
 
@@ -226,6 +270,18 @@ require_manual_step() {
   fail 2
 }
 
+require_reference_id() {
+  # Matches "node:worker3". systemd-run would expand "$" and "%".
+  local reference_id='^[a-z][^$%[:space:][:cntrl:]]*$'
+
+  if [[ $MOVES_CLUSTER == no ]]; then
+    usage_error '--allow-reference is valid only for a move of the whole cluster'
+  fi
+  if [[ ! $1 =~ $reference_id ]]; then
+    usage_error "--allow-reference needs an ID as the runbook has printed it, not '$1'"
+  fi
+}
+
 require_snapshot_location() {
   local value=$1
 
@@ -260,23 +316,29 @@ contains_word() {
 # ---------------------------------------------------------------------------------------- the plan
 
 # The columns of STEPS, by step number.
-STEP_HOST=() STEP_KIND=() STEP_NAME=() STEP_INSTRUCTION=()
+STEP_BATCH=() STEP_HOST=() STEP_KIND=() STEP_NAME=() STEP_INSTRUCTION=()
+
+# The columns of TIMED_STEPS: each of the two steps, by the number of the other one.
+CONFIRMING_STEP=() ARMING_STEP=()
 
 # The numbers of the selected steps that are not done.
 open_steps=' '
 
-# The step that is running.
-current_step=''
-
 load_steps() {
-  local row step host kind name instruction
+  local row step batch host kind name instruction confirming
 
   for row in "${STEPS[@]}"; do
-    read -r step host kind name instruction <<<"$row"
+    read -r step batch host kind name instruction <<<"$row"
+    STEP_BATCH[step]=$batch
     STEP_HOST[step]=$host
     STEP_KIND[step]=$kind
     STEP_NAME[step]=$name
     STEP_INSTRUCTION[step]=$instruction
+  done
+  for row in ${TIMED_STEPS[@]+"${TIMED_STEPS[@]}"}; do
+    read -r step confirming <<<"$row"
+    CONFIRMING_STEP[step]=$confirming
+    ARMING_STEP[confirming]=$step
   done
 }
 
@@ -319,19 +381,22 @@ describe_step() {
 find_open_steps() {
   local step host name completed
   local -A remaining=()
+  local -a open=()
 
-  open_steps=' '
   for step in $(selected_steps); do
     host=${STEP_HOST[step]}
     name=${STEP_NAME[step]}
     completed=${remaining[$host]-${completed_on[$host]-}}
-    if [[ $completed == *" $name "* ]]; then
+    if [[ $completed == *" $name "* ]] && ! is_reversed_manual_step "$step"; then
       # A phase can appear twice, so only what was completed after it counts for later steps.
       remaining[$host]=" ${completed#*" $name "}"
     elif ! address_step_is_done "$host" "$name"; then
-      open_steps+="$step "
+      open[step]=yes
+      # A timer takes back what was not confirmed.
+      open[${ARMING_STEP[step]-$step}]=yes
     fi
   done
+  open_steps=" ${!open[*]} "
 }
 
 list_steps() {
@@ -361,61 +426,151 @@ list_steps() {
 }
 
 apply() {
-  local first=$from_step
+  local first=$from_step last=${to_step:-999999}
   local step
+  local -a steps=()
 
-  require_reviewed_folder
-  require_signatures
-  for_each_host show_target || fail_for_hosts
+  begin_run
   find_open_steps
   if [[ -z $first ]]; then
     read -r first _ <<<"$open_steps 999999"
   fi
 
-  trap 'for_each_host collect_evidence || true' EXIT
-  trap 'on_signal 130' INT
-  trap 'on_signal 143' TERM HUP
-
   for step in $(selected_steps); do
-    if ((step < first || step > to_step)); then
+    if ((step < first || step > last)); then
       continue
     fi
-    if [[ -z $current_step ]]; then
-      require_manual_steps_before "$step"
+    # A step that confirms another one runs together with it, even if --to would end before it.
+    if [[ -n ${ARMING_STEP[step]-} ]] && ((ARMING_STEP[step] >= first)); then
+      continue
     fi
-    run_step "$step"
+    steps+=("$step")
   done
+
+  if ((${#steps[@]} > 0)); then
+    require_manual_steps_before "${steps[0]}"
+    run_in_batches "${steps[@]}"
+  fi
   printf '\nAll selected steps are done.\n'
 }
 
-run_step() {
-  local step=$1
-
-  current_step=$step
-  printf '\n== Step %s of %s, %s: %s\n' \
-    "$step" "${#STEPS[@]}" "${STEP_HOST[step]}" "$(describe_step "$step")"
-  if [[ $assume_yes == no ]]; then
-    require_yes "$step" 'Run this step?'
-  fi
-
-  record_event begin "$step" 0
-  case ${STEP_KIND[step]} in
-    phase) run_phase "${STEP_HOST[step]}" "${STEP_NAME[step]}" ;;
-    manual) run_manual_step "$step" ;;
-    address) change_address "$step" ;;
-  esac
-  record_event end "$step" 0
+# What apply and undo do first.
+begin_run() {
+  require_reviewed_folder
+  require_signatures
+  for_each_host show_target || fail_for_hosts
+  trap end_run EXIT
 }
 
-# require_yes STEP QUESTION
-require_yes() {
-  local step=$1 question=$2
+end_run() {
+  for_each_host collect_evidence || true
+  clean_up
+}
 
-  if ! operator_agrees "$question"; then
-    problem stopped "stopped before step $step"
-    hint "To continue, run: $(resume_command "$step")"
+# apply_step STEP
+apply_step() {
+  local step=$1
+  local confirming=${CONFIRMING_STEP[step]-}
+
+  begin_step "$step"
+  if [[ -n $confirming ]]; then
+    run_arming_phase "$step"
+  elif [[ -n ${ARMING_STEP[step]-} ]]; then
+    run_confirming_phase "$step"
+  else
+    case ${STEP_KIND[step]} in
+      phase) run_phase "${STEP_HOST[step]}" "${STEP_NAME[step]}" ;;
+      manual) run_manual_step "$step" ;;
+      address) change_address "$step" ;;
+    esac
+  fi
+  end_step 0
+
+  # The timer is running, so this host does not wait for the others in its batch.
+  if [[ -n $confirming ]]; then
+    apply_step "$confirming"
+  fi
+}
+
+# resume_command STEP
+resume_command() {
+  local step=$1
+
+  if [[ $VERB == undo ]]; then
+    printf 'bash run.sh undo%s\n' "$repeated_options"
+  else
+    printf 'bash run.sh apply --from %s%s\n' "${ARMING_STEP[step]-$step}" "$repeated_options"
+  fi
+}
+
+# ------------------------------------------------------------------------------------------ batches
+# A batch is one step, or the same step on several hosts. Each host's part runs as a job.
+
+# In a job, the step that is running. Otherwise, the first step of the batch that is running.
+current_step=''
+
+# The steps that have asked for a confirmation, and so run a second time.
+asking_steps=' '
+
+# run_in_batches STEP...
+run_in_batches() {
+  local step batch started
+  local previous='' number=0
+  local -a batches=()
+
+  for step in "$@"; do
+    if [[ ${STEP_BATCH[step]} != "$previous" ]]; then
+      previous=${STEP_BATCH[step]}
+      batches+=('')
+    fi
+    batches[${#batches[@]} - 1]+=" $step"
+  done
+
+  for batch in "${batches[@]}"; do
+    number=$((number + 1))
+    # shellcheck disable=SC2086 # One step per word.
+    announce_batch "$number of ${#batches[@]}" $batch
+    started=$(uptime_tenths)
+    # shellcheck disable=SC2086
+    run_batch $batch
+    add_to_summary "$(($(uptime_tenths) - started))" "${batch##* }"
+  done
+  print_summary
+}
+
+# announce_batch PROGRESS STEP...
+# Prints the steps, and asks before they run.
+announce_batch() {
+  local progress=$1 first=$2
+  local step question='Run this step?'
+
+  current_step=$first
+  printf '\n== Batch %s, %s elapsed\n' "$progress" "$(time_since "$RUN_STARTED")"
+  for step in "${@:2}"; do
+    if [[ $VERB == undo ]]; then
+      print_heading "$step" "$(describe_undo "$step")"
+      continue
+    fi
+    print_heading "$step" "$(describe_step "$step")"
+    if [[ -n ${CONFIRMING_STEP[step]-} ]]; then
+      print_heading "${CONFIRMING_STEP[step]}" "$(describe_step "${CONFIRMING_STEP[step]}")"
+      question='Run these steps?'
+    fi
+  done
+  if (($# > 2)); then
+    question='Run these steps? The hosts work at the same time.'
+  fi
+
+  if [[ $assume_yes == no ]] && ! operator_agrees "$question"; then
+    problem stopped "stopped before step $first"
+    hint "To continue, run: $(resume_command "$first")"
     fail 3
   fi
+}
+
+# print_heading STEP DESCRIPTION
+print_heading() {
+  printf '== Step %s of %s, %s: %s\n' "$1" "${#STEPS[@]}" "${STEP_HOST[$1]}" "$2"
 }
 
 operator_agrees() {
@@ -425,35 +580,118 @@ operator_agrees() {
   [[ $answer == y ]]
 }
 
-resume_command() {
-  printf 'bash run.sh apply --from %s%s\n' "$1" "$repeated_options"
+# run_batch STEP...
+# Waits for all hosts, and exits if any of them has failed.
+run_batch() {
+  local step
+  local -a failed=() unconfirmed=()
+
+  for step in "$@"; do
+    start_job "${STEP_HOST[step]}" "${VERB}_step" "$step"
+  done
+  wait_for_jobs
+
+  for step in "$@"; do
+    load_job_result "${STEP_HOST[step]}"
+    if ((job_status != 0)); then
+      failed+=("$step")
+    fi
+    if ((job_status == 3)) && [[ $problem_code == confirmation-required ]]; then
+      unconfirmed+=("$step")
+    fi
+  done
+  if ((${#failed[@]} == 0)); then
+    return 0
+  fi
+
+  # Jobs cannot ask, because they share the terminal. One answer counts for all of them.
+  if ((${#unconfirmed[@]} == ${#failed[@]})) && operator_confirms "${unconfirmed[@]}"; then
+    confirmed+="${unconfirmed[*]} "
+    asking_steps+="${unconfirmed[*]} "
+    run_batch "${unconfirmed[@]}"
+    return 0
+  fi
+  for step in ${unconfirmed[@]+"${unconfirmed[@]}"}; do
+    record_event end "$step" 3
+  done
+  fail_for_batch "${failed[@]}"
+}
+
+# fail_for_batch FAILED_STEP...
+# Reports the most serious failure in full, and names the other hosts.
+fail_for_batch() {
+  local worst_status=0 first=999999
+  local step worst_host
+  local -a hosts=() to_confirm=()
+
+  for step in "$@"; do
+    hosts+=("${STEP_HOST[step]}")
+    first=$((step < first ? step : first))
+    load_job_result "${STEP_HOST[step]}"
+    if is_more_serious "$job_status" "$worst_status"; then
+      worst_status=$job_status
+      worst_host=${STEP_HOST[step]}
+    fi
+    if [[ $problem_code == confirmation-required ]]; then
+      to_confirm+=(--confirm "$step")
+    fi
+    if (($# > 1)); then
+      print_for "${STEP_HOST[step]}" "FAILED with status $job_status: $problem_text [$problem_code]"
+    fi
+  done
+
+  load_job_result "$worst_host"
+  if (($# > 1)); then
+    problem_text="$# hosts have failed: ${hosts[*]}. The most serious failure: $problem_text"
+  fi
+  if [[ $problem_code == confirmation-required ]]; then
+    hint "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$first")" \
+      "${to_confirm[*]}"
+  elif [[ -z $problem_hint ]]; then
+    hint "Fix the cause, then run: $(resume_command "$first"). $(rollback_hint "$worst_host")"
+  fi
+  fail "$worst_status"
+}
+
+rollback_hint() {
+  if [[ $MOVES_CLUSTER == yes && $VERB == apply ]]; then
+    echo 'To roll back instead, run: bash run.sh undo'
+  else
+    echo "To roll back, see RUNBOOK.md, and run its commands on $1 in $STATE/folder"
+  fi
+}
+
+# --------------------------------------------------------------------------------- a step in a job
+
+step_started=0
+
+begin_step() {
+  current_step=$1
+  step_started=$(uptime_tenths)
+  if [[ $asking_steps != *" $current_step "* ]]; then
+    record_event begin "$current_step" 0
+  fi
+}
+
+# end_step STATUS
+end_step() {
+  local status=$1 result='is done'
+
+  if ((status != 0)); then
+    result='has failed'
+  fi
+  record_event end "$current_step" "$status"
+  print_for "${STEP_HOST[current_step]}" \
+    "Step $current_step $result after $(time_since "$step_started")."
 }
 
 # fail_step STATUS [HINT...]
-# Records the end of the current step, prints the latest problem and exits.
+# Ends the current step and its job with the latest problem.
 fail_step() {
-  local status=$1 advice=${*:2}
-  local host=${STEP_HOST[current_step]}
-
-  record_event end "$current_step" "$status"
-  problem "$problem_code" "step $current_step, $host: $problem_text"
-  if [[ -n $advice ]]; then
-    hint "$advice"
-  else
-    hint "Fix the cause, then run: $(resume_command "$current_step")." \
-      "To roll back, see RUNBOOK.md, and run its commands on $host in $STATE/folder"
-  fi
-  fail "$status"
-}
-
-on_signal() {
-  local status=$1
-
-  trap - EXIT
-  problem interrupted "interrupted at step ${current_step:-1}." \
-    'A phase that has started continues on its host'
-  hint "To wait for it and continue, run: $(resume_command "${current_step:-1}")"
-  fail "$status"
+  end_step "$1"
+  problem "$problem_code" "step $current_step, ${STEP_HOST[current_step]}: $problem_text"
+  hint "${@:2}"
+  exit_job "$1"
 }
 
 # ------------------------------------------------------------------------------------------ phases
@@ -478,7 +716,7 @@ run_phase() {
 run_until_ready() {
   local host=$1 verb=$2
   local deadline=$(($(uptime_seconds) + retry_seconds))
-  local output=all reported=''
+  local output=all reported='' pause=1
 
   while true; do
     run_runbook "$host" "$output" "${@:2}"
@@ -491,10 +729,11 @@ run_until_ready() {
     if [[ $runbook_error != "$reported" ]]; then
       reported=$runbook_error
       print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
-        "Retrying every 10 s for up to $((deadline - $(uptime_seconds))) s."
+        "Retrying for up to $((deadline - $(uptime_seconds))) s."
     fi
     output=progress
-    sleep 10
+    sleep "$pause"
+    pause=$((pause < 5 ? pause * 2 : 10))
   done
 }
 
@@ -504,6 +743,10 @@ is_not_ready() {
 }
 
 fail_for_runbook() {
+  if [[ $runbook_code == rolled-back && -n ${ARMING_STEP[current_step]-} ]]; then
+    print_for "${STEP_HOST[current_step]}" \
+      "The host has rolled back step ${ARMING_STEP[current_step]} by itself."
+  fi
   if [[ $runbook_status == [1-5] ]]; then
     problem "$runbook_code" "$runbook_error"
     fail_step "$runbook_status"
@@ -517,19 +760,21 @@ fail_for_runbook() {
 run_runbook() {
   local host=$1 output=$2
   local -a arguments=("${@:3}")
-  local name
+  local name id
 
-  # A runbook accepts only the names of members.
+  # Other runbooks do not know the workers, and accept only the names of members.
   for name in $left_out; do
-    if is_member "$name"; then
+    if [[ $MOVES_CLUSTER == yes ]] || is_member "$name"; then
       arguments+=(--without "$name")
     fi
+  done
+  for id in ${allowed_references[@]+"${allowed_references[@]}"}; do
+    arguments+=(--allow-reference "$id")
   done
   if [[ $accept_outage == yes ]] && is_member "$host"; then
     arguments+=(--accept-outage)
   fi
 
-  wait_for_host "$host"
   copy_folder "$host"
   follow_runbook "$host" "$output" "${arguments[@]}"
 }
@@ -542,6 +787,8 @@ follow_runbook() {
   local host=$1 output=$2 verb=$3 phase=$4
   local next_line=1 held_back=''
   local run line
+  local -a identity=("$host" "${MANIFEST[$host]}" "${MANIFEST_CHECKSUMS[$host]}"
+    "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}" "${FOLDER_CHECKSUM[$host]}")
 
   run=$(timestamp | tr -dc 0-9)-$verb-$phase
   runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
@@ -549,7 +796,7 @@ follow_runbook() {
   while true; do
     while IFS= read -r line; do
       case $line in
-        '') continue ;;
+        '' | not-started) continue ;;
         'exit '*)
           runbook_status=${line#exit }
           continue
@@ -560,6 +807,9 @@ follow_runbook() {
           ;;
       esac
       parse_runbook_error "$line"
+      if [[ $line == '    WARNING: '* ]]; then
+        print_for "$host" "${line#    }" >>"$WORK/warnings"
+      fi
       held_back+=$line$'\n'
       # The runbook prints each command that it runs with this prefix.
       if [[ $output == all || $line == '    # '* ]]; then
@@ -567,18 +817,30 @@ follow_runbook() {
         print_lines_for "$host" "$held_back"
         held_back=''
       fi
-    done < <(on_host "$host" follow "$run" "$next_line" "$OPERATOR" \
+    done < <(on_host "$host" check_and_follow "${identity[@]}" "$run" "$next_line" "$OPERATOR" \
       bash runbook.sh "${@:3}" 2>/dev/null)
 
     if [[ -n $runbook_status ]]; then
       break
     fi
-    wait_for_host "$host"
+    reconnect "$host"
+    copy_folder "$host"
   done
 
   runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
   if ! is_not_ready "$verb" "$runbook_status"; then
     print_lines_for "$host" "$held_back"
+  fi
+}
+
+# Connects again after the connection has broken during the current step.
+reconnect() {
+  if [[ $VERB == apply && -n ${ARMING_STEP[current_step]-} ]]; then
+    wait_until_confirmable "$1"
+  elif [[ $VERB == apply && -n ${CONFIRMING_STEP[current_step]-} ]]; then
+    retry_connection "$1" 900 "$ROLLBACK_NOTE" connect "$1"
+  else
+    wait_for_host "$1"
   fi
 }
 
@@ -598,6 +860,49 @@ parse_runbook_error() {
       runbook_code=${BASH_REMATCH[2]}
     fi
   fi
+}
+
+# ------------------------------------------------------------------------------ phases with a timer
+# A phase that can cut a host off arms a timer there, which rolls the phase back. The host's next
+# phase stops the timer. It runs over a new connection, as proof that the host can still be reached.
+
+readonly ROLLBACK_NOTE='The host rolls itself back about two minutes after the change.'
+
+run_arming_phase() {
+  local step=$1
+  local host=${STEP_HOST[step]}
+
+  wait_for_address "$host" "${NEW_ADDRESS[$host]}"
+  run_phase "$host" "${STEP_NAME[step]}"
+}
+
+run_confirming_phase() {
+  local step=$1
+  local host=${STEP_HOST[step]}
+
+  wait_until_confirmable "$host"
+  run_phase "$host" "${STEP_NAME[step]}"
+}
+
+wait_until_confirmable() {
+  retry_connection "$1" 900 "$ROLLBACK_NOTE" may_confirm "$1"
+}
+
+# Another address than the new one proves nothing, so it is used only once the timer has gone.
+# The confirming phase then reports the rollback.
+may_confirm() {
+  local host=$1
+  local error
+
+  if connect_to_address "$host" "${NEW_ADDRESS[$host]}"; then
+    return 0
+  fi
+  error=$connection_error
+  if connect "$host" && [[ $(on_host "$host" rollback_timer 2>/dev/null) == none ]]; then
+    return 0
+  fi
+  connection_error=$error
+  return 1
 }
 
 # ------------------------------------------------------------------------------------ manual steps
@@ -621,8 +926,10 @@ run_manual_step() {
 
     # A confirmation replaces only a check that is impossible, never a check that has failed.
     if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
-      require_confirmation "$step"
-      record_event confirmed "$step" 0
+      if ! is_confirmed "$step"; then
+        print_manual_step "$step"
+      fi
+      require_confirmation "$step" "$runbook_error"
       confirmation=(--confirm)
       continue
     fi
@@ -658,20 +965,27 @@ is_confirmed() {
   [[ $confirmed == *" $step "* || $confirmed == *" ${STEP_NAME[step]} "* ]]
 }
 
+# require_confirmation STEP REASON
+# Without a confirmation, the job ends. run_batch then asks the operator, and starts it again.
 require_confirmation() {
-  local step=$1
+  local step=$1 reason=$2
 
-  if is_confirmed "$step"; then
-    return 0
+  if ! is_confirmed "$step"; then
+    problem confirmation-required "step $step, ${STEP_HOST[step]}:" \
+      "the manual step ${STEP_NAME[step]} needs your confirmation: $reason"
+    exit_job 3
   fi
-  print_manual_step "$step"
-  if [[ $assume_yes == no ]] && operator_agrees 'The host cannot check this. Is it done?'; then
-    return 0
-  fi
-  problem confirmation-required "the manual step ${STEP_NAME[step]} needs your confirmation:" \
-    "$runbook_error"
-  fail_step 3 "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$step")" \
-    "--confirm $step"
+  record_event confirmed "$step" 0
+}
+
+# operator_confirms STEP...
+operator_confirms() {
+  local step names=''
+
+  for step in "$@"; do
+    names+=" ${STEP_HOST[step]}"
+  done
+  [[ $assume_yes == no ]] && operator_agrees "This cannot be checked. Is it done for$names?"
 }
 
 # require_manual_steps_before STEP
@@ -707,9 +1021,8 @@ require_manual_steps_before() {
 change_address() {
   local step=$1
   local host=${STEP_HOST[step]} action=${STEP_NAME[step]} instruction=${STEP_INSTRUCTION[step]}
-  local deadline
 
-  if ! address_has_changed "$host" "$action"; then
+  if ! refresh "$host" || ! address_step_is_done "$host" "$action"; then
     case $action in
       remove) require_old_address_unused "$host" ;;
       replace) require_etcd_stopped "$host" ;;
@@ -717,13 +1030,24 @@ change_address() {
     if [[ -n $ADDRESS_COMMAND ]]; then
       run_address_command "$host" "$action"
     else
-      print_for "$host" "NOW: $instruction, also in the host's network configuration." \
-        "Waiting for up to $operator_seconds s."
+      print_address_change "$host" "$instruction"
     fi
   fi
+  wait_for_address_change "$host" "$instruction" address_has_changed "$host" "$action"
+}
 
-  deadline=$(($(uptime_seconds) + operator_seconds))
-  until address_has_changed "$host" "$action"; do
+# print_address_change HOST INSTRUCTION
+print_address_change() {
+  print_for "$1" "NOW: $2, also in the host's network configuration." \
+    "Waiting for up to $operator_seconds s."
+}
+
+# wait_for_address_change HOST INSTRUCTION CHECK...
+wait_for_address_change() {
+  local host=$1 instruction=$2
+  local deadline=$(($(uptime_seconds) + operator_seconds))
+
+  until "${@:3}"; do
     if (($(uptime_seconds) >= deadline)); then
       problem address-not-changed "timed out after $operator_seconds s waiting for this change:" \
         "$instruction${connection_error:+. $connection_error}"
@@ -735,10 +1059,11 @@ change_address() {
 }
 
 # address_has_changed HOST ACTION
+# If ssh may use the new address, only that one counts, so that it is tested in time.
 address_has_changed() {
   local host=$1 action=$2
 
-  connect "$host" "$(targets_after_change "$host")" && address_step_is_done "$host" "$action"
+  connect_to_address "$host" "${NEW_ADDRESS[$host]}" && address_step_is_done "$host" "$action"
 }
 
 # address_step_is_done HOST ACTION
@@ -752,24 +1077,10 @@ address_step_is_done() {
   esac
 }
 
-# If ssh may use the new address, prints only that target, so that it is tested in time.
-targets_after_change() {
-  local host=$1
-  local target
-
-  for target in ${SSH_TARGETS[$host]}; do
-    if [[ ${target##*@} == "${NEW_ADDRESS[$host]}" ]]; then
-      printf '%s\n' "$target"
-      return 0
-    fi
-  done
-  all_targets "$host"
-}
-
 require_old_address_unused() {
   local host=$1
 
-  wait_for_host "$host" "$(targets_after_change "$host")"
+  wait_for_address "$host" "${NEW_ADDRESS[$host]}"
   run_until_ready "$host" verify "$VERIFY_BEFORE_REMOVE"
 }
 
@@ -777,7 +1088,7 @@ require_old_address_unused() {
 require_etcd_stopped() {
   local host=$1
 
-  if ! connect "$host"; then
+  if ! refresh "$host"; then
     return 0
   fi
   if ! has_completed "$host" leave && ! has_completed "$host" quiesce; then
@@ -795,7 +1106,7 @@ run_address_command() {
   read -ra command <<<"$ADDRESS_COMMAND"
   command+=("$host" "$action" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}")
   print_for "$host" "# ${command[*]}"
-  "${command[@]}" || status=$?
+  "${command[@]}" > >(print_stream_for "$host") 2>&1 || status=$?
   if ((status != 0)); then
     problem address-command-failed "exit status $status from: ${command[*]}"
     fail_step 1
@@ -903,6 +1214,134 @@ transfer_snapshot() {
   on_host_within "$one_day" "$1" send_snapshot | on_host_within "$one_day" "$2" receive_snapshot
 }
 
+# --------------------------------------------------------------------------------------------- undo
+
+# The instructions of UNDO_STEPS, by step number. Steps with nothing to undo are missing.
+UNDO_INSTRUCTION=()
+
+# Goes up the table. The hosts' journals show which steps have started, so a rerun continues.
+undo() {
+  local row step instruction
+  local -a steps=()
+
+  require_undo_options
+  for row in "${UNDO_STEPS[@]}"; do
+    read -r step instruction <<<"$row"
+    UNDO_INSTRUCTION[step]=$instruction
+  done
+  begin_run
+
+  for step in $(selected_steps | sort -rn); do
+    if ((step < ${to_step:-1})) || [[ -z ${UNDO_INSTRUCTION[step]-} ]]; then
+      continue
+    fi
+    if has_started "$step" || { ((${#steps[@]} > 0)) && was_taken_over "$step"; }; then
+      steps+=("$step")
+    fi
+  done
+
+  if ((${#steps[@]} > 0)); then
+    run_in_batches "${steps[@]}"
+  fi
+  printf '\nAll selected steps are rolled back.\n'
+}
+
+require_undo_options() {
+  if [[ $MOVES_CLUSTER == no ]]; then
+    problem undo-not-supported 'run.sh can roll back only a move of the whole cluster'
+    hint 'Follow "Rollback" in RUNBOOK.md.'
+    fail 2
+  fi
+  if [[ -n $from_step$only_host ]]; then
+    usage_error 'undo accepts neither --from nor --only, because later steps depend on earlier ones'
+  fi
+}
+
+# Succeeds if the step may have changed something, and has not been rolled back since.
+has_started() {
+  local step=$1
+  local host=${STEP_HOST[step]} name=${STEP_NAME[step]}
+
+  case ${STEP_KIND[step]}:$name in
+    address:add) [[ ${has_new_address[$host]} == yes ]] ;;
+    address:remove) [[ ${has_old_address[$host]} == no ]] ;;
+    phase:*) [[ ${started_on[$host]} == *" $name "* ]] ;;
+    manual:*)
+      # The operator may have begun the work even if its check has never passed.
+      ! is_reversed_manual_step "$step" &&
+        { has_completed "$host" "$name" || [[ -n $(last_event "$step") ]]; }
+      ;;
+  esac
+}
+
+# If the first member is lost, so is the journal that shows whether its step has run.
+was_taken_over() {
+  [[ " $FIRST_MEMBER_STEPS " == *" $1 "* ]] && is_left_out "${HOST_NAMES[0]}" &&
+    ! is_reversed_manual_step "$1"
+}
+
+# The host cannot know that the operator has reversed a manual step. Only the evidence shows it.
+is_reversed_manual_step() {
+  [[ ${STEP_KIND[$1]} == manual && $(last_event "$1") == *'"undo-end"'*'"exit":0,'* ]]
+}
+
+# last_event STEP
+last_event() {
+  grep -sF "\"line\":$1," "$EVIDENCE/run.jsonl" | tail -n 1 || true
+}
+
+describe_undo() {
+  local step=$1
+
+  if [[ ${STEP_KIND[step]} == manual ]]; then
+    echo "reverse the manual step ${STEP_NAME[step]}"
+  else
+    echo "${UNDO_INSTRUCTION[step]}"
+  fi
+}
+
+undo_step() {
+  local step=$1
+  local host=${STEP_HOST[step]} name=${STEP_NAME[step]}
+
+  begin_step "$step"
+  # The undo of these steps removes the new address.
+  if [[ $name == add || $name == add-address ]]; then
+    wait_for_address "$host" "${OLD_ADDRESS[$host]}"
+  fi
+  case ${STEP_KIND[step]} in
+    phase) run_until_ready "$host" undo "$name" ;;
+    manual) reverse_manual_step "$step" ;;
+    address) reverse_address_change "$step" ;;
+  esac
+  end_step 0
+}
+
+reverse_manual_step() {
+  local step=$1
+
+  if ! is_confirmed "$step"; then
+    print_for "${STEP_HOST[step]}" "NOW: $(describe_undo "$step"): ${UNDO_INSTRUCTION[step]}"
+  fi
+  require_confirmation "$step" 'the host cannot check that it was reversed'
+}
+
+# address_command is not called, because it was written for the way from OLD to NEW.
+reverse_address_change() {
+  local step=$1
+  local host=${STEP_HOST[step]} instruction=${UNDO_INSTRUCTION[step]}
+
+  print_address_change "$host" "$instruction"
+  wait_for_address_change "$host" "$instruction" address_change_is_reversed "$step"
+}
+
+address_change_is_reversed() {
+  local step=$1
+  local host=${STEP_HOST[step]}
+
+  connect_to_address "$host" "${OLD_ADDRESS[$host]}" && ! has_started "$step"
+}
+
 # ------------------------------------------------------------------------ this folder and evidence
 
 require_reviewed_folder() {
@@ -985,7 +1424,7 @@ copy_folder() {
   print_for "$host" "Copying $folder to $STATE/folder"
   # The checksums decide whether the copy has succeeded.
   pack_listed_files "$HERE/$folder" | on_host "$host" unpack_folder 2>/dev/null || true
-  wait_for_host "$host"
+  refresh "$host" || wait_for_host "$host"
   if ! has_reviewed_copy "$host"; then
     problem copy-differs "the copy of $folder on the host is not as it was rendered." \
       "The host's disk may be full, or the folder was changed on this machine"
@@ -1008,10 +1447,13 @@ pack_listed_files() {
 }
 
 # record_event begin|end|confirmed|passed STEP STATUS
-# "etcd-renumber report" reads this file.
+# "etcd-renumber report" reads this file. The events of an undo begin with "undo-".
 record_event() {
   local event=$1 step=$2 status=$3
 
+  if [[ $VERB == undo ]]; then
+    event=undo-$event
+  fi
   mkdir -p "$EVIDENCE"
   printf '{"at":"%s","event":"%s","line":%d,"host":"%s","what":"%s","exit":%d,"by":"%s"}\n' \
     "$(timestamp)" "$event" "$step" "${STEP_HOST[step]}" "${STEP_NAME[step]}" "$status" \
@@ -1054,15 +1496,14 @@ HOST_NAMES=()
 declare -A FOLDER=() FOLDER_CHECKSUM=() MANIFEST=() MANIFEST_CHECKSUMS=()
 declare -A OLD_ADDRESS=() NEW_ADDRESS=() SSH_TARGETS=()
 
-# How each host was last reached, and what it reported then.
-declare -A target_of=() key_alias_of=()
-declare -A copy_checksum=() has_new_address=() has_old_address=() completed_on=()
+# What each host has reported last. Lists of phases have a space before and after each word.
+declare -A copy_checksum=() has_new_address=() has_old_address=() started_on=() completed_on=()
 
-# Why the latest call of connect has failed, and the exit status for that reason.
-connection_error='' connection_code='' connection_status=255
+# The hosts on which the latest call of for_each_host has failed, and the most serious reason.
+failed_hosts='' failed_hosts_code='' failed_hosts_status=0
 
-# The hosts on which the latest call of for_each_host has failed, and the most specific reason.
-failed_hosts='' failed_hosts_code='' failed_hosts_status=255
+# By default, the sshd of a bastion host drops logins while ten others are in progress.
+readonly PARALLEL_LOGINS=10
 
 load_hosts() {
   local row host folder checksum manifest manifest_checksums old new targets
@@ -1078,6 +1519,20 @@ load_hosts() {
     NEW_ADDRESS[$host]=$new
     SSH_TARGETS[$host]=$targets
   done
+}
+
+# store_description HOST LINE
+# The line comes from remote_describe_host.
+store_description() {
+  local host=$1 line=$2
+  local checksum has_new has_old started completed
+
+  read -r _ _ checksum has_new has_old started completed <<<"$line"
+  copy_checksum[$host]=$checksum
+  has_new_address[$host]=$has_new
+  has_old_address[$host]=$has_old
+  started_on[$host]=${started//,/ }
+  completed_on[$host]=" $completed "
 }
 
 is_member() {
@@ -1099,27 +1554,46 @@ has_completed() {
 
 # for_each_host FUNCTION
 # Connects to each selected host and runs "FUNCTION HOST". Fails if that failed for any host.
+# The hosts work at the same time, and their output follows in order.
 for_each_host() {
   local function=$1
   local host
+  local -a hosts=()
 
-  failed_hosts='' failed_hosts_code='' failed_hosts_status=255
   for host in "${HOST_NAMES[@]}"; do
-    if ! is_selected "$host"; then
-      continue
-    elif ! connect "$host"; then
-      problem "$connection_code" "$connection_error"
-    elif "$function" "$host"; then
-      continue
+    if is_selected "$host"; then
+      hosts+=("$host")
+      wait_for_jobs $((PARALLEL_LOGINS - 1))
+      start_job "$host" connect_and_run "$function" "$host" >"$WORK/$host.output"
     fi
-    print_for "$host" "$problem_text [$problem_code]"
-    failed_hosts+=" $host"
-    if ((failed_hosts_status == 255)); then
+  done
+  wait_for_jobs
+
+  failed_hosts='' failed_hosts_code='' failed_hosts_status=0
+  for host in ${hosts[@]+"${hosts[@]}"}; do
+    cat "$WORK/$host.output"
+    load_job_result "$host"
+    if ((job_status != 0)); then
+      print_for "$host" "$problem_text [$problem_code]"
+      failed_hosts+=" $host"
+    fi
+    if is_more_serious "$job_status" "$failed_hosts_status"; then
       failed_hosts_code=$problem_code
-      failed_hosts_status=$connection_status
+      failed_hosts_status=$job_status
     fi
   done
   [[ -z $failed_hosts ]]
+}
+
+# connect_and_run FUNCTION HOST
+connect_and_run() {
+  local function=$1 host=$2
+
+  if ! refresh "$host"; then
+    problem "$connection_code" "$connection_error"
+    exit_job "$connection_status"
+  fi
+  "$function" "$host" || exit_job 255
 }
 
 fail_for_hosts() {
@@ -1145,7 +1619,196 @@ show_status() {
   print_lines_for "$host" "$report"$'\n'
 }
 
-# ------------------------------------------------------------------------------------- connections
+# --------------------------------------------------------------------------------------------- jobs
+# A job is a background process that works on one host. It leaves its result in the work directory.
+
+# A private directory for the results of jobs and the sockets of ssh.
+WORK=''
+
+job_ids=()
+
+# In a job, the host on which it works.
+JOB_HOST=''
+
+# The exit status of the job whose result was loaded last.
+job_status=0
+
+create_work_directory() {
+  # Matches a short, plain path such as /var/tmp. The path of a socket has at most 103 bytes.
+  local short_path='^/[A-Za-z0-9_./-]{1,40}$'
+  local parent=/tmp
+
+  if [[ ${TMPDIR-} =~ $short_path ]]; then
+    parent=$TMPDIR
+  fi
+  WORK=$(mktemp -d "$parent/etcd-renumber.XXXXXX")
+}
+
+# start_job HOST COMMAND...
+start_job() {
+  local host=$1
+
+  # This result remains only if the job is killed, or if one of its commands fails unexpectedly.
+  problem job-failed "$host: run.sh has failed on this machine; see the messages above"
+  hint ''
+  save_job_result "$host" 1
+  run_job "$@" &
+  job_ids+=("$!")
+}
+
+run_job() {
+  JOB_HOST=$1
+  "${@:2}"
+  exit_job 0
+}
+
+# exit_job STATUS
+exit_job() {
+  save_job_result "$JOB_HOST" "$1"
+  exit "$1"
+}
+
+# save_job_result HOST STATUS
+save_job_result() {
+  printf '%s\0' "$2" "$problem_code" "$problem_text" "$problem_hint" >"$WORK/$1.result"
+}
+
+# Sets job_status and the latest problem, and takes over the connection that the job has made.
+load_job_result() {
+  local host=$1
+  local name
+
+  job_status=1
+  for name in job_status problem_code problem_text problem_hint; do
+    IFS= read -r -d '' "${name?}"
+  done <"$WORK/$host.result"
+  load_connection "$host"
+}
+
+# wait_for_jobs [COUNT]
+# Waits until at most this many jobs remain, by default none.
+wait_for_jobs() {
+  while ((${#job_ids[@]} > ${1-0})); do
+    wait "${job_ids[0]}" || true
+    job_ids=("${job_ids[@]:1}")
+  done
+}
+
+# Background processes ignore Ctrl-C. The phases continue, because they are detached on their hosts.
+stop_jobs() {
+  local id
+
+  for id in $(jobs -pr); do
+    stop_process_tree "$id"
+  done 2>/dev/null
+  wait_for_jobs 2>/dev/null
+}
+
+stop_process_tree() {
+  local id=$1
+  local child
+
+  # A process that is paused cannot start another child.
+  kill -STOP "$id" || return 0
+  for child in $(cat /proc/"$id"/task/*/children || pgrep -P "$id"); do
+    stop_process_tree "$child"
+  done
+  kill -TERM "$id" || true
+  kill -CONT "$id" || true
+}
+
+# is_more_serious STATUS OTHER_STATUS
+# A host that may be half changed comes first, and one that is only not ready comes last.
+is_more_serious() {
+  local ranking=' 5 1 4 2 255 3 0 '
+
+  [[ $ranking == *" $1 "* && " ${ranking#*" $1 "}" == *" $2 "* ]]
+}
+
+# -------------------------------------------------------------------------------------- connections
+# connect always logs in anew, and checks which host has answered. on_host reuses that login through
+# a socket of ssh. Each login has its own socket, so a dead connection cannot delay a new one.
+
+# How each host was last reached.
+declare -A socket_of=() target_of=() key_alias_of=()
+login_count=0
+
+# Why the latest call of connect has failed, and the exit status for that reason.
+connection_error='' connection_code='' connection_status=255
+
+# During the change, a host can be unreachable while one address goes and another comes.
+wait_for_host() {
+  retry_connection "$1" 900 'A phase that has started continues.' connect "$1"
+}
+
+# wait_for_address HOST ADDRESS
+wait_for_address() {
+  local host=$1 address=$2
+
+  retry_connection "$host" "$retry_seconds" "The step starts once $address answers." \
+    connect_to_address "$host" "$address"
+}
+
+# retry_connection HOST SECONDS NOTE COMMAND...
+retry_connection() {
+  local host=$1 seconds=$2 note=$3
+  local deadline=$(($(uptime_seconds) + seconds))
+
+  if "${@:4}"; then
+    return 0
+  fi
+  print_for "$host" "No connection: $connection_error [$connection_code]." \
+    "$note Retrying for up to $seconds s."
+  until "${@:4}"; do
+    if (($(uptime_seconds) >= deadline)); then
+      problem "$connection_code" "cannot connect to $host: $connection_error"
+      fail_step "$connection_status"
+    fi
+    sleep 2
+  done
+}
+
+# Queries the host again, over its present connection if that still works.
+refresh() {
+  local host=$1
+
+  if [[ -n ${target_of[$host]-} ]] &&
+    identify "$host" "${socket_of[$host]}" "${target_of[$host]}" "${key_alias_of[$host]}"; then
+    return 0
+  fi
+  connect "$host"
+}
+
+# connect_to_address HOST ADDRESS
+# Uses only the targets that have this address. If the mapping allows none, any target will do.
+connect_to_address() {
+  local host=$1 address=$2
+  local target targets=''
+
+  for target in ${SSH_TARGETS[$host]}; do
+    if [[ ${target##*@} == "$address" ]]; then
+      targets+=" $target"
+    fi
+  done
+  connect "$host" "$targets"
+}
+
+# connect HOST [TARGETS]
+# Finds a target that has the right host key, gives root access and is the right host.
+connect() {
+  local host=$1
+  local targets=${2:-$(all_targets "$host")}
+  local target
+
+  connection_error='' connection_code=unreachable connection_status=255
+  for target in $targets; do
+    if try_target "$host" "$target"; then
+      connection_error='' connection_status=255
+      return 0
+    fi
+  done
+  return 1
+}
 
 # Prints the ssh targets of a host, beginning with the one that has worked last.
 all_targets() {
@@ -1161,80 +1824,67 @@ all_targets() {
   done
 }
 
-# wait_for_host HOST [TARGETS]
-# During the change, a host can be unreachable while one address goes and another comes.
-wait_for_host() {
-  local host=$1
-  local deadline=$(($(uptime_seconds) + 900))
-
-  if connect "$@"; then
-    return 0
-  fi
-  print_for "$host" "No connection: $connection_error [$connection_code]." \
-    'A phase that has started continues. Retrying for up to 900 s.'
-  until connect "$@"; do
-    if (($(uptime_seconds) >= deadline)); then
-      problem "$connection_code" "cannot connect to $host: $connection_error"
-      fail_step "$connection_status"
-    fi
-    sleep 2
-  done
-}
-
-# connect HOST [TARGETS]
-# Finds a target that has the right host key, gives root access and is the right host.
-connect() {
-  local host=$1
-  local targets=${2-$(all_targets "$host")}
-  local target
-
-  connection_error='' connection_code=unreachable connection_status=255
-  for target in $targets; do
-    if try_target "$host" "$target"; then
-      connection_error='' connection_status=255
-      return 0
-    fi
-  done
-  return 1
-}
-
 # try_target HOST TARGET
 # A host key that is known for one address of the host is accepted for its other addresses.
 try_target() {
   local host=$1 target=$2
   local error=''
-  local alias answer
+  local alias socket output
 
-  for alias in '' ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
-    answer=$(run_over_ssh 300 "$target" "$alias" describe_host "$host" "${MANIFEST[$host]}" \
-      "${MANIFEST_CHECKSUMS[$host]}" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}" 2>&1) || true
-    if [[ ${answer##*$'\n'} == "host $host "* ]]; then
-      target_of[$host]=$target
-      key_alias_of[$host]=$alias
-      store_description "$host" "${answer##*$'\n'}"
+  for alias in ${key_alias_of[$host]-} '' ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+    login_count=$((login_count + 1))
+    socket=$WORK/$BASHPID-$login_count.ssh
+    if identify "$host" "$socket" "$target" "$alias"; then
       return 0
     fi
-    if [[ $answer != *'Host key verification failed'* ]]; then
-      error=$answer
+    close_socket "$socket"
+    output=$(<"$WORK/$host.answer")
+    if [[ $output != *'Host key verification failed'* ]]; then
+      error=$output
       break
     fi
-    error=${error:-$answer}
+    error=${error:-$output}
   done
   add_connection_error "$host" "$target" "$error"
   return 1
 }
 
-# store_description HOST LINE
-# The line comes from remote_describe_host.
-store_description() {
-  local host=$1 line=$2
-  local checksum has_new has_old phases
+# identify HOST SOCKET TARGET KEY_ALIAS
+# If the right host answers, this becomes its connection.
+identify() {
+  local host=$1 socket=$2 target=$3 alias=$4
+  local answer=$WORK/$host.answer
+  local output
 
-  read -r _ _ checksum has_new has_old phases <<<"$line"
-  copy_checksum[$host]=$checksum
-  has_new_address[$host]=$has_new
-  has_old_address[$host]=$has_old
-  completed_on[$host]=" $phases "
+  # This is a file, because a ProxyCommand would keep a pipe open for as long as the login lasts.
+  run_over_ssh 300 "$socket" "$target" "$alias" describe_host "$host" "${MANIFEST[$host]}" \
+    "${MANIFEST_CHECKSUMS[$host]}" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}" \
+    >"$answer" 2>&1 || true
+  output=$(<"$answer")
+  if [[ ${output##*$'\n'} != "host $host "* ]]; then
+    return 1
+  fi
+
+  if [[ $socket != "${socket_of[$host]-}" ]]; then
+    close_connection "$host"
+  fi
+  printf '%s\n' "$socket" "$target" "$alias" "${output##*$'\n'}" >"$WORK/$host.connection"
+  load_connection "$host"
+}
+
+# Reads the file that identify has written.
+load_connection() {
+  local host=$1
+  local -a lines
+
+  if [[ ! -e $WORK/$host.connection ]]; then
+    return 0
+  fi
+  mapfile -t lines <"$WORK/$host.connection"
+  socket_of[$host]=${lines[0]}
+  target_of[$host]=${lines[1]}
+  key_alias_of[$host]=${lines[2]}
+  store_description "$host" "${lines[3]}"
 }
 
 # add_connection_error HOST TARGET OUTPUT
@@ -1260,6 +1910,9 @@ add_connection_error() {
       connection_code='wrong-host'
       connection_status=4
       reason="this is not $host, or its etcd manifest has changed since the review"
+      if ! is_member "$host"; then
+        reason="this is not $host: its kubelet has another Node name, or its addresses differ"
+      fi
       ;;
     *sudo*)
       connection_code='not-root'
@@ -1268,6 +1921,24 @@ add_connection_error() {
       ;;
   esac
   connection_error+="${connection_error:+; }$target: $reason"
+}
+
+close_connection() {
+  close_socket "${socket_of[$1]-}"
+}
+
+close_all_connections() {
+  local socket
+
+  for socket in "$WORK"/*.ssh; do
+    close_socket "$socket"
+  done
+}
+
+close_socket() {
+  if [[ -S $1 ]]; then
+    ssh -o "ControlPath=$1" -O exit unused.invalid &>/dev/null || true
+  fi
 }
 
 # on_host HOST NAME [ARGUMENT...]
@@ -1280,12 +1951,13 @@ on_host() {
 on_host_within() {
   local seconds=$1 host=$2
 
-  run_over_ssh "$seconds" "${target_of[$host]}" "${key_alias_of[$host]}" "${@:3}"
+  run_over_ssh "$seconds" "${socket_of[$host]}" "${target_of[$host]}" "${key_alias_of[$host]}" \
+    "${@:3}"
 }
 
-# run_over_ssh SECONDS TARGET KEY_ALIAS NAME [ARGUMENT...]
+# run_over_ssh SECONDS SOCKET TARGET KEY_ALIAS NAME [ARGUMENT...]
 run_over_ssh() {
-  local seconds=$1 target=$2 alias=$3
+  local seconds=$1 socket=$2 target=$3 alias=$4
   # shellcheck disable=SC2016 # The host's shell expands this.
   local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'
   local command
@@ -1296,12 +1968,13 @@ run_over_ssh() {
   else
     ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
     ssh+=(-o ConnectTimeout=10 -o ServerAliveInterval=5)
+    ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
     if [[ -n $alias ]]; then
       ssh+=(-o "HostKeyAlias=${alias##*@}")
     fi
     ssh+=(--)
   fi
-  command=$(quote_words sh -c "$as_root" sh bash -c "$(script_for_host)" run.sh "${@:4}")
+  command=$(quote_words sh -c "$as_root" sh bash -c "$(script_for_host)" run.sh "${@:5}")
   timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" | skip_login_messages
 }
 
@@ -1347,12 +2020,12 @@ quote_words() {
 # completed_phases and timestamp.
 
 # remote_describe_host NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW
-# Prints "wrong-host", or "host NAME COPY_CHECKSUM HAS_NEW HAS_OLD COMPLETED_PHASE...".
+# Prints "wrong-host", or "host NAME COPY_CHECKSUM HAS_NEW HAS_OLD ,STARTED,PHASES, COMPLETED...".
 remote_describe_host() {
-  local name=$1 manifest=$2 manifest_checksums=$3 old=$4 new=$5
+  local old=$4 new=$5
   local has_new=no has_old=no ignored_device=none
 
-  if ! remote_is_host "$name" "$manifest" "$manifest_checksums"; then
+  if ! remote_is_host "$@"; then
     echo wrong-host
     return 0
   fi
@@ -1366,18 +2039,20 @@ remote_describe_host() {
   if remote_has_address "$old" "$ignored_device"; then
     has_old=yes
   fi
-  printf 'host %s %s %s %s %s\n' "$name" "$(remote_copy_checksum)" "$has_new" "$has_old" \
-    "$(completed_phases "$STATE/journal.jsonl")"
+  printf 'host %s %s %s %s %s %s\n' "$1" "$(remote_copy_checksum)" "$has_new" "$has_old" \
+    "$(remote_started_phases)" "$(completed_phases "$STATE/journal.jsonl")"
 }
 
-# remote_is_host NAME MANIFEST MANIFEST_CHECKSUMS
+# remote_is_host NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW
 # A member is identified by its reviewed etcd manifest, and any other host by its Node name.
+# A worker of another cluster can have the same name, so its addresses count too if they are known.
 remote_is_host() {
-  local name=$1 manifest=$2 manifest_checksums=$3
+  local name=$1 manifest=$2 manifest_checksums=$3 old=$4 new=$5
   local found
 
   if [[ $manifest == - ]]; then
-    [[ ,$(remote_kubelet_subject), == *",CN=system:node:$name,"* ]]
+    [[ ,$(remote_kubelet_subject), == *",CN=system:node:$name,"* ]] || return
+    [[ $old == - ]] || remote_has_address "$old" none || remote_has_address "$new" none
     return
   fi
   # While etcd is stopped, its manifest may not be in its usual place.
@@ -1416,17 +2091,60 @@ remote_copy_checksum() {
   fi
 }
 
+# Prints the phases that may have changed something and have not been undone: ",prepare,move,".
+remote_started_phases() {
+  if [[ ! -r $STATE/journal.jsonl ]]; then
+    echo ,
+    return 0
+  fi
+  awk -F '"' '
+    { event = $8; verb = $12; phase = $16 }
+    verb == "apply" && event == "begin" { runs[phase]++; has_run_command = 0 }
+    event == "run" { has_run_command = 1 }
+    # With these exit statuses, a precondition has stopped the phase.
+    verb == "apply" && event == "end" && /"exit":[234],/ && !has_run_command { runs[phase]-- }
+    verb == "undo" && event == "end" && /"exit":0,/ { runs[phase] = 0 }
+    END {
+      for (phase in runs) if (runs[phase] > 0) printf ",%s", phase
+      print ","
+    }
+  ' "$STATE/journal.jsonl"
+}
+
+# Prints "none" unless a rollback timer is waiting, or its rollback is running.
+remote_rollback_timer() {
+  local units
+
+  units=$(systemctl list-units --no-legend --state=active,activating 'etcd-renumber-rollback*')
+  echo "${units:-none}"
+}
+
 remote_unpack_folder() {
   rm -rf "$STATE/folder"
   install -d -m 0700 "${STATE%/*/*}" "${STATE%/*}" "$STATE" "$STATE/folder"
   tar --no-same-owner -C "$STATE/folder" -xf -
 }
 
+# remote_check_and_follow NAME MANIFEST MANIFEST_CHECKSUMS OLD NEW COPY_CHECKSUM RUN ARGUMENT...
+# Like remote_follow, but starts nothing on another host or from a copy that has changed.
+remote_check_and_follow() {
+  local checksum=$6 run=$STATE/output/$7
+
+  if [[ ! -e $run.run ]]; then
+    if ! remote_is_host "${@:1:5}" || [[ $(remote_copy_checksum) != "$checksum" ]]; then
+      echo not-started
+      return 0
+    fi
+  fi
+  remote_follow "${@:7}"
+}
+
 # remote_follow RUN FIRST_LINE OPERATOR COMMAND...
 # Starts the command, unless this run has been started before. Prints its output from FIRST_LINE
-# on, with "| " before each line. The last line is "exit STATUS" if the command had already ended.
+# on, with "| " before each line. The last line is "exit STATUS" if the command ends within 200 s.
 remote_follow() {
-  local run=$STATE/output/$1 first_line=$2 operator=$3
+  local run=$STATE/output/$1 next_line=$2 operator=$3
+  local line waiter
 
   exec 2>&1
   # Without this line, run.sh would take an error in this function for a broken connection.
@@ -1434,22 +2152,27 @@ remote_follow() {
   if [[ ! -e $run.run ]]; then
     remote_start_detached "$run" "$operator" "${@:4}"
   fi
-  for _ in {1..200}; do
+  for _ in {1..1000}; do
     if [[ -e $run.out ]]; then
       break
     fi
-    sleep 0.1
+    sleep 0.02
   done
+  # This fails if the command could not be started.
+  true <"$run.out"
+  trap - EXIT
 
   # The run keeps its lock until it ends, even if it is killed.
+  flock -s "$run.lock" true &>/dev/null &
+  waiter=$!
+  while IFS= read -r line; do
+    printf '| %s\n' "$line"
+    next_line=$((next_line + 1))
+  done < <(timeout 200 tail -s 0.05 -n "+$next_line" -f --pid="$waiter" "$run.out")
+
   if flock -ns "$run.lock" true; then
-    tail -n "+$first_line" "$run.out" | sed 's/^/| /'
-    trap - EXIT
+    tail -n "+$next_line" "$run.out" | sed 's/^/| /'
     printf '\nexit %s\n' "$(cat "$run.exit" 2>/dev/null || echo killed)"
-  else
-    trap - EXIT
-    flock -s "$run.lock" true &>/dev/null &
-    timeout 200 tail -s 0.2 -n "+$first_line" -f --pid=$! "$run.out" | sed -u 's/^/| /'
   fi
 }
 
@@ -1471,8 +2194,8 @@ remote_start_detached() {
       bash "$run.sh" "$run" "${@:3}"; then
     return 0
   fi
-  # A container may have no systemd, or no D-Bus.
-  setsid bash "$run.sh" "$run" "${@:3}" </dev/null >/dev/null 2>&1 &
+  # A container may have no systemd or D-Bus. The subshell takes the run out of this process tree.
+  (setsid bash "$run.sh" "$run" "${@:3}" </dev/null >/dev/null 2>&1 &)
 }
 
 # remote_run_and_record RUN_PATH COMMAND...
@@ -1542,6 +2265,73 @@ remote_receive_snapshot() {
   mv "$STATE/snapshot.db.part" "$STATE/snapshot.db"
 }
 
+# -------------------------------------------------------------------------------- times and summary
+
+# The clock can jump when NTP corrects it. The uptime cannot, but only Linux has this file.
+uptime_tenths() {
+  local uptime=$SECONDS.00
+
+  if [[ -r /proc/uptime ]]; then
+    read -r uptime _ </proc/uptime
+  fi
+  printf '%s\n' $((10#${uptime/./} / 10))
+}
+
+uptime_seconds() {
+  printf '%s\n' $(($(uptime_tenths) / 10))
+}
+
+RUN_STARTED=$(uptime_tenths)
+readonly RUN_STARTED
+
+# The names of the steps that have run, and how long all their batches took.
+summary_names=()
+declare -A summary_tenths=()
+
+# time_since UPTIME_TENTHS
+time_since() {
+  format_time $(($(uptime_tenths) - $1))
+}
+
+# Prints tenths of a second as "7.3 s" or "2 min 5 s".
+format_time() {
+  local tenths=$1
+
+  if ((tenths < 600)); then
+    printf '%d.%d s\n' $((tenths / 10)) $((tenths % 10))
+  else
+    printf '%d min %d s\n' $((tenths / 600)) $((tenths % 600 / 10))
+  fi
+}
+
+# add_to_summary TENTHS STEP
+add_to_summary() {
+  local tenths=$1 step=$2
+  local name=${STEP_NAME[step]} confirming=${CONFIRMING_STEP[step]-}
+
+  if [[ $VERB == apply && -n $confirming ]]; then
+    name+=", ${STEP_NAME[confirming]}"
+  fi
+  if [[ -z ${summary_tenths[$name]-} ]]; then
+    summary_names+=("$name")
+  fi
+  summary_tenths[$name]=$((${summary_tenths[$name]-0} + tenths))
+}
+
+print_summary() {
+  local name
+
+  printf '\n== Summary: %s elapsed\n' "$(time_since "$RUN_STARTED")"
+  for name in "${summary_names[@]}"; do
+    printf '   %-26s %12s\n' "$name" "$(format_time "${summary_tenths[$name]}")"
+  done
+  # Among the output of many hosts, a warning is easily missed.
+  if [[ -e $WORK/warnings ]]; then
+    printf '\n== Warnings of this run\n'
+    sort -u "$WORK/warnings"
+  fi
+}
+
 # ------------------------------------------------------------------------------- output and errors
 
 # The latest problem. The code is stable across releases; the words are not.
@@ -1598,14 +2388,13 @@ print_lines_for() {
   done <<<"${text%$'\n'}"
 }
 
-# The clock can jump when NTP corrects it. The uptime cannot, but only Linux has this file.
-uptime_seconds() {
-  local uptime=$SECONDS
+# print_stream_for HOST
+print_stream_for() {
+  local line
 
-  if [[ -r /proc/uptime ]]; then
-    read -r uptime _ </proc/uptime
-  fi
-  printf '%s\n' "${uptime%.*}"
+  while IFS= read -r line || [[ -n $line ]]; do
+    print_for "$1" "$line"
+  done
 }
 
 # ------------------------------------------------------------------ shared with the hosts' library
@@ -1635,6 +2424,8 @@ completed_phases() {
       if (verb == "apply" && /"exit":0,/) completed = completed phase " "
       else if (verb == "undo" && phase == "prepare") reopen("preflight")
       else reopen(phase)
+      # The timer, or a reboot, has reverted the phase that this one was to confirm.
+      if (/"result":"rolled-back"/) reopen(phase == "release" ? "remove-address" : "gateway")
     }
     END {
       if (running != "") reopen(running)

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=294472b8c71fbd83d663b822e368cc8a2c72a5ab12728137b94d644d7aadcc46
+readonly LIBRARY_SHA256=e84cdbf79a97f448ca67690020ad5121a8a2e7cc5bc40b8ae2c7bb41719e5b54
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 87fc17e5f2b9
+this_change three-masters CHG-1042 1d76666afd43
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -185,6 +185,7 @@ undo_move() {
 check_references() {
   require_endpoint_leads_to_new_addresses 6443
   require_configmaps_without 192.168.100.10
+  require_kube_proxy_follows_hosts_file
   require_default_route_without_old_address
   show_references 192.168.100.10
 }

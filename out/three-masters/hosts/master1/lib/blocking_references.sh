@@ -62,7 +62,7 @@ first_mentioned() {
   local text=$1
   local found
 
-  found=$(grep -owiE "$(address_pattern "${@:2}")" <<<"$text") || return 1
+  found=$(grep -owiE -f <(address_pattern "${@:2}") <<<"$text") || return 1
   printf '%s\n' "${found%%$'\n'*}"
 }
 

@@ -83,6 +83,12 @@ run_etcdctl() {
     --cacert="${CLIENT_TLS[2]}" --cert="${CLIENT_TLS[0]}" --key="${CLIENT_TLS[1]}" "${@:3}"
 }
 
+# try_etcdctl SECONDS ENDPOINTS WORDS...
+try_etcdctl() {
+  run_and_ignore_failure timeout "$1" "$ETCDCTL" --endpoints="$2" \
+    --cacert="${CLIENT_TLS[2]}" --cert="${CLIENT_TLS[0]}" --key="${CLIENT_TLS[1]}" "${@:3}"
+}
+
 # With a manifest but no data, etcd would bootstrap a new, empty cluster.
 require_etcd_data() {
   local pids log_file

@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # kubelet: its service, its files and its Node.
 
+NODE_NAME=''
+
 kubelet_is_active() {
   if [[ $(systemctl is-active kubelet) != active ]]; then
     problem kubelet-down 'kubelet is not running'
@@ -162,12 +164,13 @@ certified_node_name() {
     sed -nE 's/.*CN=system:node:([^,]*).*/\1/p' || true
 }
 
-# kubeadm names a member after its Node. Installers that run etcd as a service do not.
-node_name() {
-  local name=''
-
-  if [[ -n $SYSTEMD_SERVICE ]]; then
-    name=$(certified_node_name)
+# kubeadm names a member after its Node, but other installers need not.
+identify_member_node() {
+  if [[ -n $SYSTEMD_SERVICE || $MOVES_CLUSTER == yes ]]; then
+    NODE_NAME=$(certified_node_name)
   fi
-  printf '%s\n' "${name:-$HOST}"
+}
+
+node_name() {
+  printf '%s\n' "${NODE_NAME:-$HOST}"
 }

@@ -8,6 +8,7 @@ VERB='' PHASE=''
 accept_outage=no
 confirmed=no
 active_members=()
+left_out_hosts=()
 
 main() {
   local -a words=() left_out=()
@@ -93,7 +94,10 @@ require_root() {
 # All workers share one runbook.sh, and so do all external API servers. They look up who they are.
 identify_host() {
   case $ROLE in
-    member) find_etcdctl ;;
+    member)
+      find_etcdctl
+      identify_member_node
+      ;;
     worker) identify_worker ;;
     apiserver) identify_api_server ;;
   esac
@@ -103,8 +107,11 @@ identify_host() {
 set_active_members() {
   local name
 
+  left_out_hosts=("$@")
   for name in "$@"; do
-    if [[ $name == "$HOST" ]] || ! contains_word "$name" "${MEMBERS[@]}"; then
+    # NODES has the workers too, in a move of the whole cluster.
+    if [[ $name == "$HOST" ]] ||
+      ! contains_word "$name" "${MEMBERS[@]}" ${NODES[@]+"${NODES[@]}"}; then
       problem unknown-member "--without '$name': no other member has this name"
       hint "The members are: ${MEMBERS[*]}"
       fail 2

@@ -153,6 +153,55 @@ is_configured_here() {
   return 1
 }
 
+# -------------------------------------------------------------------------------------- kube-proxy
+
+# A pod has its own copy of /etc/hosts, made when it starts. If the API's name is in that file,
+# kube-proxy keeps the old address, and Services are no longer updated once that is removed.
+require_kube_proxy_follows_hosts_file() {
+  local name
+
+  for name in $(indirect_servers); do
+    if [[ -n $(addresses_in_hosts_file /etc/hosts "$name") ]] && is_running kube-proxy; then
+      require 3 kube_proxy_follows_hosts_file "$name"
+    fi
+  done
+}
+
+# kube_proxy_follows_hosts_file NAME
+# The copy is checked too, because kube-proxy may have no connection just after an API restart.
+kube_proxy_follows_hosts_file() {
+  local name=$1
+  local pid copy servers
+
+  if ! servers=$(api_connections_of kube-proxy); then
+    ss_has_failed
+    return 1
+  fi
+  read -r pid _ <<<"$(pids_of kube-proxy)"
+  copy=$(addresses_in_hosts_file "/proc/$pid/root/etc/hosts" "$name")
+
+  if mentions "$copy" "$OLD" && mentions "$copy" "$NEW"; then
+    # It falls back to the new address by itself.
+    return 0
+  elif mentions "$copy $servers" "$OLD"; then
+    problem kube-proxy-not-restarted "kube-proxy on this host still uses $OLD for $name"
+    hint "Make sure that /etc/hosts leads $name to $NEW on every node that had $OLD there." \
+      'Then run: kubectl -n kube-system rollout restart daemonset/kube-proxy.' \
+      'Other host-network pods that use this name must restart too.'
+    return 1
+  fi
+}
+
+# addresses_in_hosts_file FILE NAME
+addresses_in_hosts_file() {
+  local file=$1 name=$2
+
+  if [[ -r $file ]]; then
+    without_comments "$file" |
+      awk -v name="$name" '{ for (i = 2; i <= NF; i++) if ($i == name) print $1 }'
+  fi
+}
+
 # ------------------------------------------------------------------------------------------ routes
 
 # Without a default route, the host is cut off from everything outside its own networks.
@@ -209,7 +258,7 @@ has_server_setting_with() {
   # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
   local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
 
-  grep -qiE "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)" <<<"$json"
+  grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
 }
 
 restart_advice() {
@@ -356,7 +405,7 @@ leases_of_live_nodes() {
 }
 
 is_left_out() {
-  contains_word "$1" "${MEMBERS[@]}" && ! contains_word "$1" "${active_members[@]}"
+  contains_word "$1" ${left_out_hosts[@]+"${left_out_hosts[@]}"}
 }
 
 require_reconnect_off_elsewhere() {

@@ -270,7 +270,29 @@ refuse_for_unhealthy_member() {
       break
     fi
   done
+  if is_cut_off_on_new_address; then
+    hint "No other member can be reached from $NEW. Check the default route of this host, and" \
+      'the routes and firewalls between the old and the new network. If the two networks cannot' \
+      "be connected, change the address back to $OLD and run: bash runbook.sh undo leave"
+  fi
   refuse 3
+}
+
+# With "addresses: replace", the path from the new address cannot be tested before the change.
+is_cut_off_on_new_address() {
+  local address
+
+  if ! has_own_phase leave || ((${#active_members[@]} == 1)); then
+    return 1
+  fi
+  if has_address "$OLD" || ! has_address "$NEW"; then
+    return 1
+  fi
+  for address in $(addresses_of_other_members); do
+    if host_responds "$address"; then
+      return 1
+    fi
+  done
 }
 
 # has_lost_old_address NAME

@@ -62,7 +62,10 @@ find_references() {
     search_objects_once "$pattern" "$#"
   fi
   if [[ $ROLE == member && $OLD != "$NEW" ]]; then
-    search_routes
+    # With "host_network: auto", the runbook moves the routes itself.
+    if ! has_own_phase remove-address; then
+      search_routes
+    fi
     search_clients
   fi
 }
@@ -101,13 +104,15 @@ report_matches() {
 # search_files PATTERN
 search_files() {
   local pattern=$1
-  local list file match
+  local directory file match
 
-  if ! list=$(mktemp); then
-    finding unchecked 'Files' 'no temporary file could be created'
+  if ! directory=$(mktemp -d); then
+    finding unchecked 'Files' 'no temporary directory could be created'
     return
   fi
-  list_searchable_files >"$list"
+  # With thousands of nodes, the pattern is too long for a command line.
+  printf '%s\n' "$pattern" >"$directory/pattern"
+  list_searchable_files >"$directory/files"
   # find also fails for a directory that does not exist. Status 124 comes from timeout.
   if (($? == 124)); then
     finding unchecked 'Files' 'the search was stopped after 60 s'
@@ -116,8 +121,10 @@ search_files() {
   # grep prints "FILE", a null byte, and "LINE_NUMBER:TEXT".
   while IFS= read -r -d '' file && IFS= read -r match; do
     report_matches "$pattern" "$file:${match%%:*}" "${match#*:}"
-  done < <(sort -zu "$list" | nice xargs -0r grep -IHZniE "$pattern" 2>/dev/null)
-  rm -f "$list"
+  done < <(
+    sort -zu "$directory/files" | nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>/dev/null
+  )
+  rm -rf "$directory"
 }
 
 # Private keys are not opened.
@@ -195,7 +202,9 @@ search_objects() {
     if [[ $place != *' default/kubernetes' ]]; then
       report_matches "$pattern" "${place/ \// }" "$text"
     fi
-  done < <(grep -E $'^[A-Za-z0-9]+ [^ ]+\t' "$directory/objects" | grep -iE "$pattern")
+  done < <(
+    grep -E $'^[A-Za-z0-9]+ [^ ]+\t' "$directory/objects" | grep -iE -f <(printf '%s\n' "$pattern")
+  )
   rm -rf "$directory"
 }
 

@@ -137,13 +137,11 @@ node_object_faults() {
   done <<<"$nodes"
 }
 
-# A lost member takes one pod from every DaemonSet.
+# A lost node takes one pod from every DaemonSet.
 daemonset_faults() {
-  local lost=$((${#MEMBERS[@]} - ${#active_members[@]}))
-
   api_table admin_api /apis/apps/v1/daemonsets \
     metadata.namespace metadata.name status.numberUnavailable |
-    awk -v lost="$lost" '
+    awk -v lost="${#left_out_hosts[@]}" '
       $3 + 0 > lost { print "daemonset:" $1 "/" $2, $3, "pods of", $1 "/" $2, "are not available" }
     '
 }

@@ -245,12 +245,15 @@ show_blocking_problems() {
 }
 
 show_address_warnings() {
-  if [[ -n $API_PORT ]] && is_running kubelet && ! kubelet_has_node_ip && ! is_reconnected; then
+  # In a move of the whole cluster, switch adds the flag.
+  if [[ -n $API_PORT && $MOVES_CLUSTER == no ]] && is_running kubelet && ! kubelet_has_node_ip &&
+    ! is_reconnected; then
     problem node-ip-missing "kubelet has no address in --node-ip, so the Node keeps $OLD until" \
       "that is removed. Better add --node-ip=$OLD to /var/lib/kubelet/kubeadm-flags.env now"
     show_warning
   fi
-  if ! grep -rqswF "$NEW" /etc/{netplan,network,NetworkManager,sysconfig,systemd/network}; then
+  if ! has_own_phase add-address &&
+    ! grep -rqswF "$NEW" /etc/{netplan,network,NetworkManager,sysconfig,systemd/network}; then
     problem address-not-persistent "$NEW is not yet in this host's network configuration." \
       'Unless DHCP assigns it, it would be lost at the next boot'
     show_warning

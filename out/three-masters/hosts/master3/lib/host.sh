@@ -31,6 +31,8 @@ version_of() {
     echo new
   elif [[ $(checksum_of "$file") == "$reviewed" ]]; then
     echo old
+  elif is_own_manifest "$file"; then
+    echo new
   else
     echo unknown
   fi
@@ -77,7 +79,7 @@ has_no_unreviewed_manifest() {
   local file
 
   for file in "$MANIFESTS"/*; do
-    if [[ -e $file ]] && ! is_reviewed_file "$file"; then
+    if [[ -e $file ]] && ! is_reviewed_file "$file" && ! is_own_manifest "$file"; then
       problem unreviewed-manifest "$file was not reviewed, and kubelet runs every file there"
       return 1
     fi

@@ -189,7 +189,10 @@ whole_address_script() {
     # Characters that would make it part of a longer address or name, as in ip-192.0.2.1.nip.io.
     # A colon counts only for IPv6. A single slash before it would make it part of a path.
     longer="${1//[^:]/}0-9a-z_.%-"
-    printf 's#(^|//|[^/%s])%s([^%s]|$)#\\1%s\\2#gI\n' "$longer" "${1//./[.]}" "$longer" "$2"
+    # Twice, because one space between two equal addresses can be part of only one match.
+    for _ in 1 2; do
+      printf 's#(^|//|[^/%s])%s([^%s]|$)#\\1%s\\2#gI\n' "$longer" "${1//./[.]}" "$longer" "$2"
+    done
     shift 2
   done
 }

@@ -26,6 +26,8 @@ completed_phases() {
       if (verb == "apply" && /"exit":0,/) completed = completed phase " "
       else if (verb == "undo" && phase == "prepare") reopen("preflight")
       else reopen(phase)
+      # The timer, or a reboot, has reverted the phase that this one was to confirm.
+      if (/"result":"rolled-back"/) reopen(phase == "release" ? "remove-address" : "gateway")
     }
     END {
       if (running != "") reopen(running)

@@ -1,0 +1,246 @@
+# shellcheck shell=bash
+# Moves the API's endpoint: the load balancers and the VIP on this node.
+#
+# Their files pass through four stages. Each version is derived from the reviewed one.
+#   reviewed   As before the change.
+#   opened     Both addresses work.
+#   switched   keepalived's instances whose VIP stays send from the node's new address.
+#   closed     Only the new addresses are left.
+
+declare -rA RANK_OF_STAGE=([reviewed]=0 [opened]=1 [switched]=2 [closed]=3)
+
+# The programs whose files have changed, and which have not loaded them yet.
+pending_reloads=''
+
+# ------------------------------------------------------------------------------------------ stages
+
+# The latest stage that has begun on this node, and has not been undone completely.
+endpoint_stage() {
+  remembered endpoint reviewed
+}
+
+# endpoint_is_past STAGE
+endpoint_is_past() {
+  ((RANK_OF_STAGE[$(endpoint_stage)] > RANK_OF_STAGE[$1]))
+}
+
+# has_nothing_to_do STAGE
+# A phase that runs again must not reverse a later one. An undo must not do the work of its phase.
+has_nothing_to_do() {
+  local stage=$1
+
+  if [[ $VERB == undo ]] && ! endpoint_is_past "$stage"; then
+    note 'ok: this phase has not been applied, or is already undone'
+  elif [[ $VERB != undo ]] && endpoint_is_past "$stage"; then
+    note 'ok: a later phase has already changed these files again'
+  else
+    return 1
+  fi
+}
+
+# require_endpoint_not_past STAGE
+require_endpoint_not_past() {
+  local later=close-endpoint
+
+  if [[ $(endpoint_stage) == switched ]]; then
+    later=switch-vrrp
+  fi
+  if endpoint_is_past "$1"; then
+    problem later-phase-applied "the phase $later has been applied on this host"
+    hint "First run: bash runbook.sh undo $later"
+    refuse 3
+  fi
+}
+
+# begin_endpoint_stage STAGE
+begin_endpoint_stage() {
+  if [[ $VERB == apply && $(endpoint_stage) != "$1" ]]; then
+    remember endpoint "$1"
+    # After a power failure, the undo must still know that it has work to do.
+    run sync "$STATE/endpoint.note"
+  fi
+}
+
+# end_endpoint_undo STAGE
+end_endpoint_undo() {
+  if [[ $1 == switched ]] && ! has_own_phase switch-vrrp; then
+    remember endpoint opened
+  else
+    remember endpoint "$1"
+  fi
+}
+
+# ------------------------------------------------------------------------------------------- files
+
+# require_endpoint_files
+# Refuses a file that somebody has changed, or that cannot be rewritten safely.
+require_endpoint_files() {
+  local kind file reasons
+
+  finish_interrupted_overwrite
+  require_known_configs
+  for kind in haproxy nginx keepalived kube-vip; do
+    while IFS= read -r file; do
+      reasons=$(obstacles_in "$kind" "$(original_of "$file")" | paste -sd ';')
+      if [[ -n $reasons ]]; then
+        problem unsupported-endpoint-file "$file cannot be rewritten: ${reasons//;/; }"
+        hint 'Change that, and reload the program. Then collect, render and review again.'
+        refuse 3
+      fi
+    done < <(config_files "$kind")
+  done
+}
+
+# obstacles_in KIND FILE
+obstacles_in() {
+  case $1 in
+    keepalived) keepalived_obstacles "$2" ;;
+    kube-vip) kube_vip_obstacles "$2" ;;
+    *) balancer_obstacles "$1" "$2" ;;
+  esac
+}
+
+# install_endpoint_files STAGE
+# Each program checks its staged files before the first one is installed.
+install_endpoint_files() {
+  local stage=$1
+  local kind file
+
+  pending_reloads=$(remembered reloads '')
+  for kind in haproxy nginx keepalived; do
+    if [[ -n $(staged_files_of "$kind") ]]; then
+      require_valid_staged_files "$kind"
+      pending_reloads+=" $kind "
+    fi
+  done
+  begin_endpoint_stage "$stage"
+  remember reloads "$pending_reloads"
+
+  for file in ${staged_files[@]+"${staged_files[@]}"}; do
+    if is_mounted_in_container "$file"; then
+      overwrite_with_staged "$file"
+    else
+      run mv "$(staged_path "$file")" "$file"
+    fi
+  done
+  discard_staged_files
+}
+
+# staged_files_of KIND
+staged_files_of() {
+  local file
+
+  while IFS= read -r file; do
+    file=$(readlink -f "$file")
+    if contains_word "$file" ${staged_files[@]+"${staged_files[@]}"}; then
+      printf '%s\n' "$file"
+    fi
+  done < <(config_files "$1")
+}
+
+# overwrite_with_staged FILE
+# A container that has mounted a single file would keep the old one after a rename.
+overwrite_with_staged() {
+  local file=$1
+
+  remember overwriting "$file"
+  run cp "$(staged_path "$file")" "$file"
+  run sync "$file"
+  remember overwriting ''
+}
+
+# Unlike a rename, an interrupted copy can leave half a file.
+finish_interrupted_overwrite() {
+  local file
+
+  file=$(remembered overwriting '')
+  if [[ -n $file && -f $(staged_path "$file") ]]; then
+    overwrite_with_staged "$file"
+  fi
+}
+
+# reload_if_changed KIND...
+reload_if_changed() {
+  local kind
+
+  for kind in "$@"; do
+    if [[ $pending_reloads == *" $kind "* ]]; then
+      reload_program "$kind"
+      pending_reloads=${pending_reloads//" $kind "/}
+      remember reloads "$pending_reloads"
+    fi
+  done
+}
+
+# ----------------------------------------------------------------------------------------- answers
+
+# Prints "NAME PORT" for each server in this node's kubeconfigs.
+kubeconfig_endpoints() {
+  # Matches "https://api.example.com:6443" and "https://[fd00::1]".
+  local url='^https://(\[[^]]+\]|[^/:]+)(:([0-9]+))?'
+  local server
+
+  for server in $(kubeconfig_servers "$KUBERNETES"/{kubelet,admin}.conf | sort -u); do
+    if [[ $server =~ $url ]]; then
+      printf '%s %s\n' "${BASH_REMATCH[1]}" "${BASH_REMATCH[3]:-443}" | tr -d '[]'
+    fi
+  done
+}
+
+wait_for_current_endpoint() {
+  wait_for_stable 60 "the API answers at the server in this node's kubeconfigs" endpoint_answers
+}
+
+endpoint_answers() {
+  local name port
+
+  while read -r name port; do
+    api_answers_at "$name" "$name" "$port" || return 1
+  done < <(kubeconfig_endpoints)
+}
+
+# Prints the port on which this node's kubeconfigs use the API's own address, if they do.
+api_address_port() {
+  local name port
+
+  while read -r name port; do
+    if mentions "$(resolve "$name")" "$OLD_API_ADDRESS" ||
+      mentions "$(resolve "$name")" "$NEW_API_ADDRESS"; then
+      printf '%s\n' "$port"
+      return 0
+    fi
+  done < <(kubeconfig_endpoints)
+}
+
+# api_address_answers ADDRESS
+api_address_answers() {
+  local address=$1
+  local port
+
+  port=$(api_address_port)
+  if [[ -n $port ]]; then
+    api_answers_at "$address" "$address" "$port"
+  elif ! answers "$address" "$API_PORT"; then
+    problem vip-unreachable "no machine answers on $address"
+    hint 'See the log of keepalived or kube-vip on each control plane node.'
+    return 1
+  fi
+}
+
+# require_api_servers DIRECTION
+# The load balancers are about to use these addresses, and their clients the API's own address.
+require_api_servers() {
+  local direction=$1
+  local name address expected
+
+  for name in "${active_members[@]}"; do
+    if [[ $direction == new ]]; then
+      address=${NEW_ADDRESS[$name]}
+      expected=${NEW_API_ADDRESS:-$address}
+    else
+      address=${OLD_ADDRESS[$name]}
+      expected=$address
+    fi
+    require_within 20 api_answers_at "$expected" "$address" "$API_PORT"
+  done
+}
