@@ -126,6 +126,7 @@ node_leases() {{
   echo "{silent} $frozen"
 }}
 active_members=(master1 master2)
+left_out_hosts=(master3)
 confirmed=yes
 require_no_node_cut_off"""
 

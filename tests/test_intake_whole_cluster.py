@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -48,11 +49,14 @@ w1 ip=10.2.0.21
 """
 
 
-def written(table: str) -> Any:
-    """Return the data of the mapping that `init` writes for a table."""
+def written(table: str, with_comments: bool = False) -> Any:
+    """Return the data of the mapping that `init` writes for a table, perhaps with the keys that it comments out."""
     read = read_table(table)
     assert read.problems == ()
-    return yaml.safe_load(mapping_text(draft_of("prod", read)))
+    text = mapping_text(draft_of("prod", read))
+    if with_comments:
+        text = re.sub(r"(?m)^# (workers:$|api_address: |  - {name)", r"\1", text)
+    return yaml.safe_load(text)
 
 
 COMPLETE = {
@@ -95,8 +99,10 @@ LISTS = {
 
 
 @pytest.mark.parametrize("case", LISTS)
-def test_a_list_of_nodes_leaves_the_new_address_of_a_worker_open(case: str) -> None:
-    assert written(LISTS[case])["workers"] == [{"name": "w1", "old": "10.2.0.21", "new": None}]
+def test_a_list_of_nodes_has_its_workers_as_comments(case: str) -> None:
+    """With release 0.3.0, such a mapping was complete once its members had new addresses."""
+    assert "workers" not in written(LISTS[case])
+    assert written(LISTS[case], with_comments=True)["workers"] == [{"name": "w1", "old": "10.2.0.21", "new": None}]
 
 
 @pytest.mark.parametrize("role", ["mastre", ""])
@@ -122,7 +128,7 @@ def test_a_host_with_the_same_address_twice_stays(table: str) -> None:
 
 @pytest.mark.parametrize(("etcd", "name"), [("", "etcd-cp1"), ("kubekey", "etcd-cp1"), ("kubeadm", "cp1")])
 def test_kubekey_gives_the_member_name_the_vip_and_hosts_file(etcd: str, name: str) -> None:
-    data = written(KUBEKEY + (f"  etcd: {{type: {etcd}}}\n" if etcd else ""))
+    data = written(KUBEKEY + (f"  etcd: {{type: {etcd}}}\n" if etcd else ""), with_comments=True)
     assert [member["name"] for member in data["members"]] == [name]
     assert (data["api_address"], data["hosts_file"]) == ({"old": "10.2.0.5", "new": None}, True)
 
@@ -150,10 +156,10 @@ def test_guessed_networks_are_a_comment_that_can_be_activated() -> None:
 
 
 def test_init_writes_a_mapping_that_loads_once_it_is_complete(tmp_path: Path) -> None:
-    for folder, table in (("complete", PLAN), ("open", PLAN.replace("10.3.0.21", "").replace("10.3.0.5", ""))):
+    for folder, table in (("complete", PLAN), ("open", PLAN.replace("10.3.0.21", ""))):
         assert CliRunner().invoke(app, ["init", str(tmp_path / folder), "--from", "-"], input=table).exit_code == 0
     moves = load_mapping(tmp_path / "complete").all_moves()
     assert {str(old): str(new) for old, new in moves.items()} == {f"10.2.0.{n}": f"10.3.0.{n}" for n in (5, 10, 21)}
     with pytest.raises(Refused) as refused:
         load_mapping(tmp_path / "open")
-    assert {problem.code for problem in refused.value.problems} == {"worker-address-missing", "api-address-missing"}
+    assert {problem.code for problem in refused.value.problems} == {"worker-address-missing"}

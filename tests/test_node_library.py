@@ -103,3 +103,38 @@ def test_only_a_fault_that_preflight_did_not_find_is_an_error(tmp_path: Path) ->
     assert output_of(tmp_path, f"{old_fault}save_baseline node\n{check}")[-1] == "works"
     # This run comes after another phase, so it must not replace the baseline.
     assert output_of(tmp_path, f"{both_faults}save_baseline node\n{check}")[-1] == "node-not-working"
+
+
+def test_a_worker_that_stays_skips_the_steps_for_a_new_address(tmp_path: Path) -> None:
+    """All workers share one runbook. Without an API here, any of these steps would fail."""
+    steps = """
+OLD=192.168.100.2 NEW=192.168.100.2
+require_place_for_node_ip_flag $OLD
+switch_flannel $OLD $NEW
+switch_calico $OLD $NEW
+restart_network_plugin
+refresh_host_network_pods $OLD
+wait_for_network_plugin $OLD
+require_no_listener_on_departing $OLD
+echo "$commands_run commands"
+"""
+    assert output_of(tmp_path, steps) == ["0 commands"]
+
+
+@pytest.mark.parametrize(
+    ("address", "left_out", "result"),
+    [
+        ("192.168.110.1", "", "switched"),
+        ("192.168.100.1", "", "node-address"),
+        ("192.168.100.1", "worker1", "switched"),
+    ],
+)
+def test_the_last_step_finds_a_node_on_its_old_address(
+    tmp_path: Path, address: str, left_out: str, result: str
+) -> None:
+    code = f"""
+left_out_hosts=({left_out})
+api_table() {{ printf '%s\\n' 'master3 192.168.100.12' 'worker1 fd00::1,{address}'; }}
+no_node_reports_an_old_address && echo switched || echo "$problem_code"
+"""
+    assert output_of(tmp_path, code) == [result]

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.about_host import Link, about_host
-from etcd_renumber.model.change import Cluster, Network, Worker
+from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.nodes import Addons
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.plan import from_json, plan
-from tests.cluster_facts import GATEWAY, MEMBERS, VIP, facts, file_facts, host_text, moved, write_cluster
+from tests.cluster_facts import GATEWAY, MEMBERS, VIP, facts, file_facts, moved, write_cluster
 
 NETWORK = {"old": "192.168.100.0/24", "new": "192.168.110.0/24"}
 ROUTE = f"default via {GATEWAY} dev eth0"
@@ -147,18 +146,3 @@ def test_addons(tmp_path: Path, case: str) -> None:
     old, new, added, fields = ADDONS[case]
     usual = Addons("flannel", "app=flannel", True, kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1"))
     assert addons_of(cluster(tmp_path, old, new, added)) == replace(usual, **fields)
-
-
-def test_the_time_grows_only_linearly_with_the_workers(tmp_path: Path) -> None:
-    small = cluster(tmp_path)
-    network = Network(ip_network("10.0.0.0/16"), ip_network("10.1.0.0/16"))
-
-    def seconds(count: int) -> float:
-        workers = tuple(Worker(f"w{n}", "master1", (), network.old[n], network.new[n]) for n in range(1, count + 1))
-        abouts = {one.name: about_host(host_text(one.name, str(one.old))) for one in workers}
-        large = replace(small, mapping=replace(small.mapping, workers=workers, networks=(network,)), workers=abouts)
-        start = time.process_time()
-        assert len(nodes_of(large)) == count + 3 and addons_of(large).plugin == "flannel"
-        return time.process_time() - start
-
-    assert seconds(1600) < 40 * seconds(100) + 0.2

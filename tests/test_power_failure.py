@@ -11,4 +11,5 @@ def test_whoever_copies_a_file_syncs_it() -> None:
             by_function.setdefault(call.function, set()).add(call.words[1])
     copying = {name for name, programs in by_function.items() if "cp" in programs}
     assert {"back_up_manifests_and_certificates", "stage_output"} <= copying
-    assert {name for name in copying if "sync" not in by_function[name]} == set()
+    # The timer's file is in /run, and must not outlive a reboot.
+    assert {name for name in copying if "sync" not in by_function[name]} == {"arm_rollback_timer"}

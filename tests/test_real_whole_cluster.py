@@ -96,8 +96,9 @@ def test_only_the_vip_moves(tmp_path: Path) -> None:
 
 @pytest.mark.real
 def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
-    nodes, workers = (tuple(replace(n, new=n.old + 100) for n in some) for some in (SINGLE.nodes, SINGLE.workers))
-    spec = replace(SINGLE, nodes=nodes, workers=workers)
+    """worker2 keeps its address, and shares its runbook with worker1, which moves."""
+    master1, worker1 = (replace(node, new=node.old + 100) for node in (SINGLE.nodes[0], SINGLE.workers[0]))
+    spec = replace(SINGLE, nodes=(master1,), workers=(worker1, *without_moves(SINGLE.workers[1:])))
     with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path, addresses_of(spec))
         assert not move.lines("gateway")

@@ -43,7 +43,7 @@ def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(t
         move = collect(cluster, tmp_path)
         with unnoticed(cluster):
             move.run_sh("apply", "--to", move.lines("check-references")[-1].line)
-            move.run_sh("undo")
+            move.run_sh("undo", "--confirm", "check-references")
         assert_cluster_is_on(cluster, "old")
         cluster.retire_subnet(NEW_SUBNET)
         acceptance.accept(cluster)

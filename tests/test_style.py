@@ -87,7 +87,9 @@ def test_bash_templates_fit_in_100_columns(name: str) -> None:
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
 def test_rendered_runbooks_fit_in_100_columns_and_pass_shfmt(topology: str) -> None:
-    for path, text in {**runbooks_of(topology), "reconnect.sh": files_of(topology)["reconnect.sh"]}.items():
+    # There is no reconnect.sh if no member moves.
+    reconnect = {path: text for path, text in files_of(topology).items() if path == "reconnect.sh"}
+    for path, text in {**runbooks_of(topology), **reconnect}.items():
         assert [line for line in text.splitlines() if len(line) > WIDTH] == [], path
         command = [str(BIN / "shfmt"), "-i", "2", "-ci", "-d"]
         ran = subprocess.run(command, input=text, capture_output=True, text=True, check=False)

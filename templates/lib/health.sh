@@ -178,7 +178,23 @@ service_faults() {
     awk '$2 != "None" { print "kube-system/" $1, $2, 53 }' | for_each_line test_service
 }
 
-# require_all_nodes_in_change
+no_node_reports_an_old_address() {
+  local nodes stale
+
+  if ! nodes=$(api_table admin_api /api/v1/nodes metadata.name \
+    status.addresses.InternalIP.address); then
+    api_has_failed 'the Nodes'
+    return 1
+  fi
+  stale=$(grep -wF -f <(addresses_left new) <<<"$nodes" | cut -d ' ' -f 1 |
+    grep -vxF -f <(printf '%s\n' ${left_out_hosts[@]+"${left_out_hosts[@]}"})) || true
+  if [[ -n $stale ]]; then
+    problem node-address "these Nodes still report their old address: ${stale//$'\n'/ }"
+    hint 'Complete their steps first.'
+    return 1
+  fi
+}
+
 # A node that the mapping does not list would keep using the old addresses, and be cut off.
 require_all_nodes_in_change() {
   local nodes name addresses address

@@ -85,7 +85,7 @@ def problem_of(error: ErrorDetails, places: dict[str, str]) -> Problem:
     return Problem(str(invalid), place_of(path, places), path, invalid.hint, code=invalid.code)
 
 
-def place_of(path: str, places: dict[str, str]) -> str:
+def place_of(path: str, places: Dict[str, str]) -> str:
     """Return the place of a value, or of the closest entry that should contain it."""
     while path not in places:
         path = path.rpartition(".")[0]

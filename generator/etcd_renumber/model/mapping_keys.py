@@ -28,7 +28,7 @@ class Section:
 
     @model_serializer(mode="wrap")
     def _stored_keys(self: Any, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        keys = keys_of(type(self))
+        keys = keys_of(self.__class__)
         return {
             name: value
             for name, value in serialize(self).items()

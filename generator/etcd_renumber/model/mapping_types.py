@@ -98,7 +98,7 @@ def _method(value: object) -> str:
 
 
 def _ssh_targets(value: object) -> tuple[str, ...]:
-    targets = value if isinstance(value, list) else [value]
+    targets: list[Any] = value if isinstance(value, list) else [value]
     for target in targets:
         if not isinstance(target, str) or not SSH_TARGET.fullmatch(target):
             hint = "write [USER@]HOST, or a list of such targets"

@@ -18,7 +18,7 @@ MOST_WORKERS = 20  # in the table of addresses
 MOST_PODS = 20
 
 # Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
-SECONDS = {"switch": 25, "release": 10}
+SECONDS = {"switch": 15, "release": 10}
 SECONDS_OF_OTHER_STEPS = 5
 
 # The name of each network plugin, and its ports between the nodes.

@@ -119,6 +119,7 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
         phases=[(phase, _comment(change, member.name, phase)) for phase in phases],
         standby=[phase.name for phase in phases if phase.name not in own],
         host=member,
+        had_new_address=change.cluster.network(member.name).has_new_address,
         topology=topology_of(change.cluster, member),
         shape=shape_of(facts),
         service=facts.etcd.unit.name if facts.etcd.unit else "",

@@ -118,6 +118,7 @@ RELEASE = Phase(
     template="node/release",
     hosts="nodes that lose an address",
     description="{confirms_removal}Closes the connections that still use {old}{late_plugin}, and checks the node again.",
+    rollback="Continue with the step before this one.",
     commands=(
         Command("ss -Kt state established src {at_old}"),
         DELETE_OWN_POD,
