@@ -39,10 +39,8 @@ def killed(rig: Rig, verb: str, phase: str) -> None:
     assert commands(rig.runbook("master1", verb, phase)) == [], "once more it has nothing to do"
 
 
-@pytest.mark.parametrize(
-    ("version", "count"),
-    [("3.4", 1), pytest.param("3.5", 3, marks=pytest.mark.chaos), pytest.param("3.3", 2, marks=pytest.mark.chaos)],
-)
+@pytest.mark.chaos
+@pytest.mark.parametrize(("version", "count"), [("3.4", 1), ("3.5", 3), ("3.3", 2)])
 def test_killed_after_every_command_each_phase_ends_as_if_it_was_not(tmp_path: Path, version: str, count: int) -> None:
     with Rig(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
         rig.follow_the_order(until="master1 prepare")

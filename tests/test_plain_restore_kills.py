@@ -35,14 +35,8 @@ def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int
     assert commands(rig.runbook(host, *words)) == [], "a second run has nothing to do"
 
 
-@pytest.mark.parametrize(
-    ("version", "reboots"),
-    [
-        ("3.5", True),
-        pytest.param("3.7", False, marks=pytest.mark.chaos),
-        pytest.param("3.3", True, marks=pytest.mark.chaos),
-    ],
-)
+@pytest.mark.chaos
+@pytest.mark.parametrize(("version", "reboots"), [("3.5", True), ("3.7", False), ("3.3", True)])
 def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path, version: str, reboots: bool) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), version, method="restore"), version, wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
