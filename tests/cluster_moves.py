@@ -17,7 +17,7 @@ NETWORKD = ConfigFile(
 )
 NETWORK_MANAGER = ConfigFile(
     "networkmanager",
-    "/etc/NetworkManager/system-connections/eth0.nmconnection",
+    "/etc/NetworkManager/system-connections/Wired connection 1.nmconnection",
     CHECKSUM,
     ("address1=192.168.100.51/24,192.168.100.1",),
 )

@@ -95,7 +95,7 @@ MANAGERS = {
     "networkd": ("networkd", "/etc/systemd/network/10-eth0.network", NETWORKD, "systemd-networkd"),
     "NetworkManager": (
         "networkmanager",
-        "/etc/NetworkManager/system-connections/eth0.nmconnection",
+        "/etc/NetworkManager/system-connections/Wired connection 1.nmconnection",
         KEYFILE,
         "NetworkManager",
     ),

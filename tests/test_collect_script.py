@@ -233,8 +233,14 @@ def test_only_the_files_of_the_manager_in_charge_are_collected(
     assert list(lines_by_file(about)) == [(manager, path) for path in expected]
 
 
-@pytest.mark.parametrize("name", ["Wired connection 1", "a\tb", "a\x1bb"])
-def test_a_path_with_white_space_or_a_control_character_is_refused(host: FakeHost, name: str) -> None:
+def test_the_default_profile_of_networkmanager_has_spaces_in_its_path(host: FakeHost) -> None:
+    path = KEYFILE.replace("eth0", "Wired connection 1")
+    configure_with(host, path)
+    assert list(lines_by_file(host.about())) == [("networkmanager", path)]
+
+
+@pytest.mark.parametrize("name", ["a\tb", "a\x1bb"])
+def test_a_path_with_a_control_character_is_refused(host: FakeHost, name: str) -> None:
     configure_with(host, KEYFILE.replace("eth0", name))
     about = host.about()
     assert about.files == () and [kind for kind, _ in about.refused_files] == ["networkmanager"]

@@ -46,7 +46,7 @@ print_file() {
     not_checked "$kind" "Could not read $path."
   elif [[ -z $lines ]]; then
     return 0
-  elif ! is_usable_path "$path"; then
+  elif ! is_usable_path "$path" "$kind"; then
     print_fact refused-file "$kind" "${path//[^[:print:]]/?}"
   else
     print_fact file "$kind" "$path" "${checksum%% *}"
@@ -61,10 +61,16 @@ is_printed() {
   [[ -n ${printed_files[$(readlink -f "$1")]-} ]]
 }
 
-# is_usable_path PATH
-# The change folder lists paths as words, so they cannot contain white space or control characters.
+# is_usable_path PATH [KIND]
+# A path cannot contain white space or control characters. The exception is the space in the name
+# of a NetworkManager profile, such as "Wired connection 1.nmconnection".
 is_usable_path() {
-  [[ $1 == /* && $1 != *[^[:graph:]]* ]]
+  local path=$1 kind=${2-}
+
+  if [[ $kind == networkmanager && $path != *' ' ]]; then
+    path=${path// /}
+  fi
+  [[ $path == /* && $path != *[^[:graph:]]* ]]
 }
 
 # matching_paths BASE_DIRECTORY PATTERN

@@ -223,11 +223,18 @@ def _files(lines: FactLines) -> Iterator[HostFile]:
         if text.isascii() and text.isprintable():
             texts[path].append(text)
     for path, (kind, checksum) in {path: (kind, checksum) for kind, path, checksum in lines.rows("file", 3)}.items():
-        if FILE_PATH.fullmatch(path) and SHA256.fullmatch(checksum):
+        if _is_usable_path(kind, path) and SHA256.fullmatch(checksum):
             yield HostFile(kind, path, checksum, tuple(texts[path]))
 
 
+def _is_usable_path(kind: str, path: str) -> bool:
+    """NetworkManager names a file after its profile, which is "Wired connection 1" by default."""
+    if kind == "networkmanager" and not path.endswith(" "):
+        path = path.replace(" ", "_")
+    return bool(FILE_PATH.fullmatch(path))
+
+
 def _refused_files(lines: FactLines) -> Iterator[tuple[str, str]]:
-    unusable = ((kind, path) for kind, path in lines.pairs("file") if not FILE_PATH.fullmatch(path))
+    unusable = ((kind, path) for kind, path in lines.pairs("file") if not _is_usable_path(kind, path))
     for kind, path in (*lines.pairs("refused-file"), *unusable):
         yield kind, re.sub(r"[^ -~]", "?", path)
