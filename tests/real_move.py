@@ -128,13 +128,16 @@ def unnoticed(cluster: Cluster) -> Iterator[tuple[Probes, Load]]:
     The Service `kubernetes` is judged by the caller, because each API server stops once.
     """
     began = time.monotonic()
-    with Probes(cluster) as probes, Load(cluster, pause=0.1) as load:
+    with Probes(cluster) as probes, Load(cluster, writers=2, pause=0.1) as load:
         try:
             yield probes, load
             load.wait_for(50)
         finally:
             print(f"{time.monotonic() - began:.0f} s", probes.summary(), load.summary(), sep="\n")
-            print(*(f"{path}" for path in probes.traffic().paths if path.outages), sep="\n")
+            print("longest gaps:", [(round(at - began), round(seconds, 2)) for at, seconds in load.gaps()[:5]])
+            for route, attempts in probes.attempts.items():
+                for attempt in [attempt for attempt in attempts if attempt.error][:5]:
+                    print(f"{attempt.at - began:6.1f} s  {route}: {attempt.error}")
     traffic = probes.traffic()
     assert load.lost() == []
     assert traffic.restarted == ()

@@ -138,3 +138,9 @@ api_table() {{ printf '%s\\n' 'master3 192.168.100.12' 'worker1 fd00::1,{address
 no_node_reports_an_old_address && echo switched || echo "$problem_code"
 """
     assert output_of(tmp_path, code) == [result]
+
+
+def test_preflight_names_the_services_whose_pods_are_all_on_one_node(tmp_path: Path) -> None:
+    slices = "'kube-system kube-dns a,a' 'shop web a' 'shop web b' 'shop cart a,b' 'default kubernetes -'"
+    (warning,) = output_of(tmp_path, f"api_table() {{ printf '%s\\n' {slices}; }}\nwarn_about_services_on_one_node")
+    assert warning.endswith(": kube-system/kube-dns [service-on-one-node]")

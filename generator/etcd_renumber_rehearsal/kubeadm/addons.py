@@ -26,6 +26,13 @@ def manifests(spec: Spec, with_dns: bool) -> str:
     return "---\n".join(documents)
 
 
+def coredns_on_two_nodes() -> str:
+    """Return a patch for CoreDNS's Deployment. kubeadm starts both pods on the first node, where they restart together."""
+    other_pod = {"labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}, "topologyKey": "kubernetes.io/hostname"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [other_pod]}}
+    return json.dumps({"spec": {"template": {"spec": {"affinity": affinity}}}})
+
+
 def deployment_and_service(name: str, replicas: int) -> str:
     """Return a Deployment with at most one pod per node, and its Service."""
     return _render("acceptance", name=name, replicas=replicas, image=PROBE_IMAGE)

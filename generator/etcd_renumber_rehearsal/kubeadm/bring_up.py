@@ -156,9 +156,19 @@ def _bootstrap(cluster: Cluster) -> None:
     options = ["--upload-certs"] if programs.has_dns else ["--upload-certs", "--skip-phases=addon/coredns"]
     cluster.kubeadm("init", cluster[first.name], configs.init(spec, programs.etcd_tag), *options)
     cluster.must_kubectl("apply", "--validate=false", "--filename=-", stdin=addons.manifests(spec, programs.has_dns))
+    if programs.has_dns and (others or spec.workers):
+        patch = f"--patch={addons.coredns_on_two_nodes()}"
+        cluster.must_kubectl("patch", "deployment", "coredns", "--namespace=kube-system", patch)
 
     # etcd accepts one new member at a time. Workers can join side by side.
     for node in others:
         cluster.join(node)
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(cluster.join, spec.workers))
+    if programs.has_dns:
+        cluster[first.name].wait_for(lambda: _coredns_is_rolled_out(cluster), 180, "CoreDNS runs")
+
+
+def _coredns_is_rolled_out(cluster: Cluster) -> bool:
+    status = cluster.get("deployment", "coredns", "--namespace=kube-system")["status"]
+    return all(status.get(count) == 2 for count in ("replicas", "updatedReplicas", "readyReplicas"))

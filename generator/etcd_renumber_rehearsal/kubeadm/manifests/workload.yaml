@@ -27,6 +27,9 @@ spec:
         - name: probe
           image: $image
           args: [/probe-data]
+          # Without a request, the pod gets almost no processor time while a node is busy.
+          resources:
+            requests: {cpu: 200m}
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}

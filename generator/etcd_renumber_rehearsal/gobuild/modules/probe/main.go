@@ -10,11 +10,13 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log"
 	"net"
+	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -26,7 +28,7 @@ import (
 
 const (
 	interval  = 200 * time.Millisecond
-	timeout   = time.Second
+	timeout   = 950 * time.Millisecond
 	greeting  = "probe\n"
 	clusterCA = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
 )
@@ -93,16 +95,63 @@ func attempt(results *os.File, kind, name, address string) {
 	}
 }
 
-// connect opens a new connection. The timeout is shorter than TCP's first retransmission, so a
-// lost SYN counts as a failure. A connection that is open may answer late on a busy machine.
+// connect opens a new connection. A connection that is open may answer late on a busy machine.
 func connect(address string, check func(net.Conn) error) error {
-	connection, err := net.DialTimeout("tcp", address, timeout)
+	target, err := resolve(address)
 	if err != nil {
 		return err
 	}
+	connection, err := dial(target)
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", target, err)
+	}
 	defer connection.Close()
-	connection.SetDeadline(time.Now().Add(5 * timeout))
+	connection.SetDeadline(time.Now().Add(5 * time.Second))
 	return check(connection)
+}
+
+// resolve gives up before the resolver's first retransmission, so a lost query counts as a failure.
+func resolve(address string) (netip.AddrPort, error) {
+	if target, err := netip.ParseAddrPort(address); err == nil {
+		return target, nil
+	}
+	host, port, _ := net.SplitHostPort(address)
+	limit, cancel := context.WithTimeout(context.Background(), 4*time.Second)
+	defer cancel()
+	found, err := net.DefaultResolver.LookupNetIP(limit, "ip", host)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.ParseAddrPort(net.JoinHostPort(found[0].Unmap().String(), port))
+}
+
+// dial gives up before TCP's first retransmission, so a lost SYN counts as a failure. The kernel
+// applies this timeout. One of Go's own would also expire while this process waits for a processor.
+func dial(target netip.AddrPort) (net.Conn, error) {
+	family, port := syscall.AF_INET6, int(target.Port())
+	var peer syscall.Sockaddr = &syscall.SockaddrInet6{Addr: target.Addr().As16(), Port: port}
+	if target.Addr().Is4() {
+		family, peer = syscall.AF_INET, &syscall.SockaddrInet4{Addr: target.Addr().As4(), Port: port}
+	}
+	socket, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(socket), "socket")
+	defer file.Close()
+	limit := syscall.NsecToTimeval(timeout.Nanoseconds())
+	syscall.SetsockoptTimeval(socket, syscall.SOL_SOCKET, syscall.SO_SNDTIMEO, &limit)
+
+	for err = syscall.EINTR; err == syscall.EINTR; {
+		err = syscall.Connect(socket, peer)
+	}
+	switch err {
+	case nil, syscall.EISCONN:
+		return net.FileConn(file)
+	case syscall.EINPROGRESS, syscall.EALREADY:
+		return nil, os.ErrDeadlineExceeded
+	}
+	return nil, err
 }
 
 func expectGreeting(connection net.Conn) error {
