@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=e84cdbf79a97f448ca67690020ad5121a8a2e7cc5bc40b8ae2c7bb41719e5b54
+readonly LIBRARY_SHA256=53c1b453ed412d02b45d0c4124036f3020555c7328f4ddf37733610b15d01dff
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 1d76666afd43
+this_change three-masters CHG-1042 c40dd481ed05
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

@@ -112,7 +112,7 @@ execute() {
 
   line=$(quote_words "$@")
   if [[ $output_file != /dev/stdout ]]; then
-    line+=" >$output_file"
+    line+=" >$(quote_words "$output_file")"
   fi
 
   if [[ $VERB == plan ]]; then

@@ -25,6 +25,9 @@ switch_flannel() {
   local from=$1 to=$2
   local values published pinned overwritten device
 
+  if this_node_stays; then
+    return 0
+  fi
   if ! values=$(own_node "metadata.annotations.$(flannel_annotation public-ip)" \
     "metadata.annotations.$(flannel_annotation node-public-ip)" \
     "metadata.annotations.$(flannel_annotation public-ip-overwrite)"); then
@@ -73,7 +76,9 @@ unpin_flannel_unless_vip() {
 }
 
 restart_network_plugin() {
-  delete_own_pods "$PLUGIN_SELECTOR"
+  if ! this_node_stays; then
+    delete_own_pods "$PLUGIN_SELECTOR"
+  fi
 }
 
 # restart_network_plugin_if_on ADDRESS
@@ -90,7 +95,9 @@ restart_network_plugin_if_on() {
 
 # wait_for_network_plugin FORMER_ADDRESS
 wait_for_network_plugin() {
-  wait_for 120 "the network plugin no longer uses $1" network_plugin_is_off "$1"
+  if ! this_node_stays; then
+    wait_for 120 "the network plugin no longer uses $1" network_plugin_is_off "$1"
+  fi
 }
 
 # network_plugin_is_off ADDRESS

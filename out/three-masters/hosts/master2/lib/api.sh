@@ -44,16 +44,16 @@ any_api_server() {
 # Prints the addresses of the API servers. Those that this node should be using come first.
 api_server_addresses() {
   local name
-  local -a old=() new=()
+  local -a on_old=() on_new=()
 
   for name in "${active_members[@]}"; do
-    old+=("${OLD_ADDRESS[$name]}")
-    new+=("${NEW_ADDRESS[$name]}")
+    on_old+=("${OLD_ADDRESS[$name]}")
+    on_new+=("${NEW_ADDRESS[$name]}")
   done
   if [[ $VERB == undo || $(remembered switched old) == old ]]; then
-    printf '%s\n' "${old[@]}" "${new[@]}"
+    printf '%s\n' "${on_old[@]}" "${on_new[@]}"
   else
-    printf '%s\n' "${new[@]}" "${old[@]}"
+    printf '%s\n' "${on_new[@]}" "${on_old[@]}"
   fi | awk '!seen[$0]++'
 }
 

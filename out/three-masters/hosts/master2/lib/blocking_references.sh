@@ -56,6 +56,21 @@ require_no_blocking_reference() {
   refuse_blocking_references 'Point each of them to the new address.'
 }
 
+# require_no_listener_on_departing ADDRESS
+require_no_listener_on_departing() {
+  # shellcheck disable=SC2046 # One address per word.
+  if contains_word "$1" $(departing_addresses); then
+    require_no_listener_on "$1"
+  fi
+}
+
+# Only the operator knows whether such a pod uses the address, and when it may restart.
+require_pods_with_node_address_confirmed() {
+  problem pods-with-node-address "some pods took their node's old address from the downward API"
+  hint 'Restart the pods that RUNBOOK.md lists. Then run the same command with --confirm.'
+  refuse_unless_confirmed
+}
+
 # first_mentioned TEXT ADDRESS...
 # Prints the first of these addresses that is in the text, or fails.
 first_mentioned() {

@@ -266,6 +266,9 @@ switch_calico() {
   local from=$1 to=$2
   local published cidr
 
+  if this_node_stays; then
+    return 0
+  fi
   if ! published=$(own_node "metadata.annotations.$(calico_address_annotation)"); then
     api_has_failed "the Node $(node_name)"
     refuse 5

@@ -74,6 +74,29 @@ has_no_new_fault() {
   fi
 }
 
+# Up to Kubernetes 1.34, a restart of kubelet makes pods with a readiness probe NotReady for some
+# seconds. On a new kubeadm cluster, both pods of CoreDNS are on the first node.
+warn_about_services_on_one_node() {
+  local services
+
+  services=$(
+    api_table admin_api /apis/discovery.k8s.io/v1/endpointslices \
+      metadata.namespace metadata.labels.kubernetes.io/service-name endpoints.nodeName |
+      awk '
+        $3 != "-" {
+          service = $1 "/" $2
+          split($3, nodes, ",")
+          for (i in nodes) if (!seen[service, nodes[i]]++) count[service]++
+        }
+        END { for (service in count) if (count[service] == 1) print service }
+      ' | sort | awk 'NR <= 20 { print } NR == 21 { print "and more" }' | paste -sd ' '
+  ) || return 0
+  if [[ -n $services ]]; then
+    note 'WARNING: these Services have all their pods on one node, and may pause for some seconds' \
+      "when its kubelet restarts: $services [service-on-one-node]"
+  fi
+}
+
 # ---------------------------------------------------------------------------------------- one node
 
 node_faults() {
@@ -178,7 +201,23 @@ service_faults() {
     awk '$2 != "None" { print "kube-system/" $1, $2, 53 }' | for_each_line test_service
 }
 
-# require_all_nodes_in_change
+no_node_reports_an_old_address() {
+  local nodes stale
+
+  if ! nodes=$(api_table admin_api /api/v1/nodes metadata.name \
+    status.addresses.InternalIP.address); then
+    api_has_failed 'the Nodes'
+    return 1
+  fi
+  stale=$(grep -wF -f <(addresses_left new) <<<"$nodes" | cut -d ' ' -f 1 |
+    grep -vxF -f <(printf '%s\n' ${left_out_hosts[@]+"${left_out_hosts[@]}"})) || true
+  if [[ -n $stale ]]; then
+    problem node-address "these Nodes still report their old address: ${stale//$'\n'/ }"
+    hint 'Complete their steps first.'
+    return 1
+  fi
+}
+
 # A node that the mapping does not list would keep using the old addresses, and be cut off.
 require_all_nodes_in_change() {
   local nodes name addresses address

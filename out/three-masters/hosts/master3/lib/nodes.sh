@@ -91,6 +91,13 @@ require_reviewed_node() {
   fi
 }
 
+# require_completed_if_planned PHASE
+require_completed_if_planned() {
+  if has_own_phase "$1"; then
+    require_completed "$1"
+  fi
+}
+
 # require_undone PHASE...
 require_undone() {
   local phase
@@ -195,6 +202,11 @@ whole_address_script() {
     done
     shift 2
   done
+}
+
+# The workers' runbook has the steps for a new address even if only some of them get one.
+this_node_stays() {
+  [[ $OLD == "$NEW" ]]
 }
 
 # keepalived or kube-vip can put a VIP on this host at any time.

@@ -109,7 +109,7 @@ approve_requests_for() {
 # is_own_request PEM_IN_BASE64 NODE ADDRESS NODE_ADDRESSES NODE_NAMES
 # The request must contain ADDRESS, and nothing that is not in the two comma-separated lists.
 is_own_request() {
-  local pem=$1 node=$2 address=$3 addresses=$4 names=$5
+  local pem=$1 node=$2 address=$3 address_list=$4 name_list=$5
   local subject entries entry
 
   subject=$(base64 -d <<<"$pem" | openssl req -noout -subject -nameopt RFC2253 2>/dev/null) ||
@@ -122,8 +122,8 @@ is_own_request() {
     case $entry in
       # A kubelet writes its Node's names itself, so it could claim those of the API.
       DNS:kubernetes | DNS:kubernetes.default*) return 1 ;;
-      DNS:*) [[ ,$names, == *",${entry#DNS:},"* ]] || return 1 ;;
-      'IP Address:'*) is_own_address "${entry#*:}" "$address" "$addresses" || return 1 ;;
+      DNS:*) [[ ,$name_list, == *",${entry#DNS:},"* ]] || return 1 ;;
+      'IP Address:'*) is_own_address "${entry#*:}" "$address" "$address_list" || return 1 ;;
       *) return 1 ;;
     esac
   done <<<"$entries"
@@ -149,13 +149,13 @@ requested_names() {
 # is_own_address REQUESTED ADDRESS NODE_ADDRESSES
 # Any further address of a Node must not be that of another node or of the API.
 is_own_address() {
-  local requested=$1 address=$2 addresses=$3
+  local requested=$1 address=$2 address_list=$3
 
   if is_one_of_addresses "$requested" "$address"; then
     return 0
   fi
   # shellcheck disable=SC2086 # One address per word, and none for an empty variable.
-  is_one_of_addresses "$requested" ${addresses//,/ } &&
+  is_one_of_addresses "$requested" ${address_list//,/ } &&
     ! is_one_of_addresses "$requested" "${OLD_ADDRESS[@]}" "${NEW_ADDRESS[@]}" \
       $OLD_API_ADDRESS $NEW_API_ADDRESS $SERVICE_ADDRESS
 }

@@ -12,12 +12,12 @@ all_routes() {
 # is_static_route ROUTE
 # Routes of the kernel and of routing daemons, and routes with several next hops, are not changed.
 is_static_route() {
-  local route="$1 "
+  local line="$1 "
 
-  if [[ $route == *' nexthop '* || $route == *' nhid '* ]]; then
+  if [[ $line == *' nexthop '* || $line == *' nhid '* ]]; then
     return 1
   fi
-  [[ $route != *' proto '* || $route == *' proto static '* || $route == *" proto $OUR_ROUTES "* ]]
+  [[ $line != *' proto '* || $line == *' proto static '* || $line == *" proto $OUR_ROUTES "* ]]
 }
 
 # static_routes_using GATEWAY SOURCE

@@ -66,7 +66,7 @@ stage_without_node_ip_flag() {
 # needs_node_ip_flag ADDRESS
 # The Node may use an address of another network, which this change does not touch.
 needs_node_ip_flag() {
-  ! kubelet_has_node_ip && ! node_is_off "$1"
+  ! this_node_stays && ! kubelet_has_node_ip && ! node_is_off "$1"
 }
 
 # require_place_for_node_ip_flag ADDRESS
@@ -110,7 +110,7 @@ kubelet_has_switched() {
   local from=$1 direction=$2
 
   kubelet_is_listening && client_has_switched kubelet "$direction" || return 1
-  [[ $OLD == "$NEW" ]] || node_is_off "$from"
+  this_node_stays || node_is_off "$from"
 }
 
 # node_is_off ADDRESS
@@ -134,7 +134,7 @@ node_is_off() {
 refresh_host_network_pods() {
   local from=$1
 
-  if is_changing && no_pod_reports "$from"; then
+  if this_node_stays || { is_changing && no_pod_reports "$from"; }; then
     return 0
   fi
   heading "Restart kubelet again, if host-network pods still report $from"
