@@ -30,7 +30,7 @@ from tests.scenario import Host, rendered
 from tests.versions import NOW, OLD
 
 STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
-# The cluster of `make cluster`.
+# The cluster of `make cluster`, for a change in which only the control plane moves.
 COMPLETE = Spec(NOW, endpoint="vip", workers=(worker(1), worker(2)))
 
 

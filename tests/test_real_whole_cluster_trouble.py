@@ -8,6 +8,7 @@ import pytest
 
 from etcd_renumber_rehearsal.kubeadm import acceptance
 from etcd_renumber_rehearsal.kubeadm.load import Load
+from etcd_renumber_rehearsal.kubeadm.spec import Spec
 from tests.real import lab_cluster
 from tests.real_move import (
     NEW_SUBNET,
@@ -38,8 +39,9 @@ KILLED = {
 }
 
 
-def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(tmp_path: Path) -> None:
-    with lab_cluster(WHOLE) as cluster:
+@pytest.mark.parametrize("spec", [WHOLE, SINGLE], ids=["vip", "single"])
+def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(spec: Spec, tmp_path: Path) -> None:
+    with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path)
         with unnoticed(cluster):
             move.run_sh("apply", "--to", move.lines("check-references")[-1].line)

@@ -56,9 +56,10 @@ def up(
         specs.usual(1, control_planes or (1 if endpoint.value == "none" else 3)),
         endpoint=cast(specs.Endpoint, endpoint.value),
         node_ip=node_ip,
-        workers=tuple(specs.worker(number + 1) for number in range(workers)),
+        workers=tuple(specs.worker(number + 1, moves=True) for number in range(workers)),
         etcd_service=etcd_service,
         docker=docker,
+        new_vip="192.168.110.5" if endpoint.value == "vip" else "",
     )
     _check(spec)
     requirements.check()
