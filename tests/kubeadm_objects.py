@@ -18,7 +18,7 @@ from tests.cluster_phase import Member
 from tests.scenario import hosts, scenario
 
 VERSIONS = [
-    pytest.param("1.34.3", marks=pytest.mark.sample),
+    pytest.param("1.34.3", marks=pytest.mark.real),
     pytest.param("1.24.3", marks=pytest.mark.real),
 ]
 OLD, NEW = (

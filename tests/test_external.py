@@ -36,6 +36,7 @@ def called(rig: Rig, host: str) -> list[str]:
     return next(w for w in words if w.startswith("--etcd-servers=")).partition("=")[2].split(",")
 
 
+@pytest.mark.chaos
 def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
         before = rig["master1"].read_text(MANIFEST)

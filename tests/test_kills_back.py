@@ -40,7 +40,7 @@ class Case:
 CASES = [
     Case("rolling", "master2", "prepare", few=(6,)),
     Case("rolling", "master2", "move"),
-    Case("rolling", "master2", "leave", "replace", few=(7,)),
+    Case("rolling", "master2", "leave", "replace"),
     Case("rolling", "master2", "move", "replace"),
 ]
 

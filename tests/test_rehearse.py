@@ -92,6 +92,7 @@ def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_
 # --- it fails, and says where ---
 
 
+@pytest.mark.chaos
 def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     edited(folder, "  install_staged_certificates\n", "")

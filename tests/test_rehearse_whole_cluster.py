@@ -34,7 +34,8 @@ def folder_of(tmp: Path) -> tuple[Change, Path]:
     return change, tmp / "out/prod"
 
 
-@pytest.mark.parametrize("host_network", ["auto", pytest.param("manual", marks=pytest.mark.chaos)])
+@pytest.mark.chaos
+@pytest.mark.parametrize("host_network", ["auto", "manual"])
 def test_fakes_run_the_steps_of_etcd_and_all_others_are_listed(tmp_path: Path, host_network: str) -> None:
     whole = complete(tmp_path, host_network=host_network)
     part = etcd_steps(whole)

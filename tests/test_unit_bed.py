@@ -28,7 +28,8 @@ def bytes_of(rig: Rig, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
     return {name: (path.read_bytes(), path.stat().st_mode) for name, path in paths.items()}
 
 
-@pytest.mark.parametrize("name", ["Kubespray", *(pytest.param(n, marks=CHAOS) for n in ("kubeasz", "Debian"))])
+@CHAOS
+@pytest.mark.parametrize("name", ["Kubespray", "kubeasz", "Debian"])
 def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, SHAPES[name]), VERSIONS[name]) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
