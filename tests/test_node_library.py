@@ -144,3 +144,23 @@ def test_preflight_names_the_services_whose_pods_are_all_on_one_node(tmp_path: P
     slices = "'kube-system kube-dns a,a' 'shop web a' 'shop web b' 'shop cart a,b' 'default kubernetes -'"
     (warning,) = output_of(tmp_path, f"api_table() {{ printf '%s\\n' {slices}; }}\nwarn_about_services_on_one_node")
     assert warning.endswith(": kube-system/kube-dns [service-on-one-node]")
+
+
+@pytest.mark.parametrize(
+    ("after", "result"),
+    [
+        ("uid1 shop web Running - True", "ready"),
+        ("uid1 shop web Running - False", "pod-not-ready"),
+        ("uid2 shop never-ready Running - False", "ready"),
+        ("uid1 shop web Running 2030-01-02T03:04:05Z False", "ready"),
+        ("uid1 shop job Succeeded - False", "ready"),
+    ],
+)
+def test_switch_waits_only_for_the_pods_that_its_restart_made_unready(tmp_path: Path, after: str, result: str) -> None:
+    code = f"""
+own_pods() {{ printf '%s\\n' 'uid1 True' 'uid2 False'; }}
+note_ready_pods
+own_pods() {{ echo '{after}'; }}
+pods_are_ready_again && echo ready || echo $problem_code
+"""
+    assert output_of(tmp_path, code) == [result]

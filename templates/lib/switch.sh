@@ -7,6 +7,9 @@ readonly KUBEADM_FLAGS=/var/lib/kubelet/kubeadm-flags.env
 # The UIDs of the pods that this run has deleted.
 deleted_pods=' '
 
+# The UIDs of this node's pods that were ready before this run restarted kubelet.
+ready_pods=' '
+
 # switch_is_needed DIRECTION
 # A run that was killed may have installed the files and not yet restarted what reads them.
 switch_is_needed() {
@@ -99,6 +102,7 @@ require_kube_proxy_configmap_updated() {
 # restart_kubelet FROM DIRECTION
 # Waits until the Node has left the address FROM, and kubelet uses the right server.
 restart_kubelet() {
+  note_ready_pods
   heading 'Restart kubelet. Pods keep running.'
   run systemctl daemon-reload
   run systemctl restart kubelet
@@ -125,6 +129,41 @@ node_is_off() {
   if [[ ,$reported, == *",$address,"* ]]; then
     problem node-address "the Node $(node_name) still reports $address"
     hint "Check kubelet's --node-ip, and its log: journalctl -u kubelet."
+    return 1
+  fi
+}
+
+# The API may be unreachable until kubelet has switched. Then there is nothing to compare with.
+note_ready_pods() {
+  ready_pods=" $(
+    own_pods '' metadata.uid status.conditions.Ready.status |
+      awk '$2 == "True" { printf "%s ", $1 }'
+  )" || true
+}
+
+# Up to Kubernetes 1.34, a restart of kubelet makes pods with a readiness probe NotReady for some
+# seconds. The next node must wait for them, or a Service with two pods could lose both at once.
+wait_for_ready_pods() {
+  wait_for_stable 120 'the pods of this node are ready again' pods_are_ready_again
+}
+
+pods_are_ready_again() {
+  local pods uid namespace name phase deleted ready
+  local waiting=''
+
+  if ! pods=$(own_pods '' metadata.uid metadata.namespace metadata.name status.phase \
+    metadata.deletionTimestamp status.conditions.Ready.status); then
+    api_has_failed 'the pods of this node'
+    return 1
+  fi
+  while read -r uid namespace name phase deleted ready; do
+    if [[ $ready_pods == *" $uid "* && $phase == Running && $deleted == - && $ready != True ]]; then
+      waiting+=" $namespace/$name"
+    fi
+  done <<<"$pods"
+  if [[ -n $waiting ]]; then
+    problem pod-not-ready "these pods were ready before kubelet restarted:$waiting"
+    hint 'See why with kubectl describe pod. To continue without them, run this step again.'
     return 1
   fi
 }
@@ -239,13 +278,11 @@ delete_own_pods() {
   done <<<"$pods"
 }
 
-# wait_for_own_pods LABEL_SELECTOR...
+# wait_for_own_pods LABEL_SELECTOR
 wait_for_own_pods() {
-  local selector
+  local selector=$1
 
-  for selector in "$@"; do
-    wait_for 180 "the new pod with the label $selector is ready" own_pod_is_ready "$selector"
-  done
+  wait_for 180 "the new pod with the label $selector is ready" own_pod_is_ready "$selector"
 }
 
 own_pod_is_ready() {

@@ -69,6 +69,8 @@ PLACEHOLDERS = {
     "KUBERNETES_ENDPOINTS": (
         r'\{"endpoints":\[(?:\{"addresses":\["[0-9a-f.:]+"\],"conditions":\{"ready":true\}\},?)+\]\}'
     ),
+    "NFT_FAMILY": "ip6?",
+    "ENDPOINT_CHAIN": r"endpoint-[A-Za-z0-9/._-]+",
     "NAMESPACE": r"[a-z0-9-]+",
     "VIP_PREFIX": r"[0-9]+|-",
     "SERVICE": r"[^\t/]+\.service",

@@ -85,6 +85,7 @@ SWITCH_COMMANDS = (
     annotate_node("FLANNEL_ADDRESS", '"{new}"'),
     annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
     Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
+    Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN"),
     DELETE_OWN_POD,
 )
 

@@ -114,6 +114,7 @@ node_faults() {
     test_service default/kubernetes "$SERVICE_ADDRESS" 443
   fi
   flannel_peers | for_each_line test_tunnel
+  endpoint_chain_faults
 }
 
 # Prints the far end of flannel's tunnel to up to ten other nodes.

@@ -1,0 +1,67 @@
+# shellcheck shell=bash
+# Works around a fault of kube-proxy 1.33 to 1.35 in nftables mode.
+#
+# When a pod stops being ready, kube-proxy empties the chain that leads to it, and deletes that
+# chain later. If kube-proxy restarts in between and the pod is ready again, the new process takes
+# the empty chain for complete. Connections that are sent to that pod then fail, for up to an hour.
+
+# Called just before kube-proxy restarts. The kernel refuses to delete a chain that is in use.
+delete_unused_endpoint_chains() {
+  local pid family chain
+
+  read -r pid _ <<<"$(pids_of kube-proxy)"
+  while read -r family chain; do
+    run_and_ignore_failure nsenter --target "$pid" --mount \
+      nft delete chain "$family" kube-proxy "$chain"
+  done < <(kube_proxy_tables | empty_endpoint_chains unused)
+}
+
+# Prints a fault for each empty chain that is in use. See health.sh for the format.
+endpoint_chain_faults() {
+  local chain
+
+  while read -r _ chain; do
+    echo "chain:$chain kube-proxy has an empty nftables chain for ${chain#endpoint-*-}:" \
+      'delete one pod of that Service, so that kube-proxy writes its rules again'
+  done < <(kube_proxy_tables | empty_endpoint_chains used)
+}
+
+# Prints nothing in the other modes. The host need not have nft, because kube-proxy's image has it.
+kube_proxy_tables() {
+  local pid family
+
+  read -r pid _ <<<"$(pids_of kube-proxy)"
+  if [[ -z $pid ]]; then
+    return 0
+  fi
+  for family in ip ip6; do
+    timeout 60 nsenter --target "$pid" --mount nft list table "$family" kube-proxy \
+      2>/dev/null 9>&- || true
+  done
+}
+
+# empty_endpoint_chains used|unused
+# Reads the output of "nft list table", and prints "FAMILY CHAIN" for each such chain.
+empty_endpoint_chains() {
+  awk -v wanted="$1" '
+    $1 == "table" { family = $2 }
+    $1 == "}" && opened != "" { empty[family " " opened] = 1 }
+    { opened = "" }
+    # Matches: chain endpoint-X33CZ57A-kube-system/kube-dns/udp/dns__10.244.2.4/53 {
+    $1 == "chain" && $2 ~ /^endpoint-[A-Za-z0-9\/._-]+$/ { opened = $2 }
+    {
+      for (i = 1; i < NF; i++) {
+        if ($i == "goto") {
+          target = $(i + 1)
+          sub(/,$/, "", target)
+          used[family " " target] = 1
+        }
+      }
+    }
+    END {
+      for (chain in empty) {
+        if ((chain in used ? "used" : "unused") == wanted) print chain
+      }
+    }
+  ' | sort
+}
