@@ -26,6 +26,7 @@ from etcd_renumber.manifests.etcd import (
     is_etcd,
     program_flags,
 )
+from etcd_renumber.manifests.secrets import secret_names
 from etcd_renumber.manifests.unit import unit_of
 from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.addresses import ssh_targets
@@ -42,12 +43,6 @@ SECONDS = 150  # for one host; the timeouts of its queries to the API add up to 
 CONNECTIONS = 32
 WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
-# The variables in which the static pods of kube-vip and keepalived get a password.
-# Examples: "name: bgp_peerpass" and then "value: abc"; "name: bgp_peers" and then "value: 192.0.2.1:65000:abc:false"
-PASSWORD = re.compile(
-    r"""name: *["']?(?:bgp_peerpass|KEEPALIVED_PASSWORD)["']?,?\s+value: *["']?[^\s"']"""
-    r"""|name: *["']?bgp_peers["']?,?\s+value:.*(?:\.\d+|\]):\d+:[^\s:,"']"""
-)
 HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
@@ -270,19 +265,19 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
 
 
 def passwords_in(found: Mapping[str, Files], facts: Path) -> list[Problem]:
-    """Return a warning for each manifest with a password. A member's manifests are needed whole, so it stays in them."""
+    """Return a warning for each manifest or service file with a password. The facts contain these files unchanged."""
     return [
         Problem(
-            "this manifest contains a password, which would also be copied into the change folder",
+            f"this file seems to contain a password in {names}",
             str(facts / name / path),
             name,
-            "share the facts and the change folder only with people who may know it, or change it afterwards",
+            "share the facts only with people who may know it. `plan` reports whether it reaches the change folder",
             "warning",
             code="password-in-manifest",
         )
         for name, files in found.items()
         for path, text in _texts(files).items()
-        if path.startswith("manifests/") and PASSWORD.search(text)
+        if path not in (ABOUT, CA) and (names := secret_names(text))
     ]
 
 
