@@ -10,7 +10,7 @@ from tests.pki import TEMPLATES
 
 SCRIPT = """set -o errexit -o nounset -o pipefail
 export LC_ALL=C
-cd {templates}
+cd {folder}
 source lib/all.sh
 etcd_member master1 192.168.100.10 {new}
 etcd_member master2 192.168.100.11 192.168.110.11
@@ -28,9 +28,9 @@ exit_status=0
 
 
 def call(
-    root: Path, code: str, *, verb: str = "apply", new: str = "192.168.110.10"
+    root: Path, code: str, *, verb: str = "apply", new: str = "192.168.110.10", folder: Path = TEMPLATES
 ) -> subprocess.CompletedProcess[str]:
-    """Run this code as the body of a phase. The state directory is `root/state`."""
+    """Run this code as the body of a phase. The state directory is `root/state`, and `folder` contains lib/."""
     (root / "state").mkdir(exist_ok=True)
-    script = SCRIPT.format(templates=TEMPLATES, root=root, new=new, verb=verb, code=code)
+    script = SCRIPT.format(folder=folder, root=root, new=new, verb=verb, code=code)
     return run_lines.bash(root, "-c", script, seconds=60)

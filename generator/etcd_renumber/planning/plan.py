@@ -30,6 +30,7 @@ from etcd_renumber.model.hashes import fingerprint, sha256
 from etcd_renumber.model.mapping import from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.host_network import host_network
+from etcd_renumber.planning.masking import without_secrets
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.order import order_of
 from etcd_renumber.planning.topology import topology_of
@@ -41,12 +42,12 @@ def plan(cluster: Cluster) -> Change:
     """The change that this cluster's mapping asks for. The cluster must have passed check()."""
     mapping = cluster.mapping
     moves = mapping.moves()
-    manifests = {m.name: renumber.manifests_of(cluster.facts[m.name], m, moves) for m in mapping.members}
     if not cluster.networks:
         networks = {m.name: host_network(cluster.facts[m.name].about, m, mapping) for m in mapping.members}
         cluster = replace(cluster, networks=networks)
     if mapping.moves_cluster and not cluster.nodes:
-        cluster = replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster))
+        cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
+    manifests = {m.name: renumber.manifests_of(cluster.facts[m.name], m, moves) for m in mapping.members}
     method = WHOLE_CLUSTER if mapping.moves_cluster else METHODS[mapping.method]
     topology = topology_of(cluster)
     apis = {name: apiserver.manifests(text, moves) for name, text in cluster.apiservers.items()}

@@ -12,8 +12,9 @@ from etcd_renumber.change_folder.rendering.markdown import cells, listed, litera
 from etcd_renumber.change_folder.rendering.page_batches import batch_rows
 from etcd_renumber.change_folder.rendering.page_cluster import cluster_move
 from etcd_renumber.change_folder.rendering.page_steps import step_rows
-from etcd_renumber.change_folder.rendering.runbooks import PHASES_BEGIN, PHASES_END, path_of
+from etcd_renumber.change_folder.rendering.runbooks import PHASES_BEGIN, PHASES_END, masked_manifests, path_of
 from etcd_renumber.manifests.kept import kept_texts, where
+from etcd_renumber.manifests.secrets import PLACEHOLDER
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import RESTART
 from etcd_renumber.model.addresses import url_of
@@ -60,6 +61,8 @@ def page(change: Change, files: dict[str, str]) -> str:
             failures=tolerance(len(mapping.members))[1],
             shape=shape,
             manifests=sorted({literal(path_of(m)) for each in change.manifests.values() for m in each if m.changes}),
+            masked=sorted({literal(path_of(m)) for one in mapping.members for m in masked_manifests(change, one)}),
+            placeholder=PLACEHOLDER,
             certificates=sorted({literal(one.certificate) for one in shape.signed}),
             images=[literal(image) for image in _images(change)],
             servers=[literal(server) for server in _servers(change)],

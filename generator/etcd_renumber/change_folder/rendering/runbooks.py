@@ -13,6 +13,7 @@ from etcd_renumber.change_folder.rendering.node_values import (
 )
 from etcd_renumber.change_folder.rendering.step_text import SEVERAL_HOSTS, fill, snapshot_hosts
 from etcd_renumber.manifests.apiserver import FILE, flags_of
+from etcd_renumber.manifests.secrets import PLACEHOLDER
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Address, Change, Manifest, Member
@@ -43,6 +44,7 @@ def member_files(change: Change, member: Member) -> dict[str, str]:
         "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
         "old-networks.txt": _old_networks(change),
         **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
+        **{f"masked/{manifest.file}": manifest.old for manifest in masked_manifests(change, member)},
         "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
     }
 
@@ -83,6 +85,13 @@ def api_server_files(change: Change) -> dict[str, str]:
             FILE, manifests.widened, manifests.switched, "widened", "switched"
         )
     return files
+
+
+def masked_manifests(change: Change, member: Member) -> list[Manifest]:
+    """Return the manifests of a member in which placeholders replace secrets."""
+    if not change.cluster.mapping.moves_cluster:
+        return []
+    return [manifest for manifest in change.manifests[member.name] if PLACEHOLDER in manifest.old]
 
 
 def path_of(manifest: Manifest) -> str:

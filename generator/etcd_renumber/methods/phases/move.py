@@ -6,7 +6,13 @@ from dataclasses import replace
 
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
-from etcd_renumber.methods.phases.shared_commands import ADD_ROUTES, REMOVE_ROUTE, REWRITE_ADDRESS, stage_and_install
+from etcd_renumber.methods.phases.shared_commands import (
+    ADD_ROUTES,
+    REMOVE_ROUTE,
+    REWRITE_ADDRESS,
+    UNMASK_MANIFEST,
+    stage_and_install,
+)
 
 STOP = (
     Command("ETCDCTL member update HEX --peer-urls=https://{at_new}:{peer_port}", required=True),
@@ -43,7 +49,7 @@ MOVE = Phase(
     hosts="moving members",
     description="Restarts {services} on {new}. On this host, the outage normally lasts less than 30 s.",
     rollback="`bash runbook.sh undo move`",
-    commands=(*STOP, *START, *AS_NEEDED),
+    commands=(*STOP, *START, *AS_NEEDED, UNMASK_MANIFEST),
     undo_commands=(*STOP, *START, *AS_NEEDED),
     undo_swaps_addresses=True,
     when=lambda topology: not topology.one_address_at_a_time,

@@ -46,6 +46,10 @@ def annotate_node(name: str, json_value: str) -> Command:
 
 
 REWRITE_ADDRESS = ("sed -E SCRIPT DIR/FILE", "cat FOLDER/manifests/FILE")
+UNMASK_MANIFEST = Command(
+    f"with_secrets FOLDER/manifests/FILE FOLDER/masked/FILE {{state}}/backup/manifests/FILE >{STAGED}",
+    when=lambda topology: topology.moves_cluster,
+)
 
 REISSUE_CERTIFICATES = (
     Command("openssl x509 -x509toreq -in DIR/FILE -signkey KEY -out {state}/reissue/FILE/csr"),

@@ -6,15 +6,14 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
-from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of, variables_of
+from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
 from etcd_renumber.model.change import Cluster, Facts, Member, Problem, Severity
+from etcd_renumber.planning.checks.secrets import secret_rules
 
 API = "kube-apiserver"
-SECRET = re.compile(r"(pass(word|wd)?|secret|token|(access|api|secret)_?key)$", re.IGNORECASE)
-IN_A_URL = re.compile(r"://[^/\s:@]+:[^/\s@]+@")
 SERVING = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
 
 
@@ -26,7 +25,7 @@ def pod_rules(cluster: Cluster) -> Iterator[Problem]:
             yield from _lists_of_others(cluster, member)
             yield from _ahead_of_etcd(cluster, member)
     yield from _missing(cluster)
-    yield from _passwords(cluster)
+    yield from secret_rules(cluster)
     yield from _etcd_servers(cluster)
     yield from _sni_certificates(cluster)
 
@@ -47,20 +46,6 @@ def _missing(cluster: Cluster) -> Iterator[Problem]:
             yield Problem(
                 fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity, code="pod-missing-on-host"
             )
-
-
-def _passwords(cluster: Cluster) -> Iterator[Problem]:
-    """Every manifest goes into change.json, and with it to the ticket. The value is never shown."""
-    for host, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
-            env = [pair for container in containers_of(text) for pair in variables_of(container).items()]
-            found = [name for name, value in env if value and SECRET.search(name)]
-            if found := found + ["a URL"] * bool(IN_A_URL.search(text)):
-                fact = f"{file} of {host} seems to contain a password in {', '.join(found)}"
-                hint = "the change folder contains this manifest, so do not attach it to a ticket that others can read"
-                yield Problem(
-                    fact, str(facts.folder / "manifests" / file), file, hint, "warning", code="password-in-manifest"
-                )
 
 
 def _kind(file: str, text: str) -> str:
