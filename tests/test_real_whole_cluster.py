@@ -53,12 +53,19 @@ def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
 @pytest.mark.real
 @pytest.mark.parametrize("version", [NOW, OLD])
 def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path: Path) -> None:
+    """A manifest that changes has a password, which must stay on its host."""
+    manifest, password = "/etc/kubernetes/manifests/kube-apiserver.yaml", "correct-horse"
     with lab_cluster(replace(SINGLE, version=version)) as cluster:
+        cluster["master1"].must(["sed", "-i", f"$a # proxy_password: {password}", manifest])
         move = collect(cluster, tmp_path)
         assert [line.host for line in move.lines("switch")] == ["worker1", "worker2", "master1"]
         with unnoticed(cluster):
             move.run_sh("apply")
         move.report()
+        assert password in cluster["master1"].read_text(manifest)
+        assert [
+            path for path in move.folder.rglob("*") if path.is_file() and password.encode() in path.read_bytes()
+        ] == []
         accept_without_old_subnet(cluster)
 
 
