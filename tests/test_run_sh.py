@@ -222,7 +222,7 @@ def test_an_address_is_replaced_only_after_etcd_has_stopped(three: Stubs) -> Non
         ("apply --only master9", "unknown-host"),
         ("apply --without", "unknown-host"),
         ("apply --confirm", "not-a-manual-step"),
-        ("apply --confirm 1", "not-a-manual-step"),
+        ("apply --confirm 999", "not-a-manual-step"),
         ("apply --confirm move", "not-a-manual-step"),
     ],
 )

@@ -70,6 +70,15 @@ def test_yes_does_not_confirm_a_step_but_confirm_does(moved: Stubs, by: str) -> 
     assert steps_with_event(moved, "confirmed") == [step]
 
 
+def test_a_phase_that_is_not_manual_can_be_confirmed_by_its_number(moved: Stubs) -> None:
+    step = moved.step("master1", "preflight")
+    moved.does("master1", "preflight", CANNOT_CHECK)
+    ran = moved.run("apply", "--yes", *only_step(step), expect=3)
+    assert error_code(ran) == "confirmation-required" and f"--confirm {step}" in ran.text
+    moved.run("apply", "--yes", *only_step(step), "--confirm", str(step))
+    assert moved.calls("master1") == ["apply preflight", "apply preflight", "apply preflight --confirm"]
+
+
 def test_the_operator_is_asked_if_the_host_cannot_check(moved: Stubs) -> None:
     step = moved.step("master1", "check-balancers")
     moved.does("master1", "check-balancers", CANNOT_CHECK)

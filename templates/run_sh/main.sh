@@ -101,7 +101,7 @@ set_option() {
   case $option in
     --from | --to | --wait) require_number "$option" "$value" ;;
     --only | --without) require_host_name "$option" "$value" ;;
-    --confirm) require_manual_step "$value" ;;
+    --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
   esac
@@ -145,7 +145,8 @@ require_host_name() {
 }
 
 # Accepts every manual phase of this release, so that many clusters can share the same options.
-require_manual_step() {
+# Other phases rarely ask for a confirmation, and get it only by their number.
+require_confirmable_step() {
   local value=$1
   local step
 
@@ -153,12 +154,12 @@ require_manual_step() {
     return 0
   fi
   for step in "${!STEP_KIND[@]}"; do
-    if [[ $step == "$value" && ${STEP_KIND[step]} == manual ]]; then
+    if [[ $step == "$value" && ${STEP_KIND[step]} != address ]]; then
       return 0
     fi
   done
-  problem not-a-manual-step "--confirm: '$value' is not a manual step"
-  hint "Give the number of a manual step, or one of these names: ${MANUAL_PHASES[*]}"
+  problem not-a-manual-step "--confirm: '$value' is not a step that can be confirmed"
+  hint "Give the number of the step, or one of these names: ${MANUAL_PHASES[*]}"
   fail 2
 }
 

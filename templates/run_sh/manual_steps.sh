@@ -65,7 +65,7 @@ require_confirmation() {
 
   if ! is_confirmed "$step"; then
     problem confirmation-required "step $step, ${STEP_HOST[step]}:" \
-      "the manual step ${STEP_NAME[step]} needs your confirmation: $reason"
+      "${STEP_NAME[step]} needs your confirmation: $reason"
     exit_job 3
   fi
   record_event confirmed "$step" 0

@@ -21,11 +21,17 @@ run_until_ready() {
   local host=$1 verb=$2
   local deadline=$(($(uptime_seconds) + retry_seconds))
   local output=all reported='' pause=1
+  local -a confirmation=()
 
   while true; do
-    run_runbook "$host" "$output" "${@:2}"
+    run_runbook "$host" "$output" "${@:2}" ${confirmation[@]+"${confirmation[@]}"}
     if [[ $runbook_status == 0 ]]; then
       return 0
+    fi
+    if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
+      require_confirmation "$current_step" "$runbook_error"
+      confirmation=(--confirm)
+      continue
     fi
     if ! is_not_ready "$verb" "$runbook_status" || (($(uptime_seconds) >= deadline)); then
       fail_for_runbook
