@@ -20,7 +20,7 @@ from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.probes import Probes
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
 from tests.real import on_workstation
-from tests.real_move import WHOLE, collect
+from tests.real_move import SINGLE, WHOLE, collect
 
 RUNS = int(os.environ.get("RUNS", "3"))
 
@@ -118,9 +118,9 @@ def beside_kubeadm() -> Iterator[str]:
 
 
 def workers() -> Iterator[str]:
-    """Yield the times for 2 and for 20 workers. Probes between 23 nodes would take both processors."""
+    """Yield the times for one control plane node with 2 and with 20 workers. Probes would take both processors."""
     sizes = {count: tuple(worker(n + 1, moves=True) for n in range(count)) for count in (2, 20)}
     cases: dict[str, tuple[Spec, Way]] = {
-        f"{count} workers": (replace(WHOLE, workers=nodes), runbook) for count, nodes in sizes.items()
+        f"{count} workers": (replace(SINGLE, workers=nodes), runbook) for count, nodes in sizes.items()
     }
     return _table(cases, with_probes=False)
