@@ -25,7 +25,15 @@ whole_cluster
 cluster_worker worker1 192.168.100.51/24 192.168.110.51/24 eth0 eth0 - -
 completed_before=' preflight '
 kubectl() {{ {python} -IS {kubectl} {root}/objects.json "$@"; }}
-admin_api() {{ local path=${{2%%\\?*}}; cat "{root}/${{path##*/}}.json"; }}
+admin_api() {{
+  local path=${{2%%\\?*}}
+  if [[ $1 == DELETE ]]; then
+    kubectl delete pod "${{path##*/}}"
+    sed -i "s/uid-of-${{path##*/}}/&-new/" {root}/pods.json
+  else
+    cat "{root}/${{path##*/}}.json"
+  fi
+}}
 require_programs() {{ :; }}
 # Every wait ends after three attempts.
 clock={root}/clock

@@ -133,7 +133,7 @@ class EndpointLab:
     def wait_for_holder(self, vip: Address, name: str) -> None:
         self.machines[name].wait_for(lambda: self.holders(vip) == [name], 40, f"only {name} has {vip}")
 
-    def watch(self, vip: Address, source: Address | str) -> Running:
+    def watch(self, vip: Address | str, source: Address | str) -> Running:
         """Open a connection from the worker that stays open."""
         worker = self.machines["worker1"]
         running = worker.start(["python3", "-c", WATCHER, str(vip), str(source)])

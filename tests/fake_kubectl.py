@@ -59,7 +59,7 @@ def main(file, *arguments):
         case ["replace"]:
             with open(options["filename"]) as text:
                 objects["configmap/kube-proxy"] = json.load(text)
-        case ["rollout", "restart", "daemonset/kube-proxy"]:
+        case ["delete", "pod", _]:
             objects["started with"] = objects["configmap/kube-proxy"]["data"]["config.conf"]
         case ["set", "env", "daemonset/calico-node", assignment]:
             set_variable(objects, assignment)

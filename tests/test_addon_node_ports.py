@@ -36,7 +36,17 @@ def cluster_with(root: Path, change: Change, text: str) -> FakeCluster:
         "daemonset/kube-proxy": daemonset("kube-system"),
         "started with": text,
     }
-    return FakeCluster(root, change, objects)
+    cluster = FakeCluster(root, change, objects)
+    cluster.serve("pods", [kube_proxy_pod("master1")])
+    return cluster
+
+
+def kube_proxy_pod(node: str, ready: str = "True") -> dict[str, object]:
+    return {
+        "metadata": {"name": f"kube-proxy-{node}", "uid": f"uid-of-kube-proxy-{node}"},
+        "spec": {"nodeName": node},
+        "status": {"conditions": [{"type": "Ready", "status": ready}]},
+    }
 
 
 def in_effect(cluster: FakeCluster) -> object:
@@ -144,4 +154,17 @@ def test_a_pod_that_is_not_available_is_found_before_and_after_the_restart(tmp_p
     cluster = cluster_with(tmp_path, change, KUBEADMS)
     cluster.objects["daemonset/kube-proxy"]["status"]["numberAvailable"] = 3
     assert cluster.refusal("apply", "widen-addons") == (3, "rollout-incomplete")
+    cluster.serve("pods", [kube_proxy_pod("master1", ready="False")])
     assert cluster.run("apply", "open-node-ports").returncode == 5
+
+
+@pytest.mark.parametrize(("verb", "phase"), [("apply", "open-node-ports"), ("undo", "cluster")])
+def test_kube_proxy_restarts_although_a_node_is_lost(tmp_path: Path, change: Change, verb: str, phase: str) -> None:
+    """The undo also runs on a member that has not applied the phase, as it does if the first member is lost."""
+    cluster = cluster_with(tmp_path, change, KUBEADMS)
+    cluster.objects["configmap/kube-proxy"]["data"]["kubeconfig.conf"] = "server: https://192.168.110.10:6443"
+    cluster.objects |= {f"configmap/{name}": {"data": {}} for name in ("kubeadm-config", "cluster-info")}
+    cluster.serve("pods", [kube_proxy_pod("worker1", ready="False"), kube_proxy_pod("master1")])
+    cluster.fakes = "left_out_hosts=(worker1)\nrequire_endpoint() { :; }\n"
+    deleted = [line.rpartition("/")[2] for line in cluster.must(verb, phase) if " DELETE " in line]
+    assert deleted == ["kube-proxy-master1"]

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.quick
 
 OLD_VIP, NEW_VIP = "192.168.100.5", "192.168.110.5"
 NAME = "api.example.test"
-NAMES = "require_names_lead_to_new_addresses"
+NAMES = "require_names_switched new"
 ADDRESS = f"require_new_api_address {NEW_VIP}"
 BACKENDS = "require_new_backends_confirmed"
 
@@ -41,6 +41,7 @@ CASES = {
     "a name with the new address": Case(NAMES, NAME, records=NEW_VIP, answering=NAME),
     "a name with both addresses": Case(NAMES, NAME, "endpoint-not-updated", f"{NEW_VIP} {OLD_VIP}", NAME),
     "a name with a member's old address": Case(NAMES, NAME, "endpoint-not-updated", "192.168.100.11", NAME),
+    "a name that is not rolled back": Case("require_names_switched old", NAME, "endpoint-not-updated", NEW_VIP, NAME),
     "a name that leads nowhere": Case(NAMES, NAME, "api-not-ready", "192.168.110.99"),
     "a new address that answers": Case(ADDRESS, OLD_VIP, answering=NEW_VIP),
     "a new address that is silent": Case(ADDRESS, OLD_VIP, "api-not-ready", answering=OLD_VIP),

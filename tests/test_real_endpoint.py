@@ -141,11 +141,28 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
                 lab.run(name, "undo", "switch-vrrp")
         lab.wait_for_holder(VIP.old, "master1")
         lab.use_server(VIP.old)
+        through_own_haproxy = lab.watch("127.0.0.1", "127.0.0.1")
         with lab.probing(VIP.old):
             for name in reversed(EVERY_NODE):
                 lab.run(name, "undo", "open-endpoint")
+        assert not through_own_haproxy.runs
         assert lab.holders(VIP.new) == []
         assert [lab.texts(path) for path in (HAPROXY, KEEPALIVED, CHECK_SCRIPT)] == originals
+
+
+def test_a_firewall_that_splits_the_new_vip_is_found_before_any_client_switches(tmp_path: Path) -> None:
+    rules = "add table ip lab; add chain ip lab input { type filter hook input priority 0; }; "
+    rules += "add rule ip lab input ip saddr 192.168.110.0/24 ip protocol 112 drop"
+    with endpoint_lab(tmp_path, files_of(MASTERS, unicast=False, bind="*"), VIP) as lab:
+        lab.machines["master2"].must(["nft", rules])
+        for name in lab.masters:
+            lab.run(name, "apply", "open-endpoint")
+        lab.machines["master2"].wait_for(lambda: "master2" in lab.holders(VIP.new), 40, "the VIP is split")
+        assert "(ID split-vip)" in lab.run("master2", "apply", "test-paths", expect=3).err
+
+        lab.machines["master2"].must(["nft", "delete table ip lab"])
+        lab.wait_for_holder(VIP.new, "master1")
+        lab.run_at_once(lab.masters, "apply", "test-paths")
 
 
 def test_a_unicast_vip_that_stays_never_has_two_masters(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -47,6 +48,27 @@ def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(s
             move.run_sh("apply", "--to", move.lines("check-references")[-1].line)
             move.run_sh("undo", "--confirm", "check-references")
         assert_cluster_is_on(cluster, "old")
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
+
+
+def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_path: Path) -> None:
+    """The old address comes back as the interface's second one, which kubelet would not choose by itself."""
+    with lab_cluster(replace(SINGLE, node_ip=False)) as cluster:
+        move = collect(cluster, tmp_path)
+        move.run_sh("apply")
+        with unnoticed(cluster):
+            move.run_sh("undo", "--confirm", "check-references")
+        assert_cluster_is_on(cluster, "old")
+        assert "--node-ip" not in cluster["worker1"].read_text("/var/lib/kubelet/kubeadm-flags.env")
+        assert "node-public-ip" not in cluster.must_kubectl(
+            "get", "nodes", "--output=yaml", "--show-managed-fields=false"
+        )
+
+        # A second attempt is rolled back between the control plane node's move and its switch.
+        move.run_sh("apply", "--to", move.lines("move")[0].line)
+        move.run_sh("undo")
+        assert "192.168.110." not in cluster.must_kubectl("get", "pods", "--all-namespaces", "--output=wide")
         cluster.retire_subnet(NEW_SUBNET)
         acceptance.accept(cluster)
 

@@ -141,9 +141,7 @@ EDITS = {
         stage_servers old ROOT/kubelet.conf
         stage_kubelet_files 192.168.110.10 192.168.100.10 ROOT/kubelet
         install_staged_files
-        remember added-node-ip yes
-        stage_without_node_ip_flag 192.168.110.10
-        annotate_node "$(flannel_annotation node-public-ip)" ''
+        annotate_node "$(flannel_annotation node-public-ip)" 192.168.100.10
     """,
 }
 # Prints each edit as `run` would journal it, and changes no file.
@@ -163,10 +161,22 @@ def test_the_edits_of_the_library_match_the_patterns_in_one_direction_only(
     ran = lib_call.call(tmp_path, RECORD + EDITS[verb].replace("ROOT", str(tmp_path)), verb=verb)
     lines = [line.removeprefix("RAN ") for line in ran.stdout.splitlines() if line.startswith("RAN ")]
 
-    assert (ran.returncode, len(lines)) == (0, 4), ran.stderr
+    assert (ran.returncode, len(lines)) == (0, 4 if verb == "apply" else 3), ran.stderr
     assert [line for line in lines if not allows(change, "master1", verb, "switch", line)] == []
     opposite = "undo" if verb == "apply" else "apply"
     assert [line for line in lines if allows(change, "master1", opposite, "switch", line)] == []
+
+
+def test_the_last_step_of_a_rollback_may_remove_what_switch_has_added(tmp_path: Path, change: Change) -> None:
+    code = """
+        remember added-node-ip yes; remember flannel-pinned -
+        may_hold_vip() { false; }; has_address() { false; }; flannel_value() { echo 192.168.100.10; }
+        remove_added_node_ip_flag 192.168.100.10
+        unpin_flannel_unless_needed 192.168.110.10
+    """
+    ran = lib_call.call(tmp_path, RECORD + code, verb="undo")
+    lines = [line.removeprefix("RAN ") for line in ran.stdout.splitlines() if line.startswith("RAN ")]
+    assert [allows(change, "master1", "undo", "preflight", line) for line in lines] == [True, True], ran.stderr
 
 
 PIN = """node_api PATCH /api/v1/nodes/{} '{{"metadata":{{"annotations":{{"{}":"192.168.110.51"}}}}}}'"""

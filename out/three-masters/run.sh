@@ -13,7 +13,7 @@
 #                           With undo, --to N is the last step that is rolled back
 #   --only HOST             run only the steps of this host
 #   --without NAME          leave out a host that is permanently lost (repeatable)
-#   --confirm N|PHASE       confirm a manual step that the host cannot check (repeatable)
+#   --confirm N|PHASE       confirm a step that the host cannot check (repeatable)
 #   --allow-reference ID    continue although this reference to an old address remains (repeatable)
 #   --wait SECONDS          how long to retry a step that is not ready (default 600), and to wait
 #                           for an address change or a manual step (default 3600)
@@ -37,7 +37,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=d65a78cab4e2
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=f788b8c3ac71
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -45,9 +45,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 fc7a287830045dac52e1fc7268998de6b0f5ca7acbc6e6022fffa71524f2cb44 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 d79d66dfaa7bcfe049c52278105fa8334350c5f4d7c3ebfe47319763ed909941 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 5cb73aef0c6e342d9e73b97eda2e59853a93af4faa1ad9955aa5d4b1addcc090 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 a0a653c4bf6c2fca760874cf17b0ad08e578d88fe8c798ebf802ac377ef9c653 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 896c8902ddfd2d5b7b8c206e70365a6e8162c75eb1a96edd32cd3bb4fb9a8f70 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 0e617f74a1bffe31fc1391375c95b0ec964b09e143d585618c55e1551bd444e4 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -209,7 +209,7 @@ set_option() {
   case $option in
     --from | --to | --wait) require_number "$option" "$value" ;;
     --only | --without) require_host_name "$option" "$value" ;;
-    --confirm) require_manual_step "$value" ;;
+    --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
   esac
@@ -253,7 +253,8 @@ require_host_name() {
 }
 
 # Accepts every manual phase of this release, so that many clusters can share the same options.
-require_manual_step() {
+# Other phases rarely ask for a confirmation, and get it only by their number.
+require_confirmable_step() {
   local value=$1
   local step
 
@@ -261,12 +262,12 @@ require_manual_step() {
     return 0
   fi
   for step in "${!STEP_KIND[@]}"; do
-    if [[ $step == "$value" && ${STEP_KIND[step]} == manual ]]; then
+    if [[ $step == "$value" && ${STEP_KIND[step]} != address ]]; then
       return 0
     fi
   done
-  problem not-a-manual-step "--confirm: '$value' is not a manual step"
-  hint "Give the number of a manual step, or one of these names: ${MANUAL_PHASES[*]}"
+  problem not-a-manual-step "--confirm: '$value' is not a step that can be confirmed"
+  hint "Give the number of the step, or one of these names: ${MANUAL_PHASES[*]}"
   fail 2
 }
 
@@ -717,11 +718,17 @@ run_until_ready() {
   local host=$1 verb=$2
   local deadline=$(($(uptime_seconds) + retry_seconds))
   local output=all reported='' pause=1
+  local -a confirmation=()
 
   while true; do
-    run_runbook "$host" "$output" "${@:2}"
+    run_runbook "$host" "$output" "${@:2}" ${confirmation[@]+"${confirmation[@]}"}
     if [[ $runbook_status == 0 ]]; then
       return 0
+    fi
+    if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
+      require_confirmation "$current_step" "$runbook_error"
+      confirmation=(--confirm)
+      continue
     fi
     if ! is_not_ready "$verb" "$runbook_status" || (($(uptime_seconds) >= deadline)); then
       fail_for_runbook
@@ -972,7 +979,7 @@ require_confirmation() {
 
   if ! is_confirmed "$step"; then
     problem confirmation-required "step $step, ${STEP_HOST[step]}:" \
-      "the manual step ${STEP_NAME[step]} needs your confirmation: $reason"
+      "${STEP_NAME[step]} needs your confirmation: $reason"
     exit_job 3
   fi
   record_event confirmed "$step" 0

@@ -172,6 +172,34 @@ reload_if_changed() {
   done
 }
 
+# close_backend_connections DIRECTION
+# A reload keeps connections to the former backends. In a rollback, no client restarts after it.
+close_backend_connections() {
+  local direction=$1
+  local backends backend left
+
+  left=" $(addresses_left "$direction" | paste -sd ' ') "
+  # The third field is this host's end. A client's connection has a listening port there.
+  backends=$(
+    connections_with_processes |
+      awk -v listening=" $(listening_ports | paste -sd ' ') " '
+        /"(haproxy|nginx)"/ {
+          sub(/.*:/, "", $3)
+          if (!index(listening, " " $3 " ")) print $4
+        }
+      ' | sort -u
+  )
+  for backend in $backends; do
+    if [[ $left == *" $(without_ports <<<"$backend") "* ]]; then
+      run ss -Kt state established dst "$backend"
+    fi
+  done
+}
+
+listening_ports() {
+  ss -Hltn | awk '{ sub(/.*:/, "", $4); print $4 }'
+}
+
 # ----------------------------------------------------------------------------------------- answers
 
 # Prints "NAME PORT" for each server in this node's kubeconfigs.

@@ -73,20 +73,18 @@ set_node_port_addresses() {
   fi
 }
 
-# restart_all_kube_proxies old|both|new
+# restart_kube_proxies_for old|both|new
 # The argument names the addresses for which this restart is, so that it happens only once.
-restart_all_kube_proxies() {
+restart_kube_proxies_for() {
   local addresses=$1
 
   if [[ $(remembered kube-proxies-restarted-for old) != "$addresses" ]]; then
-    heading 'Restart kube-proxy on every node. Its rules stay in the kernel meanwhile.'
-    run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
+    restart_kube_proxy_on_all_nodes
     remember kube-proxies-restarted-for "$addresses"
   fi
-  wait_for_rollout kube-system kube-proxy
 }
 
-# A rollout would stop at the first pod that is not available.
+# The restarts would stop at the first pod that is not available.
 require_available_kube_proxies() {
   if ! is_remembered kube-proxies-restarted-for; then
     require 3 is_rolled_out kube-system kube-proxy

@@ -28,6 +28,20 @@ wait_for_vip() {
   fi
 }
 
+# require_single_holder_of ADDRESS
+# If a firewall blocks VRRP between the new addresses, every node takes the VIP, and it still
+# answers. Another holder replies to this host's ARP request. With IPv6, the kernel drops the reply.
+require_single_holder_of() {
+  local vip=$1
+  local interface
+
+  interface=$(ip -o address show to "$vip" | awk 'NR == 1 { print $2 }')
+  if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
+    blocking_reference split-vip "this node has $vip, and another machine answers on it too"
+  fi
+  refuse_blocking_references 'Allow VRRP (IP protocol 112) between the new addresses.'
+}
+
 # vip_connections ADDRESS
 # Prints "PEER:PORT" for each connection to this address of this host.
 vip_connections() {

@@ -69,6 +69,7 @@ PLACEHOLDERS = {
     "KUBERNETES_ENDPOINTS": (
         r'\{"endpoints":\[(?:\{"addresses":\["[0-9a-f.:]+"\],"conditions":\{"ready":true\}\},?)+\]\}'
     ),
+    "BACKEND": rf"\[?{ADDRESS}\]?:[0-9]+",
     "NFT_FAMILY": "ip6?",
     "ENDPOINT_CHAIN": r"endpoint-[A-Za-z0-9/._-]+",
     "NAMESPACE": r"[a-z0-9-]+",

@@ -11,7 +11,7 @@ from etcd_renumber.model.nodes import VIP_KINDS, Node
 
 AFTER_ROLLBACK = (
     "<br>Your ssh session must not use it. "
-    "If its `move` had begun, then at once restart kubelet and the network plugin's pod."
+    "If `move` has run on this host, even partly, restart kubelet and the network plugin's pod right afterwards."
 )
 
 

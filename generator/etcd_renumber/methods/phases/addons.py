@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.methods.phases.cluster import KUBECTL
+from etcd_renumber.methods.phases.shared_commands import DELETE_KUBE_PROXY_POD
 from etcd_renumber.methods.topology import Condition
 
 
@@ -19,10 +20,7 @@ SET_NODE_PORTS = _commands(
     "install -d -m 0700 {state}/configmaps",
     KUBECTL + " replace --validate=false --filename={state}/configmaps/kube-proxy.json.new",
 )
-RESTART_KUBE_PROXIES = _commands(
-    lambda topology: topology.limits_node_ports,
-    KUBECTL + " rollout restart daemonset/kube-proxy --namespace=kube-system",
-)
+RESTART_KUBE_PROXIES = _commands(lambda topology: topology.limits_node_ports, DELETE_KUBE_PROXY_POD.pattern)
 SET_TUNNEL_SOURCES = _commands(
     lambda topology: topology.moves_calico,
     KUBECTL + " patch FELIX default --type=merge --patch=TUNNEL_SOURCES",

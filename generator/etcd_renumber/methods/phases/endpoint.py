@@ -50,7 +50,7 @@ OPEN = Phase(
     description="Adds the new addresses to the configuration of {endpoint_programs}.{new_vip}",
     rollback="`bash runbook.sh undo open-endpoint`",
     commands=_change_to("opened"),
-    undo_commands=(*_change_to("reviewed"), *_remove_vip("{new_api}")),
+    undo_commands=(*_change_to("reviewed"), *_remove_vip("{new_api}"), Command("ss -Kt state established dst BACKEND")),
 )
 
 CHECK_BALANCERS = Phase(

@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.methods.phases import addresses
-from etcd_renumber.methods.phases.shared_commands import REMOVE_ROUTE, stage_config
+from etcd_renumber.methods.phases.shared_commands import DELETE_OWN_POD, REMOVE_ROUTE, stage_config
 from etcd_renumber.methods.topology import Topology
 
 
@@ -86,6 +86,7 @@ ADD_ADDRESS = Phase(
         Command("ip address del {new_cidr} dev {new_interface}"),
         Command("ip route prepend SUBNET dev {new_interface} proto static src {old}"),
         Command("ss -Kt state established src {at_new}"),
+        DELETE_OWN_POD,
         *RELOAD_MANAGER,
     ),
     when=_is_automatic,

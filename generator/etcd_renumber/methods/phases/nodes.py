@@ -8,6 +8,7 @@ from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.methods.phases import cluster, finish, host_network, move, preflight, prepare
 from etcd_renumber.methods.phases.shared_commands import (
+    DELETE_KUBE_PROXY_POD,
     DELETE_OWN_POD,
     STAGE_HOST_ENTRIES,
     UNSTAGE_HOST_ENTRIES,
@@ -22,6 +23,8 @@ PREFLIGHT = replace(
     template="node/preflight",
     hosts="all nodes",
     description="Checks the node and the cluster, and notes what works today. Changes nothing.",
+    rollback="`bash runbook.sh undo preflight`, which removes what was temporary and checks that the node works",
+    undo_commands=(DELETE_OWN_POD, UNPIN_FLANNEL, *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
 )
 
 PREPARE = replace(
@@ -43,13 +46,7 @@ CLUSTER = replace(
     description="Writes the new addresses into kubeadm's ConfigMaps. Nothing restarts.",
     rollback="`bash runbook.sh undo cluster`",
     commands=cluster.REPLACE_CONFIGMAPS,
-    undo_commands=(
-        *cluster.CLUSTER.undo_commands,
-        Command(
-            "kubectl --kubeconfig=/etc/kubernetes/admin.conf rollout status daemonset/kube-proxy "
-            "--namespace=kube-system --timeout=30m"
-        ),
-    ),
+    undo_commands=(*cluster.REPLACE_CONFIGMAPS, DELETE_KUBE_PROXY_POD, Command("rm -r {state}/configmaps")),
     when=lambda topology: topology.updates_configmaps and topology.moves_api,
 )
 
@@ -96,12 +93,7 @@ SWITCH = Phase(
     description="Restarts {switched} with the new addresses. Workload pods keep running.",
     rollback="`bash runbook.sh undo switch`",
     commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
-    undo_commands=(
-        *SWITCH_COMMANDS,
-        *UNSTAGE_HOST_ENTRIES,
-        *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE"),
-        UNPIN_FLANNEL,
-    ),
+    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES),
     undo_swaps_addresses=True,
 )
 

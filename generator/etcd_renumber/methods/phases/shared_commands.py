@@ -36,6 +36,7 @@ def stage_config(*editors: str) -> tuple[Command, ...]:
 STAGE_HOST_ENTRIES = (*SAVE_ORIGINAL, *stage_and_install("replace_addresses new /etc/hosts"))
 UNSTAGE_HOST_ENTRIES = stage_and_install("replace_addresses old /etc/hosts", "cat {state}/config/etc/hosts")
 
+DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system/pods/OBJECT")
 DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")
 
 

@@ -6,6 +6,7 @@ readonly -a REQUIRED_PROGRAMS=(
 )
 
 # Prints "SHA256  PATH" for each manifest, and each file of etcd's service, as it was reviewed.
+# For a manifest with secrets, it is the checksum of the masked text.
 reviewed_files() {
   cat "$HERE/reviewed.sha256"
 }
@@ -25,11 +26,13 @@ current_path_of() {
 # Prints "old" if the file is as it was reviewed, "new" if it is the rendered one, or "unknown".
 version_of() {
   local file=$1 reviewed=$2
+  local original
 
   file=$(current_path_of "$file")
-  if cmp -s "$file" "$HERE/manifests/${file##*/}"; then
+  original=$(original_manifest_of "$file")
+  if is_new_version "$file" "$original"; then
     echo new
-  elif [[ $(checksum_of "$file") == "$reviewed" ]]; then
+  elif is_reviewed_version "$file" "$reviewed" "$original"; then
     echo old
   elif is_own_manifest "$file"; then
     echo new

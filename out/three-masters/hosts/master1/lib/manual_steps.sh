@@ -28,12 +28,16 @@ is_confirmed() {
 
 # ---------------------------------------------------------------------------------- load balancers
 
-# Prints the configuration files of load balancers on this host, including static pods.
+# Prints the configuration files of load balancers on this host, including static pods. Files
+# without any address, such as error pages, are left out.
 balancer_files() {
+  # Matches "192.0.2.1", "fd00::1" and "fd00:0:0:0:0:0:0:1".
+  local any_address='[0-9]+([.][0-9]+){3}|::|([0-9a-f]+:){7}'
   local file
 
   while IFS= read -r -d '' file; do
-    if is_balancer_file "$file" && ! is_backup_file "$file"; then
+    if is_balancer_file "$file" && ! is_backup_file "$file" &&
+      grep -qsiE "$any_address" "$file"; then
       printf '%s\n' "$file"
     fi
   done < <(

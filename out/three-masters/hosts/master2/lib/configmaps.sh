@@ -57,13 +57,11 @@ switch_configmaps() {
 
   # shellcheck disable=SC2046 # One address per word.
   script=$(configmap_script $(address_pairs "$direction"))
-  if [[ $direction == new ]]; then
-    replace_in_configmaps "$script" "${@:2}"
-  elif [[ -d $STATE/configmaps ]]; then
-    rewrite_configmaps "$script" "${@:2}"
+  replace_in_configmaps "$script" "${@:2}"
+  # The directory exists if this host has changed a ConfigMap, now or in an earlier run.
+  if [[ $direction == old && -d $STATE/configmaps ]]; then
     if [[ $has_kube_proxy == yes ]]; then
-      run kubectl --kubeconfig=/etc/kubernetes/admin.conf rollout status daemonset/kube-proxy \
-        --namespace=kube-system --timeout=30m
+      restart_kube_proxy_on_all_nodes
     fi
     run rm -r "$STATE/configmaps"
   fi

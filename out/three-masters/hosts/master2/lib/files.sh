@@ -62,9 +62,28 @@ discard_staged_files() {
 }
 
 # stage_copy SOURCE FILE
-# SOURCE is a path inside this folder.
+# SOURCE is a path inside this folder. A masked manifest gets its secrets back.
 stage_copy() {
-  stage_output "$2" cat "$HERE/$1"
+  local source=$HERE/$1 file=$2
+  local masked=$HERE/masked/${source##*/}
+
+  if [[ -f $masked ]]; then
+    stage_output "$file" with_secrets "$source" "$masked" "$(original_manifest_of "$file")"
+  else
+    stage_output "$file" cat "$source"
+  fi
+}
+
+# original_manifest_of FILE
+# Prints the path of the version that `prepare` has saved, or of the file itself before that.
+original_manifest_of() {
+  local saved=$BACKUP/manifests/${1##*/}
+
+  if [[ -f $saved ]]; then
+    printf '%s\n' "$saved"
+  else
+    printf '%s\n' "$1"
+  fi
 }
 
 # stage_backup FILE

@@ -10,7 +10,7 @@ save_baseline() {
   local scope=$1
   local faults
 
-  if ! is_changing || [[ -e $STATE/$scope-faults && $completed_before != ' preflight ' ]]; then
+  if ! is_changing || { has_baseline "$scope" && [[ $completed_before != ' preflight ' ]]; }; then
     return 0
   fi
   # A fault counts only if it shows twice.
@@ -27,6 +27,11 @@ save_baseline() {
   warn_about_old_faults "$scope"
 }
 
+# has_baseline node|cluster
+has_baseline() {
+  [[ -e $STATE/$1-faults ]]
+}
+
 find_faults() {
   case $1 in
     node) node_faults ;;
@@ -41,7 +46,7 @@ warn_about_old_faults() {
     if [[ -n $id ]]; then
       note "WARNING: not checked, because it failed before the change: $text [$id]"
     fi
-  done < <(cat "$STATE/$1-faults" 2>/dev/null)
+  done < <(uniq -f 1 "$STATE/$1-faults" 2>/dev/null)
 }
 
 wait_for_working_node() {
@@ -61,7 +66,7 @@ has_no_new_fault() {
 
   known=" $(cut -d ' ' -f 1 "$STATE/$scope-faults" 2>/dev/null | paste -sd ' ') " || true
   while read -r id text; do
-    if [[ -n $id && $known != *" $id "* ]]; then
+    if [[ -n $id && $known != *" $id "* && $new != *"$text" ]]; then
       new+=${new:+; }$text
     fi
   done <<<"$(find_faults "$scope")"
@@ -161,12 +166,18 @@ node_object_faults() {
   done <<<"$nodes"
 }
 
-# A lost node takes one pod from every DaemonSet.
+# A lost node takes one pod from every DaemonSet. Each further pod is a fault of its own, so that
+# one in the baseline does not excuse all others.
 daemonset_faults() {
   api_table admin_api /apis/apps/v1/daemonsets \
     metadata.namespace metadata.name status.numberUnavailable |
     awk -v lost="${#left_out_hosts[@]}" '
-      $3 + 0 > lost { print "daemonset:" $1 "/" $2, $3, "pods of", $1 "/" $2, "are not available" }
+      {
+        name = $1 "/" $2
+        for (pod = lost + 1; pod <= $3 + 0; pod++) {
+          print "daemonset:" name ":" pod, $3, "pods of", name, "are not available"
+        }
+      }
     '
 }
 

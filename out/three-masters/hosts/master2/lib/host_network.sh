@@ -188,19 +188,19 @@ gateway_answers() {
   fi
 }
 
-# answers_on_link ADDRESS
+# answers_on_link ADDRESS [INTERFACE]
 # Routers often ignore ping, but they must answer ARP or NDP. This touches only the kernel's
 # neighbour cache. Packets to the address are queued until the answer arrives.
 answers_on_link() {
-  local address=$1
+  local address=$1 interface=${2-$NEW_INTERFACE}
 
-  ip neigh flush to "$address" dev "$NEW_INTERFACE" >/dev/null 2>&1 || true
+  ip neigh flush to "$address" dev "$interface" >/dev/null 2>&1 || true
   # iproute2 before 5.x lacks "use". A datagram to the discard port causes a request too.
-  if ! ip neigh replace "$address" dev "$NEW_INTERFACE" use 2>/dev/null; then
+  if ! ip neigh replace "$address" dev "$interface" use 2>/dev/null; then
     { echo >"/dev/udp/$address/9"; } 2>/dev/null || true
   fi
   for _ in {1..12}; do
-    if [[ $(ip neigh show to "$address" dev "$NEW_INTERFACE") == *lladdr* ]]; then
+    if [[ $(ip neigh show to "$address" dev "$interface") == *lladdr* ]]; then
       return 0
     fi
     sleep 0.1

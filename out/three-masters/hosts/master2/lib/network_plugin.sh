@@ -61,17 +61,15 @@ vxlan_devices_on() {
     awk -F ': ' -v source=" local $1 " '$2 ~ /^flannel/ && index($0, source) { print $2 }'
 }
 
-# Removes the annotation of switch_flannel, unless the Node had one before this change.
-unpin_flannel() {
+# unpin_flannel_unless_needed FORMER_ADDRESS
+# Removes the annotation of switch_flannel, unless the Node had one before this change. It also
+# stays if flannel could otherwise take the former address or a VIP at its next start.
+unpin_flannel_unless_needed() {
+  if may_hold_vip || has_address "$1"; then
+    return 0
+  fi
   if [[ $(remembered flannel-pinned unknown) == - && $(flannel_value node-public-ip) != - ]]; then
     annotate_node "$(flannel_annotation node-public-ip)" ''
-  fi
-}
-
-# Without the annotation, flannel could take a VIP at its next start.
-unpin_flannel_unless_vip() {
-  if ! may_hold_vip && ! has_address "$OLD"; then
-    unpin_flannel
   fi
 }
 
@@ -86,7 +84,7 @@ restart_network_plugin() {
 restart_network_plugin_if_on() {
   local address=$1
 
-  if ! network_plugin_is_off "$address"; then
+  if ! this_node_stays && ! network_plugin_is_off "$address"; then
     restart_network_plugin
     wait_for_own_pods "$PLUGIN_SELECTOR"
   fi

@@ -58,11 +58,14 @@ stage_node_ip_flag() {
   stage_output "$KUBEADM_FLAGS" sed -E "s#$arguments#\\1 --node-ip=$to\"#" "$KUBEADM_FLAGS"
 }
 
-# stage_without_node_ip_flag ADDRESS
-# Removes the flag if this change has added it.
-stage_without_node_ip_flag() {
-  if [[ $(remembered added-node-ip no) == yes ]]; then
-    stage_output "$KUBEADM_FLAGS" sed -E "s# --node-ip=${1//./\\.}\"#\"#" "$KUBEADM_FLAGS"
+# remove_added_node_ip_flag ADDRESS
+# Ends a rollback. The flag stays if kubelet could otherwise take the new address or a VIP.
+remove_added_node_ip_flag() {
+  local address=$1
+
+  if [[ $(remembered added-node-ip no) == yes ]] && ! may_hold_vip && ! has_address "$NEW"; then
+    stage_output "$KUBEADM_FLAGS" sed -E "s# --node-ip=${address//./\\.}\"#\"#" "$KUBEADM_FLAGS"
+    install_staged_files
   fi
 }
 
@@ -115,6 +118,11 @@ kubelet_has_switched() {
 
   kubelet_is_listening && client_has_switched kubelet "$direction" || return 1
   this_node_stays || node_is_off "$from"
+}
+
+# wait_for_node_off ADDRESS
+wait_for_node_off() {
+  wait_for 90 "the Node no longer reports $1" node_is_off "$1"
 }
 
 # node_is_off ADDRESS
@@ -250,12 +258,6 @@ restart_stale_controllers() {
       wait_for 120 "$process has switched" client_has_switched "$process" "$direction"
     fi
   done
-}
-
-# kube-proxy reads its server, /etc/hosts and the Node's address only when it starts.
-# Its rules stay in the kernel, so Services keep working meanwhile.
-restart_kube_proxy() {
-  delete_own_pods k8s-app=kube-proxy
 }
 
 # delete_own_pods LABEL_SELECTOR

@@ -36,15 +36,15 @@ has_config() {
 
 # Refuses if somebody else has changed one of this host's files. Their edit would be overwritten.
 require_known_configs() {
-  local host kind checksum file current
+  local host kind checksum file
 
   while read -r host kind checksum file; do
     # /etc/hosts is edited in its current version, because other programs write to it too.
     if [[ $host != "$HOST" || $kind == hosts ]]; then
       continue
     fi
-    current=$(checksum_of "$file")
-    if [[ $current != "$checksum" ]] && ! is_own_version "$file" "$current"; then
+    if ! is_reviewed_version "$file" "$checksum" "$(original_of "$file")" &&
+      ! is_own_version "$file" "$(checksum_of "$file")"; then
       problem file-changed "$file is neither the reviewed version nor one that this change wrote"
       hint 'Find out who changed it. Before the first step, collect and render again.' \
         "Later, put back the version that this change wrote last: $STATE/config$file.written"

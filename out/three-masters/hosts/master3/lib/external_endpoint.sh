@@ -2,18 +2,21 @@
 # The checks of the manual step for an endpoint that no file on a node configures: an external load
 # balancer, a DNS name or a public address.
 
-# A name must lose the old addresses now. Otherwise a client that restarts could pick one again.
-require_names_lead_to_new_addresses() {
-  local name port old
+# require_names_switched DIRECTION
+# A name must lose its former addresses now. Otherwise a client that restarts could pick one again.
+require_names_switched() {
+  local direction=$1
+  local name port former
   local -a left
 
-  mapfile -t left < <(addresses_left new)
+  mapfile -t left < <(addresses_left "$direction")
   while read -r name port; do
     if is_address "$name" || hosts_file_is_rewritten_for "$name"; then
       continue
-    elif old=$(first_mentioned "$(resolve "$name")" "${left[@]}"); then
-      problem endpoint-not-updated "$name still resolves to $old"
-      hint "Replace it with $(switched_address new "$old"), and wait until the record has expired."
+    elif former=$(first_mentioned "$(resolve "$name")" "${left[@]}"); then
+      problem endpoint-not-updated "$name still resolves to $former"
+      hint "Replace it with $(switched_address "$direction" "$former")," \
+        'and wait until the record has expired.'
       refuse 3
     else
       require_within 20 api_answers_at "$name" "$name" "$port"

@@ -1,5 +1,52 @@
 # shellcheck shell=bash
-# Works around a fault of kube-proxy 1.33 to 1.35 in nftables mode.
+# Restarts of kube-proxy. Its rules stay in the kernel, so Services keep working meanwhile.
+
+readonly KUBE_PROXY_PODS='/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-proxy'
+
+# kube-proxy reads its server, /etc/hosts and the Node's address only when it starts.
+restart_kube_proxy() {
+  delete_own_pods k8s-app=kube-proxy
+}
+
+# One node at a time. "kubectl rollout restart" would never get past a node that is lost.
+restart_kube_proxy_on_all_nodes() {
+  local pods name uid node
+
+  if ! pods=$(api_table admin_api "$KUBE_PROXY_PODS" metadata.name metadata.uid spec.nodeName); then
+    api_has_failed 'the pods of kube-proxy'
+    refuse 5
+    return 0
+  fi
+  heading 'Restart kube-proxy on every node. Its rules stay in the kernel meanwhile.'
+  while read -r name uid node; do
+    if [[ -n $name && $node != - ]] && ! is_left_out "$node"; then
+      run admin_api DELETE "/api/v1/namespaces/kube-system/pods/$name"
+      wait_for 180 "kube-proxy has restarted on $node" kube_proxy_is_replaced "$node" "$uid"
+    fi
+  done <<<"$pods"
+}
+
+# kube_proxy_is_replaced NODE FORMER_UID
+kube_proxy_is_replaced() {
+  local node=$1 former=$2
+  local pods uid ready
+
+  if ! pods=$(api_table admin_api "$KUBE_PROXY_PODS&fieldSelector=spec.nodeName%3D$node" \
+    metadata.uid status.conditions.Ready.status); then
+    api_has_failed 'the pods of kube-proxy'
+    return 1
+  fi
+  while read -r uid ready; do
+    if [[ $ready == True && $uid != "$former" ]]; then
+      return 0
+    fi
+  done <<<"$pods"
+  problem pod-not-ready "no new pod of kube-proxy is ready on $node"
+  hint "Check that node's kubelet. If the node is permanently lost, add: --without $node"
+  return 1
+}
+
+# --------------------------------------------- a fault of kube-proxy 1.33 to 1.35 in nftables mode
 #
 # When a pod stops being ready, kube-proxy empties the chain that leads to it, and deletes that
 # chain later. If kube-proxy restarts in between and the pod is ready again, the new process takes
