@@ -177,3 +177,26 @@ api_table() {{ echo kube-system kube-proxy {unavailable}; }}
 has_no_new_fault cluster && echo works || echo $problem_code
 """
     assert output_of(tmp_path, code)[-1] == result
+
+
+@pytest.mark.parametrize(
+    ("destination", "left_out", "result"),
+    [
+        ("192.168.110.1", "", "switched"),
+        ("192.168.100.1", "", "tunnel-not-switched"),
+        ("192.168.100.1", "worker1", "switched"),
+    ],
+)
+def test_a_tunnel_must_lead_to_the_new_address(tmp_path: Path, destination: str, left_out: str, result: str) -> None:
+    """The second entry of the forwarding table is that of a device which no longer exists."""
+    code = f"""
+left_out_hosts=({left_out})
+has_address() {{ false; }}
+ip() {{ echo '10.244.1.0 dev flannel.1 lladdr 5e:00:00:00:00:01 PERMANENT'; }}
+bridge() {{
+  echo '5e:00:00:00:00:01 dev flannel.1 dst {destination} self permanent'
+  echo '5e:00:00:00:00:02 dev flannel.1 dst 192.168.100.11 self permanent'
+}}
+tunnels_have_switched new && echo switched || echo $problem_code
+"""
+    assert output_of(tmp_path, code) == [result]

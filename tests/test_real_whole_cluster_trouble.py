@@ -66,8 +66,9 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
         )
 
         # A second attempt is rolled back between the control plane node's move and its switch.
-        move.run_sh("apply", "--to", move.lines("move")[0].line)
-        move.run_sh("undo")
+        with unnoticed(cluster):
+            move.run_sh("apply", "--to", move.lines("move")[0].line)
+            move.run_sh("undo")
         assert "192.168.110." not in cluster.must_kubectl("get", "pods", "--all-namespaces", "--output=wide")
         cluster.retire_subnet(NEW_SUBNET)
         acceptance.accept(cluster)

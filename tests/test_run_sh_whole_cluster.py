@@ -61,7 +61,7 @@ def test_the_whole_change_runs_and_is_rolled_back(cluster: Stubs, tmp_path: Path
     for name in NODES:
         rows = re.findall(r"^  '(\d+) bash runbook.sh (undo \S+)'$", (cluster.made.folder / "run.sh").read_text(), re.M)
         expected = [call for number, call in reversed(rows) if order[int(number) - 1].host == name]
-        assert "undo switch" in expected and "undo test-paths" not in expected and expected[-1] == "undo preflight"
+        assert "undo switch" in expected and "undo finish" not in expected and expected[-1] == "undo preflight"
         assert [call for call in cluster.calls(name) if call.startswith("undo ")] == expected
     undone = [cluster.step("master1", "move"), cluster.step("worker3", "switch"), cluster.step("master1", "cluster")]
     assert [step for step in steps_with(cluster, "undo-end") if step in undone] == undone

@@ -73,6 +73,45 @@ unpin_flannel_unless_needed() {
   fi
 }
 
+# require_tunnels_switched DIRECTION
+# After an outage of the API, flannel can take a minute to learn the other nodes' addresses. Its
+# tunnels would break if their former addresses were removed before that.
+require_tunnels_switched() {
+  require_within 90 tunnels_have_switched "$1"
+}
+
+tunnels_have_switched() {
+  local direction=$1
+  local name address
+  local stale=''
+
+  for address in $(flannel_destinations | grep -Fx -f <(addresses_left "$direction")); do
+    name=$(node_with_address "$address")
+    if ! is_left_out "$name"; then
+      stale+=" $address"
+    fi
+  done
+  if [[ -n $stale ]]; then
+    problem tunnel-not-switched "flannel on this node still sends to:$stale"
+    hint "Complete the earlier steps on those nodes. If they are done, delete flannel's pod here."
+    return 1
+  fi
+}
+
+# Prints the node address at the far end of each tunnel. The forwarding table can also have entries
+# for devices that no longer exist, and no neighbour entry leads to those.
+flannel_destinations() {
+  {
+    ip neigh show
+    bridge fdb show
+  } | awk '
+    # Matches: 10.244.1.0 dev flannel.1 lladdr 5e:01:02:03:04:05 PERMANENT
+    $3 ~ /^flannel/ && $4 == "lladdr" { in_use[$5] = 1 }
+    # Matches: 5e:01:02:03:04:05 dev flannel.1 dst 192.0.2.1 self permanent
+    $3 ~ /^flannel/ && $4 == "dst" && $1 in in_use { print $5 }
+  '
+}
+
 restart_network_plugin() {
   if ! this_node_stays; then
     delete_own_pods "$PLUGIN_SELECTOR"

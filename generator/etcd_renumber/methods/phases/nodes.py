@@ -38,6 +38,7 @@ TEST_PATHS = Phase(
     template="node/test_paths",
     hosts="all nodes",
     description="Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing.",
+    rollback="`bash runbook.sh undo test-paths`, which checks that the node has left the new addresses",
 )
 
 CLUSTER = replace(

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=01fda90c4ce3e54d5d90a13ecd33407e56794adf3d8b2b83ac33cb9147101bf3
+readonly LIBRARY_SHA256=3b25565d98295d24bbe572b67a328782cfa481812a050492887b3b2cb699efe7
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 f788b8c3ac71
+this_change three-masters CHG-1042 9211e38f5660
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
