@@ -45,6 +45,12 @@ def codes(err: str, severity: str = "error") -> list[str]:
     return re.findall(rf"^{severity}: .* \[([a-z0-9-]+)\]$", err, re.MULTILINE)
 
 
+def test_the_oldest_allowed_typer_works_with_the_current_click() -> None:
+    """Up to 0.15, typer fails with click 8.2 and later, and does not exclude them."""
+    (minor,) = re.findall(r'"typer>=0\.(\d+)', (ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    assert int(minor) >= 16
+
+
 def test_the_version_and_the_help() -> None:
     assert re.fullmatch(r"etcd-renumber \d+\.\d+\.\d+\S*\n", cli("--version")[1])
     code, out, _ = cli("--help")
