@@ -28,8 +28,8 @@ RESERVED_NAMES = ("all", "ungrouped", "localhost", "clusters", "nodes")  # of ho
 HEAD = "---\n# Written by `etcd-renumber export ansible`. Put your own settings in group_vars/ and host_vars/.\n"
 
 
-class Text(str):
-    """Text from the user, which Ansible must not evaluate as a template."""
+class Words(list[str]):
+    """Words from the user, which Ansible must neither evaluate as a template nor read as numbers or switches."""
 
 
 class Dumper(yaml.SafeDumper):
@@ -40,7 +40,13 @@ class Dumper(yaml.SafeDumper):
         super().increase_indent(flow, False)
 
 
-Dumper.add_representer(Text, lambda dumper, text: dumper.represent_scalar("!unsafe", str(text)))
+def _represent_words(dumper: yaml.SafeDumper, words: Words) -> yaml.Node:
+    """Tag the list, not each word: ansible-core 2.19 reads `!unsafe "0110"` as a number despite its quotes."""
+    items = [dumper.represent_scalar("tag:yaml.org,2002:str", word, style='"') for word in words]
+    return yaml.SequenceNode("!unsafe" if words else "tag:yaml.org,2002:seq", items)
+
+
+Dumper.add_representer(Words, _represent_words)
 
 
 def export(folders: Sequence[Path], fleet: Path) -> list[Problem]:
@@ -207,7 +213,7 @@ def _order(change: dict[str, Any], digest: str) -> dict[str, Any]:
     return {
         "state_folder": f"/var/lib/etcd-renumber/{mapping['cluster']}/{mapping['change']}-{digest}",
         "needs_snapshot": not METHODS[mapping["method"]].same_cluster,
-        "address_command": [Text(word) for word in (mapping.get("address_command") or "").split()],
+        "address_command": Words((mapping.get("address_command") or "").split()),
         "verify_before_remove": WHOLE_CLUSTER.last_change if change.get("nodes") else "move",
         "lines": _lines(change["order"]),
     }

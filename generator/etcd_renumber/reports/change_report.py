@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from etcd_renumber.change_folder.rendering.environment import environment
+from etcd_renumber.change_folder.rendering.markdown import literal
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import sha256
@@ -86,7 +87,7 @@ def pages(folder: Path, audit: Audit) -> dict[str, str]:
             clusters=run.cluster_ids,
             status=_cells(_status(evidence)),
             stops=[(cell(title), [cell(t) for t in said]) for title, said in _stops(evidence)],
-            signatures=[cell(p.stem) for p in sorted((folder / "signatures").glob("*.sig"))],
+            signatures=[literal(p.stem) for p in sorted((folder / "signatures").glob("*.sig"))],
         )
     )
     return {"REPORT.md": text, "REPORT.html": page(run, rehearsal if same_bytes else None)}
@@ -105,21 +106,41 @@ def _people(evidence: Evidence) -> Iterator[list[object]]:
     for a in evidence.attempts:
         by.setdefault(a.by, []).append(a)
     for name, all_ in by.items():
-        yield [name, len(all_), short(all_[0].began), short(all_[-1].ended or all_[-1].began)]
+        yield [_operator(name), len(all_), short(all_[0].began), short(all_[-1].ended or all_[-1].began)]
 
 
 def _lines(change: dict[str, Any], run: Run) -> Iterator[list[object]]:
     for line, d in zip(change["order"], run.lines, strict=True):
         if d.kind == "address":
             what = f"*{line['text'].replace('`', '')}*"
-            yield [d.line, d.host, what, d.by or "?", short(d.began) or "?", "", d.note and f"**{d.note}**", "", ""]
+            yield [
+                d.line,
+                d.host,
+                what,
+                _operator(d.by) or "?",
+                short(d.began) or "?",
+                "",
+                d.note and f"**{d.note}**",
+                "",
+                "",
+            ]
         elif not d.tries:
             yield [d.line, d.host, d.what, "", f"**{d.note}**", "", "", "", 0]
         else:
             exit_ = exit_of(d)
             exit_ = f"**{exit_}**" if d.exit != 0 or d.note else exit_
             commands = d.commands if d.commands >= 0 else ""
-            yield [d.line, d.host, d.what, d.by, short(d.began), f"{d.seconds:.1f}", exit_, commands, d.tries]
+            yield [
+                d.line,
+                d.host,
+                d.what,
+                _operator(d.by),
+                short(d.began),
+                f"{d.seconds:.1f}",
+                exit_,
+                commands,
+                d.tries,
+            ]
 
 
 def _members(run: Run) -> Iterator[list[object]]:
@@ -167,8 +188,12 @@ def _stops(evidence: Evidence) -> Iterator[tuple[str, tuple[str, ...]]]:
         when = f"at {short(first.began)}"
         if len(attempts) > 1:
             when = f"{len(attempts)} attempts from {short(first.began)} to {short(last.began)}"
-        operators = ", ".join(dict.fromkeys(a.by for a in attempts))
+        operators = ", ".join(dict.fromkeys(_operator(a.by) for a in attempts))
         yield f"{first.host}: {first.verb} {first.phase}, {result}, {when} ({operators}):", first.said
+
+
+def _operator(name: str) -> str:
+    return literal(" ".join(name.split()))
 
 
 def _cells(rows: Iterator[list[object]]) -> list[list[str]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Sequence
 
 import cmarkgfm  # type: ignore[import-untyped]
@@ -35,6 +36,11 @@ def code(text: str) -> str:
 def verbatim(text: str) -> str:
     """Return the text as one line of an indented code block."""
     return CONTROLS.sub(" ", text).rstrip()
+
+
+def shell_word(text: str) -> str:
+    """Return the text as one word of a command in an indented code block, which an operator may copy."""
+    return shlex.quote(verbatim(text))
 
 
 def listed(names: Sequence[str], most: int = 10) -> str:

@@ -8,7 +8,7 @@ from ipaddress import ip_network
 
 from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.change_folder.rendering.library import release_checksum
-from etcd_renumber.change_folder.rendering.markdown import cells, listed, literal
+from etcd_renumber.change_folder.rendering.markdown import cells, code, listed, literal, shell_word
 from etcd_renumber.change_folder.rendering.page_batches import batch_rows
 from etcd_renumber.change_folder.rendering.page_cluster import cluster_move
 from etcd_renumber.change_folder.rendering.page_steps import step_rows
@@ -90,6 +90,8 @@ def page(change: Change, files: dict[str, str]) -> str:
             ),
             library_sha256=release_checksum(),
             checksums=_checksums(files),
+            code=code,
+            shell_word=shell_word,
         )
     )
 
@@ -189,8 +191,8 @@ def _functions(text: str, member: Member) -> set[str]:
     """Return the bash functions without comments, and with placeholders for the member's own two addresses."""
     placeholders = {str(member.old): "OLD", str(member.new): "NEW"}
     lines = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith("#"))
-    code = "\n".join(" ".join(placeholders.get(word.rstrip(";"), word) for word in line.split()) for line in lines)
-    return {function.strip() for function in code.split("\n}")}
+    bash = "\n".join(" ".join(placeholders.get(word.rstrip(";"), word) for word in line.split()) for line in lines)
+    return {function.strip() for function in bash.split("\n}")}
 
 
 def _checksums(files: dict[str, str]) -> list[tuple[str, str]]:
