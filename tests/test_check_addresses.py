@@ -67,3 +67,17 @@ def test_a_virtual_address_in_another_static_pod_is_no_new_address(tmp_path: Pat
     assert Expected("address-used-by-pod", "192.168.110.11", "kube-vip.yaml") in check(
         load(tmp_path / "e" / "mapping.yaml")
     )
+
+
+def test_a_new_address_far_from_the_others_is_a_warning(tmp_path: Path) -> None:
+    problems = found(tmp_path, (MAPPING, "192.168.110.11", "192.186.110.11"))
+    assert problems == [Expected("address-far-from-others", "192.186.110.11", severity="warning", key="members.1.new")]
+
+
+def test_members_that_all_move_to_different_subnets_get_no_such_warning(tmp_path: Path) -> None:
+    assert found(tmp_path, (MAPPING, "110.11", "111.11"), (MAPPING, "110.12", "112.12")) == []
+
+
+def test_the_broadcast_address_is_refused(tmp_path: Path) -> None:
+    problems = found(tmp_path, (MAPPING, "192.168.110.11", "255.255.255.255"))
+    assert Expected("address-unreachable", "255.255.255.255", key="members.1.new") in problems

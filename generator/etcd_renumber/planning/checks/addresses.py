@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv6Address
+from ipaddress import IPv6Address, ip_network
 
 from etcd_renumber.manifests.identities import BOTH
 from etcd_renumber.manifests.pod import PROGRAMS, main_of
@@ -13,6 +13,7 @@ from etcd_renumber.model.change import Address, Cluster, Mapping, Problem
 from etcd_renumber.planning.checks.entries import Entry, entries_of, listed, location
 from etcd_renumber.planning.ranges import Network, of_pods
 
+NETMASKS = ip_network("255.0.0.0/8")
 TWO_CHANGES = "make two changes: first move to addresses that no host uses, then to the final addresses"
 
 
@@ -70,6 +71,8 @@ def _usable(address: Address, place: str, key: str) -> Iterator[Problem]:
         code, why = "address-link-local", "valid on only one network link"
     elif address.is_loopback or address.is_unspecified or address.is_multicast or address.is_link_local:
         code, why = "address-unreachable", "not an address that other hosts can connect to"
+    elif address in NETMASKS:
+        code, why = "address-unreachable", "a netmask or the broadcast address"
     else:
         return
     hint = "write the plain IP address to which the other hosts connect"

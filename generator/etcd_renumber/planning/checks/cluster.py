@@ -11,6 +11,7 @@ from etcd_renumber.model.change import Cluster, Member, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 from etcd_renumber.model.hashes import fingerprint
+from etcd_renumber.planning.checks.address_typos import typo_rules
 from etcd_renumber.planning.checks.addresses import address_rules
 from etcd_renumber.planning.checks.api_address import members_with_the_api_address
 from etcd_renumber.planning.checks.apiservers import apiserver_rules
@@ -71,6 +72,7 @@ def check_mapping(cluster: Cluster) -> list[Problem]:
     return [
         *whole_cluster_key_rules(cluster.mapping),
         *address_rules(cluster),
+        *typo_rules(cluster.mapping),
         *subnet_rules(cluster),
         *worker_rules(cluster),
     ]
