@@ -58,6 +58,17 @@ def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         example(tmp_path / name, int(name[1:]))
 
 
+@pytest.mark.parametrize("clusters", [["c1"], ["c1", "c2"]])
+def test_render_warns_if_it_voids_signatures(clusters: list[str]) -> None:
+    tool("render", "c1")
+    Path("out/c1/signatures").mkdir()
+    Path("out/c1/signatures/ann.sig").write_text("a signature")
+    assert "signatures-voided" not in tool("render", *clusters)
+    edit("c1/mapping.yaml", "CHG-1042", "CHG-2")
+    assert tool("render", *clusters).count("signatures-voided") == 1
+    assert Path("out/c1/signatures/ann.sig").is_file()
+
+
 def test_each_folder_is_what_its_cluster_alone_renders_to() -> None:
     assert "3 change folders: 3 new" in tool("render", *NAMES, "-j", "2")
     tool("render", "c10", "-o", "alone")

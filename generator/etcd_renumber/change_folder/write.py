@@ -57,6 +57,17 @@ def may_write(folder: Path, files: dict[str, str], digest: str) -> dict[str, set
     return known
 
 
+def voided_signatures(folder: Path, new_sums: bytes) -> list[Problem]:
+    """Return a warning if the folder is signed, and its SHA256SUMS is about to be replaced with another one."""
+    with refusing(folder):
+        signers = sorted(path.stem for path in (folder / "signatures").glob("*.sig"))
+        if not signers or ((folder / SUMS).is_file() and (folder / SUMS).read_bytes() == new_sums):
+            return []
+    fact = f"the files have changed, so signatures of the previous files are no longer valid: {', '.join(signers)}"
+    hint = "each signer must review and sign the folder again. Remove the signature of anyone who will not"
+    return [Problem(fact, str(folder / "signatures"), hint=hint, severity="warning", code="signatures-voided")]
+
+
 def put(path: Path, content: bytes) -> Path:
     """One file that stands in no list (a report, a signature, a bundle), whole or not at all. Raises Refused."""
     with refusing(path):

@@ -17,7 +17,7 @@ from typer.core import TyperCommand
 from etcd_renumber import __version__
 from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering.reconnect import PORTS, reconnect_script
-from etcd_renumber.change_folder.write import put, write
+from etcd_renumber.change_folder.write import SUMS, put, voided_signatures, write
 from etcd_renumber.cli import folder_commands, many, messages
 from etcd_renumber.cli.checked import linted, planned
 from etcd_renumber.cli.collect import collect
@@ -66,7 +66,7 @@ def main() -> None:
     try:
         app()
     except Refused as refused:
-        complain(refused.problems)
+        complain(messages.shortened(refused.problems))
         sys.exit(2)
 
 
@@ -115,7 +115,9 @@ def render(
     folder = out / change.cluster.mapping.cluster
     with status(LINTING):
         files = linted(change)
+    voided = voided_signatures(folder, files[SUMS].encode())
     done = write(folder, files, change.digest)
+    complain(voided)
     say(f"{folder}: {messages.written(done)}; plan {change.digest}")
     say(f"next: etcd-renumber review {folder}, then read {folder}/RUNBOOK.md")
 

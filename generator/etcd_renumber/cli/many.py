@@ -19,6 +19,7 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.change_folder.drafts import drafts_in, put_in_place, write_draft
+from etcd_renumber.change_folder.write import SUMS, voided_signatures
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.checked import linted, planned, reviewed
 from etcd_renumber.cli.output import LINTING, say, status
@@ -111,7 +112,9 @@ def _draft(method: str | None, drafts: Path, out: Path, result: Result) -> Resul
 
 
 def _put(drafts: Path, out: Path, result: Result) -> Result:
-    return replace(result, summary=put_in_place(drafts / str(result.number), out / result.cluster, result.digest))
+    draft, folder = drafts / str(result.number), out / result.cluster
+    voided = voided_signatures(folder, (draft / SUMS).read_bytes())
+    return replace(result, summary=put_in_place(draft, folder, result.digest), problems=(*result.problems, *voided))
 
 
 def _review(result: Result) -> Result:
@@ -191,5 +194,9 @@ def _show(results: list[Result], as_json: bool = False) -> None:
             for r in results
         ]
         say(json.dumps({"format": 1, "clusters": clusters}, indent=2))
-    elif problems := [(str(r.path).removesuffix("/mapping.yaml"), p) for r in results for p in r.problems]:
+    elif problems := [(_shown(r.path), p) for r in results for p in messages.shortened(r.problems)]:
         typer.echo(messages.problem_table(problems), err=True)
+
+
+def _shown(path: Path) -> str:
+    return str(path).removesuffix("/mapping.yaml")

@@ -26,6 +26,8 @@ from etcd_renumber_rehearsal.progress import Progress
 from etcd_renumber_rehearsal.replica import Replica
 
 CONSISTENT = "checksums, scripts and manifests match the plan"
+MOST_PROBLEMS = 20  # of one code
+MOST_NOTES = 100  # about one table
 REHEARSAL_FAILED = "rehearsal-failed"
 
 
@@ -143,8 +145,25 @@ def problem(p: Problem) -> str:
     return "\n".join(_visible(line) for line in lines if line)
 
 
+def shortened(problems: Sequence[Problem]) -> list[Problem]:
+    """Return the first problems of each code, and a note with the number of the others."""
+    counts: Counter[str] = Counter()
+    shown = []
+    for p in problems:
+        counts[p.code] += 1
+        if counts[p.code] <= MOST_PROBLEMS:
+            shown.append(p)
+    return shown + [
+        Problem(
+            f"not shown: {count - MOST_PROBLEMS:,} more with the code {code}", severity="note", code="more-problems"
+        )
+        for code, count in counts.items()
+        if count > MOST_PROBLEMS
+    ]
+
+
 def _visible(text: str) -> str:
-    return re.sub(r"[\x00-\x1f\x7f-\x9f]", lambda m: repr(m[0])[1:-1], text)
+    return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]", lambda m: repr(m[0])[1:-1], text)
 
 
 def table(rows: Sequence[Sequence[str]]) -> str:
@@ -195,8 +214,12 @@ def understood(table: Table) -> str:
     for heading, found in (("", table.rows), (HEADINGS["worker"], table.workers), (HEADINGS["vip"], vips)):
         rows += [heading] if heading and found else []
         rows += [f"  {row.name:<{width}}  {row.old} -> {row.new or UNKNOWN}" for row in found]
-    skipped = [f"  note: line {number} contains no member: {line[:100]}" for number, line in table.skipped]
-    return "\n".join([*rows, *skipped, *(f"  note: {note}" for note in table.notes)])
+    skipped = [f"line {number} contains no member: {line[:100]}" for number, line in table.skipped]
+    for notes in (skipped, table.notes):
+        rows += [f"  note: {_visible(note.expandtabs(1))}" for note in notes[:MOST_NOTES]]
+        if len(notes) > MOST_NOTES:
+            rows.append(f"  note: {len(notes) - MOST_NOTES:,} more notes are not shown")
+    return "\n".join(rows)
 
 
 def written(done: Written) -> str:
