@@ -200,6 +200,9 @@ WRONG = {
     "networks: [{old: 10.2.0.0/24, new: 10.3.0.0}]": Expected("network-not-cidr", key="networks.0.new"),
     "networks: [{old: 10.2.0.0/24, new: 10.3.0.1/24}]": Expected("network-not-cidr", hint="10.3.0.0/24"),
     "networks: [{old: 10.2.0.0/24}]": Expected("network-subnet-missing", key="networks.0.new"),
+    "workers: [{name: w1, ssh: 'admin@w1:2222'}]": Expected(
+        "ssh-target-with-port", key="workers.0.ssh", hint="Port 2222"
+    ),
     "api_address: 10.3.0.5": Expected("wrong-type", key="api_address"),
     "api_address: {old: 10.2.0.5}": Expected("api-address-missing", key="api_address.new"),
     "api_address: {old: 'fe80::1%a b', new: 10.3.0.5}": Expected("address-not-ip", key="api_address.old"),
@@ -214,6 +217,11 @@ WRONG = {
 def test_a_wrong_value_is_reported_once_in_its_line(line: str, tmp_path: Path) -> None:
     (problem,) = refused(tmp_path, f"{SMALL}{line}\n")
     assert problem == WRONG[line] and "mapping.yaml:5:" in problem.place
+
+
+def test_an_ipv6_address_is_not_taken_for_an_ssh_target_with_a_port(tmp_path: Path) -> None:
+    text = SMALL + "workers: [{name: w1, ssh: 'admin@2001:db8::22'}]\n"
+    assert loaded(tmp_path, text).workers[0].ssh == ("admin@2001:db8::22",)
 
 
 def test_an_empty_required_key_and_a_code_fence_are_reported_in_their_lines(tmp_path: Path) -> None:

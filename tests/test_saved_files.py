@@ -13,7 +13,7 @@ import pytest
 from etcd_renumber.inputs.located_yaml import read_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.tables.read import read_bytes
-from etcd_renumber.model.decoding import content_of
+from etcd_renumber.inputs.tables.source import content_of
 from etcd_renumber.model.errors import Refused
 from tests.expected import Expected
 from tests.pasted import BOTH, table

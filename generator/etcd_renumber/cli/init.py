@@ -16,7 +16,7 @@ from etcd_renumber.inputs.tables.choice import choice
 from etcd_renumber.inputs.tables.draft import draft_of
 from etcd_renumber.inputs.tables.read import read_bytes
 from etcd_renumber.inputs.tables.reading import NAME, Table
-from etcd_renumber.model.decoding import content_of
+from etcd_renumber.inputs.tables.source import content_of
 from etcd_renumber.model.errors import Refused
 
 
@@ -25,7 +25,12 @@ def init(
         Path, typer.Argument(metavar="DIR", help="The folder in which to create mapping.yaml and facts/.")
     ],
     cluster: Annotated[
-        str | None, typer.Option(metavar="NAME", help="The name of the cluster. Default: the name of DIR.")
+        str | None,
+        typer.Option(
+            metavar="NAME",
+            help="The name of the cluster. It also selects the rows of a table with several clusters. "
+            "Default: the name of DIR.",
+        ),
     ] = None,
     source: Annotated[
         str | None,
@@ -64,7 +69,7 @@ def init(
     if (folder / FILE).is_file() and not source and not cluster:
         say(f"{folder}/{FILE} already exists and was not changed\n{messages.next_steps(folder)}")
         return
-    table = read_bytes(content_of(source), source, choice(columns, group)) if source else Table()
+    table = read_bytes(content_of(source), source, choice(columns, group, cluster)) if source else Table()
     if table.problems:
         raise Refused(*table.problems)
     if table.rows:

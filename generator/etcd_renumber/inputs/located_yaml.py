@@ -11,13 +11,14 @@ from typing import Any
 
 import yaml
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.manifests.nodes import SAFE, UNFIT
 from etcd_renumber.model import decoding
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 HALF = re.compile("[\ud800-\udfff]")  # as `\uD83D` alone makes it: no file can hold it
-LARGEST = 1_000_000  # bytes; a mapping of a hundred members has ten thousand
+LARGEST = limits.FILE_BYTES
 # What follows the value in `on_call: team in #sre-oncall`
 HASH_WORD = re.compile(r" +#[^\s#]")
 YAML_TAG = "tag:yaml.org,2002:"
@@ -49,6 +50,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     text = decoding.text_of(content, str(path))
     if text is None:
         raise Refused(decoding.unknown(content, str(path)))
+    limits.check_yaml(text, str(path))
     try:
         node = _composed(text)
         has_alias = node is not None and _stands_twice(node)
@@ -65,7 +67,9 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         raise Refused(
             Problem(f"invalid YAML: {error.problem or error.context}", place, hint=hint, code="invalid-yaml")
         ) from None
-    except (yaml.YAMLError, RecursionError) as error:
+    except RecursionError:
+        raise limits.too_deep(str(path)) from None
+    except yaml.YAMLError as error:
         raise Refused(Problem(f"invalid YAML: {error}", str(path), code="invalid-yaml")) from None
     except UNFIT as error:
         hint = "remove YAML tags, such as !!int before a value"
@@ -103,10 +107,14 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     return data, places, problems
 
 
+def is_safe_for_libyaml(text: str) -> bool:
+    """Return whether libyaml reads this text as PyYAML's own parser does, which is ten times slower."""
+    return text.isascii() and "\t" not in text
+
+
 def _composed(text: str) -> Any:
-    """By libyaml where that is sure to read the same. PyYAML's own parser is ten times slower; it has the better messages, refuses
-    tabs, and survives any depth."""
-    if len(text) < 4000 and text.isascii() and "\t" not in text:
+    """Return the document's root node. A syntax error comes from PyYAML's own parser, which has better messages."""
+    if is_safe_for_libyaml(text):
         with suppress(yaml.YAMLError):
             return yaml.compose(text, Loader=_FastLoader)
     return yaml.compose(text, Loader=_Loader)
@@ -119,27 +127,21 @@ def places_of(node: yaml.Node | None, path: Path | str, text: str = "") -> tuple
 
 
 def read_text(path: Path) -> str:
-    """The text of a host's file, byte for byte. Raises Refused when it is missing, a folder, too large or no UTF-8 text."""
+    """The text of a host's file, byte for byte. Raises Refused if it is unreadable, exceeds a limit or is not UTF-8."""
     content = _content(path)
     try:
-        return content.decode("utf-8")
+        text = content.decode("utf-8")
     except UnicodeDecodeError:
         hint = "copy the file from the host again with scp. An editor or a Windows shell has changed its encoding"
         raise Refused(replace(decoding.unknown(content, str(path)), hint=hint)) from None
+    limits.check_yaml(text, str(path))
+    return text
 
 
 def _content(path: Path) -> bytes:
     try:
-        if path.stat().st_size > LARGEST:
-            raise Refused(
-                Problem(
-                    f"the file is too large: {path.stat().st_size} bytes (the limit is {LARGEST})",
-                    str(path),
-                    hint="check that this is the right file",
-                    code="file-too-large",
-                )
-            )
-        return path.read_bytes()
+        with open(path, "rb") as file:
+            content = file.read(LARGEST + 1)
     except OSError as error:
         raise Refused(
             Problem(
@@ -149,6 +151,9 @@ def _content(path: Path) -> bytes:
                 code="file-unreadable",
             )
         ) from None
+    if len(content) > LARGEST:
+        raise limits.too_large(LARGEST, str(path))
+    return content
 
 
 def _stands_twice(document: yaml.Node) -> bool:

@@ -84,7 +84,9 @@ def _document(path: Path, method: str | None) -> _Document:
     """Read a mapping file, or the one in a folder, and validate it."""
     path = path / FILE if path.is_dir() else path
     data, places, problems = located_yaml.read(path)
+    mapping_form.check_counts(data, places)
     data, key_problems = mapping_form.cleaned(data, places)
+    key_problems += mapping_form.ssh_ports(data, places)
     if isinstance(data, dict) and method is not None:
         data, places = data | {"method": method}, places | {"method": "--method"}
     mapping, errors = None, []

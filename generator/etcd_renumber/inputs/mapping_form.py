@@ -13,6 +13,7 @@ from typing import Any
 import yaml
 from pydantic_core import ErrorDetails
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.mapping_keys import Key, key_at, keys_of
@@ -20,6 +21,8 @@ from etcd_renumber.model.mapping_types import InvalidValue, not_a_choice, shown
 
 # 1_000_000. Anything else, such as 22:00, is not read as a number.
 NUMBER = re.compile(r"[-+]?([0-9][0-9_]*|0x[0-9a-fA-F_]+)")
+# admin@m1:2222, but not an IPv6 address
+WITH_PORT = re.compile(r"((?:[^@]*@)?[^@:]+):([0-9]+)")
 # For each error of pydantic about a type: what was expected, and the hint.
 EXPECTED = {
     "bool_type": ("true or false", "write true or false"),
@@ -59,6 +62,31 @@ def cleaned(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
         return kept
 
     return clean(data, Key(Mapping), ""), problems
+
+
+def check_counts(data: Any, places: dict[str, str]) -> None:
+    """Raise Refused if there are too many networks, each of which is compared with all others."""
+    limits.check_count(len(_list_at(data, "networks")), limits.NETWORKS, "networks", place_of("networks", places))
+
+
+def ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
+    """Yield a problem for each SSH target with a port, which ssh would take as a part of the host name.
+
+    This is not a rule of the type, because change.json of earlier releases may contain such a target.
+    """
+    for kind in ("members", "workers", "apiservers"):
+        for number, host in enumerate(_list_at(data, kind)):
+            for target in _list_at(host, "ssh"):
+                if isinstance(target, str) and (found := WITH_PORT.fullmatch(target)):
+                    key = f"{kind}.{number}.ssh"
+                    fact = f"the SSH target {shown(target)} has a port, which ssh would take as a part of the host name"
+                    hint = f"write {found[1]}, and set `Port {found[2]}` for this host in ~/.ssh/config"
+                    yield Problem(fact, place_of(key, places), key, hint, code="ssh-target-with-port")
+
+
+def _list_at(data: Any, key: str) -> list[Any]:
+    found = data.get(key) if isinstance(data, dict) else None
+    return found if isinstance(found, list) else []
 
 
 def cut_texts(places: Dict[str, str]) -> Iterator[Problem]:

@@ -82,7 +82,12 @@ def mapping_text(draft: Draft) -> str:
 
 def cluster_name(folder: Path) -> str:
     """Return the default name of a cluster, which comes from the folder of its mapping."""
-    return re.sub(r"[^A-Za-z0-9._-]+", "-", folder.resolve().name).strip("-._")[:63] or "cluster"
+    return as_name(folder.resolve().name) or "cluster"
+
+
+def as_name(text: str) -> str:
+    """Return the text as a valid name, or "" if none of its characters is allowed in a name."""
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", text).strip("-._")[:63]
 
 
 def _paragraphs(draft: Draft) -> Iterator[str]:

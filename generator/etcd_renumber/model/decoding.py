@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import codecs
 import re
-import sys
 import unicodedata
 from collections.abc import Iterator
-from pathlib import Path
 
 from etcd_renumber.model.addresses import QUAD
 from etcd_renumber.model.change import Problem
@@ -31,20 +29,6 @@ BESIDE = re.compile(
 )  # a value with nothing else
 KINDS = {"Pd": "hyphen", "Ps": "quote", "Pi": "quote", "Pf": "quote", "Po": "punctuation mark"}
 OTHER = re.compile("[\udc80-\udcff]")  # a byte that is no UTF-8, as `surrogateescape` keeps it
-
-
-def content_of(source: str) -> bytes:
-    """The bytes of a file, or of standard input for `-`. Raises Refused where it cannot be read."""
-    try:
-        return sys.stdin.buffer.read() if source == "-" else Path(source).read_bytes()
-    except OSError as error:
-        raise Refused(
-            Problem(
-                f"cannot read {source}: {error.strerror}",
-                hint="give the path of a file, or - for standard input",
-                code="file-unreadable",
-            )
-        ) from None
 
 
 def text_of(content: bytes, place: str) -> str | None:

@@ -19,7 +19,7 @@ def read(lines: list[Line], reading: Reading) -> bool:
     """Whether the lines are an inventory in INI. As Ansible does it: a line is a host and its variables, as a shell splits it."""
     if not any(SECTION.fullmatch(line.text) or VARIABLE.match(line.text) for line in lines):
         return False
-    inventory, group, kind = Inventory(), "ungrouped", "hosts"
+    inventory, group, kind = Inventory(reading.place), "ungrouped", "hosts"
     for line in lines:
         if match := SECTION.fullmatch(line.text):
             group, kind = match[1], match[2] or "hosts"
@@ -55,7 +55,7 @@ def of_document(data: Any, line_of: Callable[[str], int], reading: Reading) -> b
     """Whether a document is an inventory: YAML with `hosts`, or JSON with `_meta`."""
     if not isinstance(data, dict):
         return False
-    inventory = Inventory()
+    inventory = Inventory(reading.place)
     if variables_of := mapping_of(mapping_of(data.get("_meta")).get("hostvars")):
         for host, variables in variables_of.items():
             inventory.add("all", str(host), 0, _texts(variables))

@@ -17,7 +17,7 @@ from etcd_renumber.inputs.tables.cells import (
 )
 from etcd_renumber.inputs.tables.reading import Line, Reading, Role, Row
 from etcd_renumber.inputs.tables.roles import by_name
-from etcd_renumber.inputs.tables.slips import is_damaged
+from etcd_renumber.inputs.tables.slips import is_damaged, is_spreadsheet_number
 from etcd_renumber.inputs.tables.titles import is_title
 
 OURS = re.compile(r"\s*(line \d+ skipped|note):|mkdir -p |scp |understood, from |next[,:] |then: |\S+/mapping\.yaml: ")
@@ -29,14 +29,14 @@ ROLE_BELOW = {heading: role for role, heading in HEADINGS.items()}
 
 def read(lines: list[Line], reading: Reading) -> bool:
     """Whether a line has an arrow and an address; all members must have one then."""
-    pointed = [line for line in lines if _is_pointed(line.text)]
+    pointed = {line.number for line in lines if _is_pointed(line.text)}
     if not pointed:
         return False
     role: Role = "member"
     for line in lines:
         if line.text.strip() in ROLE_BELOW:
             role, reading.has_roles = ROLE_BELOW[line.text.strip()], True
-        elif line in pointed:
+        elif line.number in pointed:
             _take(line, reading, role)
         elif not addresses(line.text) or OURS.match(line.text):
             reading.skip(line)
@@ -70,6 +70,7 @@ def _take(line: Line, reading: Reading, role: Role) -> None:
     left, right = (_words(part) for part in (" ".join(before), after))
     words = [word for word in left + right if not EMPTY.fullmatch(word.casefold())]
     broken = [word for word in re.split(r"[,;|\s]+", " ".join([*before, after])) if is_damaged(word)]
+    broken += [word for word in right if is_spreadsheet_number(word)]
     names = list(dict.fromkeys(word for word in words if is_name(word) and not is_address(word)))
     names = [name for name in names if not is_title(name) and not (NUMBER.fullmatch(name) and name == words[0])]
     begin, end = (right, left) if is_back else (left, right)

@@ -27,7 +27,7 @@ def ask(grid: Grid, can: Candidates, reading: Reading) -> None:
         is_open = len(can.olds) != 1 or len(can.news) > 1 or bool(can.others)
         takes = [{"name": n} if is_open else _with(name=n, held=held, can=can) for n in can.names]
         reading.refuse(
-            fact, line, _hint(grid, takes) or f"add the names, or select them with `{OPTION} name=TITLE`", code=code
+            fact, line, offers(grid, takes) or f"add the names, or select them with `{OPTION} name=TITLE`", code=code
         )
     if not held:
         reading.refuse(
@@ -60,7 +60,7 @@ def ask(grid: Grid, can: Candidates, reading: Reading) -> None:
             both = [_roles(name, a, b) for a, b in pairs[:3]]
             one = [_roles(name, n, None) for n in inside or held if n not in can.news]
             takes = both if grid.what == "column" and inside == held else one + both
-        reading.refuse(fact, line, _hint(grid, takes), code=code)
+        reading.refuse(fact, line, offers(grid, takes), code=code)
 
 
 def _telling(grid: Grid, held: list[int]) -> Cells:
@@ -81,7 +81,8 @@ def option(grid: Grid, roles: Roles) -> str:
     return f"{OPTION} " + ",".join(said.get(n, "-") for n in range(width))
 
 
-def _hint(grid: Grid, takes: list[Roles]) -> str:
+def offers(grid: Grid, takes: list[Roles]) -> str:
+    """Return the option for each of these readings, with its result for the first row."""
     cells = grid.rows[0][1]
     said = []
     for roles in takes:

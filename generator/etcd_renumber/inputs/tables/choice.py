@@ -9,7 +9,7 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 ROLES = ("name", "old", "new")
-OPTION, GROUP = "--columns", "--group"
+OPTION, GROUP, CLUSTER = "--columns", "--group", "--cluster"
 FORMS = (
     "list the columns in order, such as `name,old,new`, with `-` for a column to ignore. Or select them by title: "
     "`name=TITLE,old=TITLE,new=TITLE`"
@@ -20,15 +20,17 @@ FORMS = (
 class Choice:
     """`order`: a role or `-` for each column. `titles`: the title of a role's column. One of them at most is given.
 
-    `group` is the group of an Ansible inventory whose hosts are the members.
+    `group` is the group of an Ansible inventory whose hosts are the members. `cluster` selects the rows of a table
+    with several clusters.
     """
 
     order: tuple[str, ...] = ()
     titles: Mapping[str, str] = field(default_factory=dict)
     group: str | None = None
+    cluster: str | None = None
 
 
-def choice(columns: str | None, group: str | None) -> Choice:
+def choice(columns: str | None, group: str | None, cluster: str | None = None) -> Choice:
     """The options of `init` as they were given. Raises Refused where they say nothing that could be meant."""
     parts = [part.strip() for part in (columns or "").split(",")] if columns is not None else []
     if any("=" in part for part in parts):
@@ -39,7 +41,7 @@ def choice(columns: str | None, group: str | None) -> Choice:
             raise Refused(
                 Problem(f"{OPTION} {columns} contains an empty title", hint=FORMS, code="columns-title-empty")
             )
-        return Choice(titles=titles, group=group)
+        return Choice(titles=titles, group=group, cluster=cluster)
     roles = tuple(part for part in parts if part != "-")
     _refuse_unknown(list(roles), columns)
     missing = [role for role in ("name", "old") if parts and role not in roles]
@@ -49,7 +51,7 @@ def choice(columns: str | None, group: str | None) -> Choice:
                 f"{OPTION} {columns} has no column for {' and '.join(missing)}", hint=FORMS, code="columns-role-missing"
             )
         )
-    return Choice(order=tuple(parts), group=group)
+    return Choice(order=tuple(parts), group=group, cluster=cluster)
 
 
 def _refuse_unknown(roles: list[str], columns: str | None) -> None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter, deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any
 
 import yaml
 
-from etcd_renumber.inputs.located_yaml import places_of
+from etcd_renumber.inputs import limits
+from etcd_renumber.inputs.located_yaml import is_safe_for_libyaml, places_of
 from etcd_renumber.inputs.tables import ansible, etcdctl, installers, kubectl_nodes
 from etcd_renumber.inputs.tables.reading import Line, Reading
 from etcd_renumber.inputs.tables.shapes import mapping_of, mappings_of
@@ -18,8 +21,10 @@ from etcd_renumber.inputs.tables.titles import is_title
 
 JSON = re.compile(r"\s*(\{\s*(\"|\})|\[\s*[\[{\"\]])")
 # A key with nothing behind it, a list of mappings, or what every file of Kubernetes begins with.
-YAML = re.compile(r"^(---\s*$|(apiVersion|kind):\s|[\w\"'.-]+:\s*(#.*)?$|\s*-\s+(\{|[\w\"'-]+:\s))", re.MULTILINE)
-SURE = re.compile(r"^((apiVersion|kind):\s|\s*-\s+\{|\s+(hosts|children):\s*$)", re.MULTILINE)
+YAML = re.compile(r"^(---\s*$|(apiVersion|kind):\s|[\w\"'.-]+:\s*(#.*)?$|[ \t]*-\s+(\{|[\w\"'-]+:\s))", re.MULTILINE)
+SURE = re.compile(r"^((apiVersion|kind):\s|[ \t]*-\s+\{|[ \t\n][ \t]*(hosts|children):\s*$)", re.MULTILINE)
+NOT_BLANK = re.compile(r"\S")
+FAST_LOADER: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 LIST = (
     "use the output of `etcdctl member list` or `kubectl get nodes -o wide`, or a CSV with the columns name, old and "
     "new"
@@ -32,15 +37,20 @@ def read(lines: list[Line], reading: Reading) -> bool:
     if JSON.match(text):
         try:
             found = list(_json(text))
-        except (ValueError, RecursionError) as error:
+        except RecursionError:
+            raise limits.too_deep(reading.place) from None
+        except ValueError as error:
             line = getattr(error, "lineno", 0)
             hint = "paste the complete JSON, with no other text after it"
             reading.refuse(f"invalid JSON: {getattr(error, 'msg', error)}", line, hint, code="invalid-json")
             return True
+        limits.check_count(len(found), limits.ENTRIES, "JSON documents", reading.place)
+        for _, one in found:
+            limits.check_data(one, reading.place)
         if not any(isinstance(part, dict | list) for _, one in found for part in _parts(one)):
             known = read_records([one for _, one in found], "", lambda key: found[int(key)][0], reading)
         else:
-            known = any([_one(one, lambda key: 0, reading) for _, one in found])
+            known = any([read_data(one, lambda key: 0, reading) for _, one in found])
         if not known:
             reading.refuse("no members were found in this JSON", hint=LIST, code="json-without-members")
         return True
@@ -49,19 +59,22 @@ def read(lines: list[Line], reading: Reading) -> bool:
 
 def _json(text: str) -> Iterator[tuple[int, Any]]:
     """Each document with its line: one alone, or one behind another as in JSON Lines."""
-    decoder, at = json.JSONDecoder(object_pairs_hook=_each_key_once), 0
-    while text[at:].strip():
-        at += len(text[at:]) - len(text[at:].lstrip())
-        data, end = decoder.raw_decode(text, at)
-        yield text.count("\n", 0, at) + 1, data
-        at = end
+    decoder = json.JSONDecoder(object_pairs_hook=without_duplicate_keys)
+    line, start, end = 1, 0, 0
+    while found := NOT_BLANK.search(text, end):
+        line += text.count("\n", start, found.start())
+        start = found.start()
+        data, end = decoder.raw_decode(text, start)
+        yield line, data
 
 
-def _each_key_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    keys = [key for key, _ in pairs]
-    if twice := next((key for key in keys if keys.count(key) > 1), None):
-        raise ValueError(f"the key {twice} appears twice")
-    return dict(pairs)
+def without_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return the pairs as a dict. Raises ValueError if a key appears twice."""
+    data = dict(pairs)
+    if len(data) < len(pairs):
+        ((key, _),) = Counter(key for key, _ in pairs).most_common(1)
+        raise ValueError(f"the key {key} appears twice")
+    return data
 
 
 def _parts(document: Any) -> list[Any]:
@@ -70,8 +83,10 @@ def _parts(document: Any) -> list[Any]:
 
 def _yaml(text: str, reading: Reading) -> bool:
     is_sure = bool(SURE.search(text))
+    limits.check_yaml(text, reading.place)
     try:
-        if any(isinstance(event, yaml.AliasEvent) for event in yaml.parse(text, Loader=yaml.BaseLoader)):
+        loader = _loader(text)
+        if any(isinstance(event, yaml.AliasEvent) for event in yaml.parse(text, Loader=loader)):
             reading.refuse(
                 "YAML anchors and aliases are not supported",
                 hint="replace each alias with its value. For an Ansible inventory, use the output of "
@@ -79,8 +94,9 @@ def _yaml(text: str, reading: Reading) -> bool:
                 code="yaml-alias",
             )
             return True
-        nodes = list(yaml.compose_all(text, Loader=yaml.BaseLoader))
-        documents = list(yaml.load_all(text, Loader=yaml.BaseLoader))  # texts only, whatever the tag
+        nodes = list(yaml.compose_all(text, Loader=loader))
+        # Every scalar is text, whatever its tag.
+        documents = [yaml.BaseLoader("").construct_document(node) for node in nodes]
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         if is_sure:
@@ -92,7 +108,7 @@ def _yaml(text: str, reading: Reading) -> bool:
                 code="invalid-yaml",
             )
         return is_sure
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+    except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
         if is_sure:
             reading.refuse(f"invalid YAML: {error}", code="invalid-yaml")
         return is_sure
@@ -100,7 +116,7 @@ def _yaml(text: str, reading: Reading) -> bool:
     for node, data in zip(nodes, documents, strict=True):
         places, twice = places_of(node, reading.place)
         told = len(reading.problems)
-        if _one(data, lambda key, places=places: _line(places.get(key, "")), reading):  # type: ignore[misc]
+        if read_data(data, lambda key, places=places: _line(places.get(key, "")), reading):  # type: ignore[misc]
             known = True
             reading.problems[told:told] = twice
     if not known and is_sure:
@@ -108,8 +124,17 @@ def _yaml(text: str, reading: Reading) -> bool:
     return known or is_sure
 
 
-def _one(data: Any, line_of: Callable[[str], int], reading: Reading) -> bool:
-    """One document, by what it is."""
+def _loader(text: str) -> Any:
+    """Return libyaml's loader if it can read the text. Otherwise return PyYAML's, which has better messages."""
+    if is_safe_for_libyaml(text):
+        with suppress(yaml.YAMLError):
+            deque(yaml.parse(text, Loader=FAST_LOADER), maxlen=0)
+            return FAST_LOADER
+    return yaml.BaseLoader
+
+
+def read_data(data: Any, line_of: Callable[[str], int], reading: Reading) -> bool:
+    """Read the hosts of one parsed document, and return whether its format is known."""
     if isinstance(data, list):
         if any(isinstance(one, dict) and {"Endpoint", "endpoint"} & one.keys() for one in data):
             etcdctl.endpoint_status(reading)

@@ -8,6 +8,7 @@ from typing import Any
 
 import yaml
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables.cells import Cells, addresses
 from etcd_renumber.inputs.tables.reading import Reading, Role, Row
 from etcd_renumber.inputs.tables.roles import refuse_only_workers, role
@@ -31,24 +32,24 @@ def read(data: dict[str, Any], line_of: Callable[[str], int], reading: Reading) 
     if "k0sctl" in api:
         return _k0sctl(mappings_of(spec.get("hosts")), line_of, reading)
     if kind == "ConfigMap":
-        return _cluster_status(_parsed(mapping_of(data.get("data")).get("ClusterStatus")), reading)
+        return _cluster_status(_parsed(mapping_of(data.get("data")).get("ClusterStatus"), reading.place), reading)
     return kind == "ClusterStatus" and _cluster_status(data, reading)
 
 
 def _kubekey(spec: dict[str, Any], line_of: Callable[[str], int], reading: Reading) -> bool:
     """Read the hosts, the groups etcd and worker, and the controlPlaneEndpoint."""
     groups = mapping_of(spec.get("roleGroups"))
-    etcd = texts_of(groups.get("etcd"))
+    etcd = set(texts_of(groups.get("etcd")))
     hosts = mappings_of(spec["hosts"])
     workers = []
     if etcd and not any("[" in one for one in etcd):
-        others = [host for host in hosts if host.get("name") not in etcd]
-        hosts = [host for host in hosts if host.get("name") in etcd] or hosts
+        others = [host for host in hosts if _first(host, "name") not in etcd]
+        hosts = [host for host in hosts if _first(host, "name") in etcd] or hosts
         # A control plane node outside the group etcd means external etcd, and such a mapping has no workers.
         masters = {*texts_of(groups.get("control-plane")), *texts_of(groups.get("master"))}
-        if masters <= set(etcd):
-            workers = [host for host in others if host.get("name") in texts_of(groups.get("worker"))]
-        if left := [str(host.get("name")) for host in others if host not in workers]:
+        worker_names = set(texts_of(groups.get("worker")) if masters <= etcd else ())
+        workers = [host for host in others if _first(host, "name") in worker_names]
+        if left := [str(host.get("name")) for host in others if _first(host, "name") not in worker_names]:
             reading.note(f"skipped because they are not in the group etcd: {', '.join(left)}")
     else:
         reading.note("all hosts were included. Remove hosts that are not etcd members from mapping.yaml")
@@ -126,8 +127,12 @@ def _first(said: dict[Any, Any], *keys: str) -> str:
     return next((str(said[key]) for key in keys if said.get(key)), "")
 
 
-def _parsed(text: Any) -> dict[Any, Any]:
+def _parsed(text: Any, place: str) -> dict[Any, Any]:
+    """Return the YAML inside a ConfigMap. kubeadm writes no aliases, with which a short text can expand without limit."""
+    if not isinstance(text, str) or "*" in text:
+        return {}
+    limits.check_yaml(text, place)
     try:
-        return mapping_of(yaml.load(text, Loader=yaml.BaseLoader)) if isinstance(text, str) else {}
-    except (yaml.YAMLError, ValueError, RecursionError):
+        return mapping_of(yaml.load(text, Loader=yaml.BaseLoader))
+    except (yaml.YAMLError, ValueError, OverflowError, RecursionError):
         return {}

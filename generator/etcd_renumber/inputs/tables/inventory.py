@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables.cells import addresses, holds_address, is_address
 from etcd_renumber.inputs.tables.choice import GROUP
+from etcd_renumber.inputs.tables.clusters import is_cluster_title, of_one_cluster
 from etcd_renumber.inputs.tables.columns import Grid
 from etcd_renumber.inputs.tables.reading import Reading
+from etcd_renumber.inputs.tables.slips import is_placeholder
 from etcd_renumber.inputs.tables.titled import read_grid, read_roles
 from etcd_renumber.inputs.tables.titles import meaning
 
@@ -23,31 +26,45 @@ WORKERS = ("kube_node", "kube-node", "workers", "worker", "nodes", "node", "kube
 class Inventory:
     """Hosts with their line and own variables; groups with their hosts, and with the groups in them."""
 
+    place: str
     hosts: dict[str, tuple[int, dict[str, str]]] = field(default_factory=dict)
     groups: dict[str, list[str]] = field(default_factory=dict)
     children: dict[str, list[str]] = field(default_factory=dict)
 
     def add(self, group: str, host: str, line: int, variables: dict[str, str]) -> None:
-        """A host in a group; what is said about it elsewhere stays."""
+        """Add a host to a group. It keeps the variables that it has elsewhere."""
         first, known = self.hosts.get(host, (line, {}))
-        self.hosts[host] = (first if known or not variables else line, known | variables)
-        members = self.groups.setdefault(group, [])
-        if host not in members:
-            members.append(host)
+        self.hosts[host] = (first if known or not variables else line, known)
+        known.update(variables)
+        self.groups.setdefault(group, []).append(host)
 
-    def of(self, group: str, seen: tuple[str, ...] = ()) -> list[str]:
-        """The hosts of a group and of all groups in it, each once."""
-        if group in seen:
-            return []
-        below = [host for child in self.children.get(group, []) for host in self.of(child, (*seen, group))]
-        return list(dict.fromkeys([*self.groups.get(group, []), *below]))
+    def of(self, group: str) -> list[str]:
+        """Return the hosts of a group and of all groups in it, each once. Raises Refused for too deep a nesting."""
+        hosts: list[str] = []
+        seen: set[str] = set()
+        todo = [(group, 1)]
+        while todo:
+            name, depth = todo.pop()
+            if name in seen:
+                continue
+            if depth > limits.DEPTH:
+                raise limits.too_deep(self.place)
+            seen.add(name)
+            hosts += self.groups.get(name, [])
+            todo += [(child, depth + 1) for child in reversed(self.children.get(name, []))]
+        return list(dict.fromkeys(hosts))
 
 
 def take(inventory: Inventory, reading: Reading) -> None:
     """The members, by the variables that hold addresses; where they differ the user is asked."""
+    limits.check_count(len(inventory.hosts), limits.ENTRIES, "hosts", reading.place)
     members = _members(inventory, reading)
     if not members:
         return
+    workers = _workers(inventory, members)
+    if len(selected := _of_one_cluster(inventory, members, reading)) < len(members):
+        selected = _of_one_cluster(inventory, members + workers, reading)
+        members, workers = ([host for host in hosts if host in selected] for hosts in (members, workers))
     ranges = [host for host in members if "[" in host]
     for host in ranges:
         fact = f"{host} is a host range, and ranges are not expanded"
@@ -67,9 +84,13 @@ def take(inventory: Inventory, reading: Reading) -> None:
             "name, not the member name"
         )
         said = {h: {"etcd_name": f"etcd-{h}", **{k: v for k, v in said[h].items() if k != NODE}} for h in members}
-    names = list(dict.fromkeys(key for variables in said.values() for key in variables))
+    values: dict[str, list[str]] = {}
+    for variables in said.values():
+        for key, value in variables.items():
+            values.setdefault(key, []).append(value)
     chosen = set(reading.choice.titles.values())
-    kept = [key for key in names if key in chosen or _is_told(key, [v[key] for v in said.values() if key in v])]
+    kept = [key for key in values if key in chosen or _is_told(key, values[key])]
+    limits.check_count(len(kept), limits.TABLE_COLUMNS, "variables with names or addresses", reading.place)
     rows = tuple((inventory.hosts[host][0], (host, *(said[host].get(key, "") for key in kept))) for host in members)
     if not any(holds_address(cell) for _, cells in rows for cell in cells):
         reading.refuse(
@@ -83,26 +104,38 @@ def take(inventory: Inventory, reading: Reading) -> None:
     if columns is None:
         return
     variables = {side: (HOST, *kept)[columns[side]] for side in ("old", "new") if side in columns}
-    for host in _workers(inventory, members):
+    for host in workers:
         line, own = inventory.hosts[host]
         own = {HOST: host, **own}
         cells = (own.get(NODE) or host, own.get(variables["old"], ""), own.get(variables.get("new", ""), ""))
         read_roles(((line, cells),), {"name": 0, "old": 1, "new": 2}, reading, "worker")
 
 
+def _of_one_cluster(inventory: Inventory, hosts: list[str], reading: Reading) -> set[str]:
+    """Return these hosts, or only those of the selected cluster if a variable such as `cluster` names several."""
+    keys = dict.fromkeys(key for host in hosts for key in inventory.hosts[host][1])
+    titles = [key for key in keys if is_cluster_title(key)]
+    entries = ((host, *inventory.hosts[host]) for host in hosts)
+    rows = tuple((line, (host, *(own.get(title, "") for title in titles))) for host, line, own in entries)
+    return {cells[0] for _, cells in of_one_cluster((HOST, *titles), rows, reading)}
+
+
 def _workers(inventory: Inventory, members: list[str]) -> list[str]:
     """Return the hosts of the workers' group. A mapping for external etcd has no workers."""
-    if any(host not in members for group in MASTERS for host in inventory.of(group)):
+    known = set(members)
+    if any(host not in known for group in MASTERS for host in inventory.of(group)):
         return []
     hosts = dict.fromkeys(host for group in WORKERS for host in inventory.of(group))
-    return [host for host in hosts if host not in members and "[" not in host]
+    return [host for host in hosts if host not in known and "[" not in host]
 
 
 def _is_told(key: str, values: list[str]) -> bool:
     """A variable that can matter: each value an address, or the name of the member or the node."""
     values = [value for value in values if value]
     if any(addresses(value) and is_address(value) for value in values):
-        return all(is_address(value) for value in values)
+        # A damaged value is kept and reported. It must not hide the addresses of the other hosts.
+        is_of_host = key == "ansible_host" or meaning(key, True) in ("old", "new", "address")
+        return all(is_address(value) or (is_of_host and is_placeholder(value)) for value in values)
     return meaning(key, False) == "name" and not any(map(addresses, values))
 
 
@@ -110,7 +143,9 @@ def _members(inventory: Inventory, reading: Reading) -> list[str]:
     """The hosts of the group that the user names, else of `etcd`, else of the control plane, else of the only group."""
     every, asked = list(inventory.hosts), reading.choice.group
     reading.used.add(GROUP)
-    full = [g for g in dict.fromkeys((*inventory.groups, *inventory.children)) if inventory.of(g)]
+    full = [
+        g for g in dict.fromkeys((*inventory.groups, *inventory.children)) if g in inventory.groups or inventory.of(g)
+    ]
     if asked is not None:
         found = every if asked == "all" else inventory.of(asked)
         if not found:
@@ -132,7 +167,7 @@ def _members(inventory: Inventory, reading: Reading) -> list[str]:
             code="inventory-groups-differ",
         )
         return []
-    if not found and len({tuple(sorted(inventory.of(g))) for g in full if set(inventory.of(g)) != set(every)}) > 1:
+    if not found and len({frozenset(inventory.of(g)) for g in full} - {frozenset(every)}) > 1:
         fact = f"none of these groups is named like an etcd or control plane group: {', '.join(full)}"
         reading.refuse(fact, hint="select the group of the etcd members with --group", code="inventory-group-ambiguous")
         return []

@@ -45,7 +45,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
             if cells:
                 reading.skip(line)
             continue
-        roles = set(cells["ROLES"].split(",")) if "ROLES" in titles else None
+        roles = set(cells["ROLES"].split(",")) if "ROLES" in cells else None
+        reading.table_lines.add(line.number)
         nodes.append((line.number, cells["NAME"], roles, cells.get("INTERNAL-IP", "")))
         external += [f"{address} of {cells['NAME']}" for address in addresses(cells.get("EXTERNAL-IP", ""))]
     if external:
@@ -57,6 +58,7 @@ def read(lines: list[Line], reading: Reading) -> bool:
 def of_documents(nodes: list[dict[str, Any]], reading: Reading) -> None:
     """`kubectl get nodes -o json` or `-o yaml`."""
     found: list[Node] = []
+    several = []
     for node in nodes:
         meta, status = mapping_of(node.get("metadata")), mapping_of(node.get("status"))
         labels = mapping_of(meta.get("labels"))
@@ -66,9 +68,9 @@ def of_documents(nodes: list[dict[str, Any]], reading: Reading) -> None:
         ]
         found.append((0, str(meta.get("name", "")), roles, inner[0] if inner else ""))
         if len(inner) > 1:
-            reading.note(
-                f"{meta.get('name')} has {len(inner)} internal addresses ({', '.join(inner)}). The first one was used"
-            )
+            several.append(f"{meta.get('name')} ({', '.join(inner)})")
+    if several:
+        reading.note(f"these nodes have several internal addresses, and the first was used: {', '.join(several)}")
     _take(found, reading)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables.reading import Row
 from etcd_renumber.model.change import Address, Network
 
@@ -22,28 +23,40 @@ def networks_of(rows: Iterable[Row], text: str, gateways: set[Address]) -> tuple
     There are none unless each old subnet has exactly one new one.
     """
     moves = [(row.old, row.new) for row in rows if row.new and row.new != row.old]
+    if not moves:
+        return (), False
     stated = _stated_subnets(text, {address for move in moves for address in move})
+    lengths = sorted({network.prefixlen for network in stated}, reverse=True)
 
     def subnet(address: Address) -> Subnet:
-        usual = ip_network((address.packed, USUAL_PREFIX[address.version]), strict=False)
-        return next((known for known in stated if address in known), usual)
+        around = (_around(address, length) for length in lengths if length <= address.max_prefixlen)
+        return next((network for network in around if network in stated), None) or usual_subnet(address)
 
     pairs = list(dict.fromkeys((subnet(old), subnet(new)) for old, new in moves))
-    if len({old for old, _ in pairs}) < len(pairs):
+    if len({old for old, _ in pairs}) < len(pairs) or len(pairs) > limits.NETWORKS:
         return (), False
     networks = tuple(Network(old, new, _gateway(new, gateways)) for old, new in pairs if old != new)
     return networks, all(network.old in stated and network.new in stated for network in networks)
 
 
-def _stated_subnets(text: str, hosts: set[Address]) -> list[Subnet]:
-    """Return the subnets of the hosts that are written with a prefix length, the smallest first."""
+def usual_subnet(address: Address) -> Subnet:
+    """Return the /24 or the /64 that contains this address."""
+    return _around(address, USUAL_PREFIX[address.version])
+
+
+def _around(address: Address, length: int) -> Subnet:
+    return ip_network((address.packed, length), strict=False)
+
+
+def _stated_subnets(text: str, hosts: set[Address]) -> set[Subnet]:
+    """Return the subnets of the hosts that are written with a prefix length."""
     found: set[Subnet] = set()
     for word in WITH_PREFIX.findall(text):
         with suppress(ValueError):
             given = ip_interface(word)
             if given.ip in hosts and given.network.num_addresses > 1:
                 found.add(given.network)
-    return sorted(found, key=lambda network: network.num_addresses)
+    return found
 
 
 def _gateway(subnet: Subnet, gateways: set[Address]) -> Address | None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables.cells import NUMBER, addresses, is_address, is_name
+from etcd_renumber.inputs.tables.clusters import is_cluster_title
 from etcd_renumber.inputs.tables.columns import Grid
 from etcd_renumber.inputs.tables.reading import Line, Reading
 from etcd_renumber.inputs.tables.titled import read_grid
@@ -15,13 +17,15 @@ PAIR = re.compile(r"(?:^|(?<=[\s,;|(\-]))([^\W\d][\w-]*)\s*[=:]\s*([^\s,;|)]+)")
 
 def read(lines: list[Line], reading: Reading) -> bool:
     """Whether each address of a line has its word, an old or a new one among them; all lines with addresses then must."""
-    said = [(line, _said(line.text)) for line in lines if addresses(line.text)]
-    if not any({meaning(key, True) for key in pairs if addresses(pairs[key])} & {"old", "new"} for _, pairs in said):
+    said = {line.number: _said(line.text) for line in lines if addresses(line.text)}
+    keys = {key for pairs in said.values() for key in pairs if addresses(pairs[key])}
+    if not any(meaning(key, True) in ("old", "new") for key in keys):
         return False
-    titles = tuple(dict.fromkeys(key for _, pairs in said for key in pairs))
+    titles = tuple(dict.fromkeys(key for pairs in said.values() for key in pairs))
+    limits.check_count(len(titles), limits.TABLE_COLUMNS, "different keys", reading.place)
     rows = []
     for line in lines:
-        pairs = next((pairs for other, pairs in said if other is line), None)
+        pairs = said.get(line.number)
         if pairs is None:
             reading.skip(line)
         elif len(addresses(" ".join(pairs.values()))) < len(addresses(line.text)):
@@ -35,8 +39,8 @@ def read(lines: list[Line], reading: Reading) -> bool:
 
 
 def _is_key(word: str) -> bool:
-    """A word for a name or an address. `new-master1: ADDRESS` is a member and its address."""
-    return is_title(word) or meaning(word, False) == "name"
+    """A word for a name, an address or a cluster. `new-master1: ADDRESS` is a member and its address."""
+    return is_title(word) or meaning(word, False) == "name" or is_cluster_title(word)
 
 
 def _said(text: str) -> dict[str, str]:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables import pairs
 from etcd_renumber.inputs.tables.ask import option
 from etcd_renumber.inputs.tables.cells import (
     NUMBER,
+    SEPARATOR,
     Cells,
     addresses,
     cells_of,
@@ -18,10 +21,12 @@ from etcd_renumber.inputs.tables.cells import (
     labelled,
 )
 from etcd_renumber.inputs.tables.choice import OPTION
+from etcd_renumber.inputs.tables.clusters import is_cluster_title, of_one_cluster
 from etcd_renumber.inputs.tables.columns import Grid
+from etcd_renumber.inputs.tables.lost_hosts import is_host_name, refuse_shifted_addresses
 from etcd_renumber.inputs.tables.reading import Line, Reading, Role, Row
 from etcd_renumber.inputs.tables.roles import by_role
-from etcd_renumber.inputs.tables.slips import grown_together, is_damaged
+from etcd_renumber.inputs.tables.slips import advice, grown_together, is_damaged, is_placeholder, is_spreadsheet_number
 from etcd_renumber.inputs.tables.titled import read_grid, read_roles
 from etcd_renumber.inputs.tables.titles import are_titles, is_title, is_title_with_network, meaning
 
@@ -34,16 +39,17 @@ def read(lines: list[Line], reading: Reading) -> bool:
     if not reading.choice.order and pairs.read(lines, reading):
         return True
     rows = cells_of([Line(line.number, labelled(line.text)) for line in lines])
+    limits.check_count(_width(rows), limits.TABLE_COLUMNS, "columns", reading.place)
     if reading.choice.order:
         _by_order(rows, shown, reading)
         return True
     first = next((n for n, (_, cells) in enumerate(rows) if _is_member(cells)), len(rows))
     titles = _titles(rows, first, shown, reading)
+    header = next((n for n, (_, cells) in enumerate(rows[:first]) if cells == titles[: len(cells)]), first)
     members = []
     for n, (number, cells) in enumerate(rows):
-        if (n >= first and any(map(_is_meant_for_address, cells))) or (
-            titles and n >= first and _is_open(titles, cells)
-        ):
+        is_damaged_row = n > header and SEPARATOR.search(shown[number].text) and _has_damaged_addresses(titles, cells)
+        if is_damaged_row or (n >= first and (any(map(_is_meant_for_address, cells)) or _is_open(titles, cells))):
             members.append((number, cells))
         elif n >= first and titles and cells != titles and are_titles(" ".join(cells)):
             reading.refuse(
@@ -59,7 +65,13 @@ def read(lines: list[Line], reading: Reading) -> bool:
     elif members:
         for kind, its_rows in by_role(tuple(members), reading).items():
             _by_shape(its_rows, shown, reading, kind)
+    width = _width(members)
+    refuse_shifted_addresses([number for number, cells in members if len(cells) < width], reading)
     return True
+
+
+def _width(rows: Iterable[Cells]) -> int:
+    return max((len(cells) for _, cells in rows), default=0)
 
 
 def _is_meant_for_address(cell: str) -> bool:
@@ -80,6 +92,15 @@ def _is_open(titles: tuple[str, ...], cells: tuple[str, ...]) -> bool:
     )
 
 
+def _has_damaged_addresses(titles: tuple[str, ...], cells: tuple[str, ...]) -> bool:
+    """Return whether a row has the name of a host, and something else in place of its addresses."""
+    if len(cells) != len(titles) or any(map(_is_meant_for_address, cells)) or are_titles(" ".join(cells)):
+        return False
+    pairs = [(meaning(title, False), cell) for title, cell in zip(titles, cells, strict=True)]
+    has_name = any(means == "name" and is_host_name(cell) for means, cell in pairs)
+    return has_name and any(means in ("old", "new", "address") and cell and not is_title(cell) for means, cell in pairs)
+
+
 def _titles(rows: list[Cells], first: int, shown: dict[int, Line], reading: Reading) -> tuple[str, ...]:
     """The line above the first member, if it has a title for each cell; one that is only a sentence has none.
 
@@ -91,11 +112,17 @@ def _titles(rows: list[Cells], first: int, shown: dict[int, Line], reading: Read
     line, cells = rows[understood[-1] if understood else first - 1]
     below = max(len(cells) for _, cells in rows[first:])
     means = [meaning(title, True) for title in cells]
-    is_separated = all(re.search(r"[,;|\t]", shown[number].text) for number, _ in rows[first:])
+    is_separated = all(SEPARATOR.search(shown[number].text) for number, _ in rows[first:])
     is_sentence = not is_separated and means.count("") * 2 > len(cells)
     is_understood = not is_sentence and bool(
         {"old", "new"} & {*means} or (len(cells) > 1 and {*means} <= {"address", "other"})
     )
+    # The first host of a table without a header, with `TBD` above the addresses of the next host.
+    if not is_understood and any(
+        cell and is_placeholder(cell) and holds_address(other)
+        for cell, other in zip(cells, rows[first][1], strict=False)
+    ):
+        return ()
     hint = f"separate the columns with commas, or list them in order, for example `{OPTION} name,old,new`"
     if not is_separated and len(cells) == below and "" in means and "new" in means and "old" not in means:
         reading.refuse(
@@ -126,9 +153,11 @@ def _by_order(rows: list[Cells], shown: dict[int, Line], reading: Reading) -> No
     reading.used.add(OPTION)
     roles = {role: n for n, role in enumerate(order) if role != "-"}
     members: list[Cells] = []
+    titles: tuple[str, ...] = ()
     for number, cells in rows:
         if not members and not any(map(holds_address, cells)):
             reading.skip(shown[number])
+            titles = cells if len(cells) == len(order) and any(map(is_cluster_title, cells)) else titles
         elif len(cells) != len(order):
             fact = (
                 f"this line has {len(cells)} columns, but {OPTION} lists {len(order)}: "
@@ -142,30 +171,31 @@ def _by_order(rows: list[Cells], shown: dict[int, Line], reading: Reading) -> No
             )
         else:
             members.append((number, cells))
-    for kind, its_rows in by_role(tuple(members), reading).items():
+    reading.table_lines.update(number for number, _ in members)
+    for kind, its_rows in by_role(of_one_cluster(titles, tuple(members), reading), reading).items():
         read_roles(its_rows, roles, reading, kind)
 
 
 def _by_shape(members: tuple[Cells, ...], shown: dict[int, Line], reading: Reading, kind: Role) -> None:
     """Without titles: one word is the name, the first address is the old one, the second the new one."""
     is_asked = False
-    width = max((len(cells) for _, cells in members), default=0)
+    width = _width(members)
     columns = sorted({n for _, cells in members for n, cell in enumerate(cells) if addresses(cell)})
     for number, cells in members:
         text = shown[number].text.strip()[:100]
         found = list(dict.fromkeys(a for cell in cells for a in addresses(cell)))
         words = [c.removeprefix("name=").rstrip(":") for c in cells if c and not addresses(c) and "://" not in c]
         broken = [word for word in words if _is_meant_for_address(word) and not is_name(word)]
-        broken += [cell for cell in cells if is_damaged(cell)]
+        broken += [
+            cell for n, cell in enumerate(cells) if is_damaged(cell) or (n in columns and is_spreadsheet_number(cell))
+        ]
         broken += [grown_together(cells, found)] if len(cells) < width else []
         told = [word for word in words if is_title(word)]
         names = _names([word for word in words if is_name(word) and not is_address(word)], cells, reading)
         names = ["vip"] if kind == "vip" and len(names) != 1 else names
         urls = [cell for cell in cells if "://" in cell]
-        if any(broken):
-            reading.refuse(
-                f"{next(filter(None, broken))} is not an IP address: {text}", number, HINT, code="address-not-ip"
-            )
+        if word := next(filter(None, broken), ""):
+            reading.refuse(f"{word} is not an IP address: {text}", number, advice(word) or HINT, code="address-not-ip")
         elif not found:
             reading.refuse(f"this line has no IP address: {text}", number, HINT, code="table-address-missing")
         elif _has_hole(cells, columns):
@@ -221,7 +251,7 @@ def _names(words: list[str], cells: tuple[str, ...], reading: Reading) -> list[s
 def _has_hole(cells: tuple[str, ...], columns: list[int]) -> bool:
     """An empty cell before an address, in a column where other lines have one."""
     last = max((n for n, cell in enumerate(cells) if addresses(cell)), default=0)
-    return any(n < last and not cells[n] for n in columns)
+    return any(n < last and is_placeholder(cells[n]) for n in columns)
 
 
 def _order(cells: tuple[str, ...]) -> str:
@@ -241,7 +271,7 @@ def _ask(cells: tuple[str, ...], names: list[str], text: str, number: int, readi
     at = [n for n, cell in enumerate(cells) if addresses(cell)][:2]
     takes = []
     for name in names[:3]:
-        where = next(n for n, cell in enumerate(cells) if cleaned(cell).rstrip(":") == name)
+        where = next(n for n, cell in enumerate(cells) if cleaned(cell).removeprefix("name=").rstrip(":") == name)
         roles = {"name": where, **dict(zip(("old", "new"), at, strict=False))}
         values = " -> ".join(cells[n] for n in at)
         takes.append(f"`{option(Grid(tuple('' for _ in cells), ((number, cells),)), roles)}` gives {name} {values}")

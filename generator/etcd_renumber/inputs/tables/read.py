@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables import (
     ansible,
     arrows,
@@ -12,25 +13,22 @@ from etcd_renumber.inputs.tables import (
     hosts_file,
     initial_cluster,
     kubectl_nodes,
+    large_document,
     plain_table,
 )
 from etcd_renumber.inputs.tables.cells import RULER, columns_apart, plain
 from etcd_renumber.inputs.tables.choice import GROUP, OPTION, Choice
+from etcd_renumber.inputs.tables.lost_hosts import refuse_lost_hosts
 from etcd_renumber.inputs.tables.networks import networks_of
+from etcd_renumber.inputs.tables.noise import is_noise
 from etcd_renumber.inputs.tables.reading import Line, Reading, Row, Table
 from etcd_renumber.inputs.tables.roles import by_name
+from etcd_renumber.inputs.tables.source import ONLY_DOCUMENTS
 from etcd_renumber.inputs.tables.titles import are_titles, spoken
 from etcd_renumber.model import decoding
+from etcd_renumber.model.addresses import may_hold_an_address
 from etcd_renumber.model.change import Address, Problem
-
-LARGEST = 10_000_000  # characters; `kubectl get nodes -o json` has twenty thousand for a node
-# A comment, a command with its prompt, and what etcdctl, kubectl and their libraries write beside their answer.
-NO_MEMBER = re.compile(
-    r"""\s*(\#|//\s|\$\s|\{"level":|(warning|error)\b:?\s|[IWEF]\d{4}\s\d\d:\d\d:)"""
-    r"""|.*\betcdctl\b|(.*[#$>]\s*|\s*(sudo\s+)?)kubectl\s|\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d""",
-    re.IGNORECASE,
-)
-FORMS = (etcdctl.read, kubectl_nodes.read, arrows.read, ansible.read)
+from etcd_renumber.model.errors import Refused
 
 
 def read_bytes(content: bytes, place: str = "input", choice: Choice | None = None) -> Table:
@@ -38,6 +36,8 @@ def read_bytes(content: bytes, place: str = "input", choice: Choice | None = Non
     text = decoding.text_of(content, place)
     if text is not None:
         return read_table(text, place, choice)
+    if len(content) > limits.TABLE_BYTES:
+        return Table(problems=(decoding.unknown(content, place),))
     texts = {one: spoken(one) for one in decoding.guesses(content)}
     tables = [read_table(one, place, choice) for one, titles in texts.items() if titles == max(texts.values())]
     if len({(table.rows, table.workers, table.api_address, table.problems) for table in tables}) == 1:
@@ -48,16 +48,13 @@ def read_bytes(content: bytes, place: str = "input", choice: Choice | None = Non
 def read_table(text: str, place: str = "input", choice: Choice | None = None) -> Table:
     """Read a table of members. `place` is the file's name in the problems; `choice` is what the user says about it."""
     reading = Reading(place, choice or Choice())
-    if len(text) > LARGEST:
-        reading.refuse(
-            f"the input is too large: {len(text)} characters (the limit is {LARGEST})",
-            hint="check that this is the right file",
-            code="file-too-large",
-        )
-    else:
-        lines = [Line(n, t) for n, t in enumerate(plain(text).splitlines(), start=1)]
-        _read([line for line in lines if not RULER.fullmatch(line.text) or line.text.rstrip() == "---"], reading)
-        _refuse_unused(reading)
+    try:
+        text = plain(text)
+        if not large_document.read(text, reading):
+            _read(_lines(text, place), reading)
+    except Refused as refused:
+        return Table(problems=(*reading.problems, *refused.problems))
+    _refuse_unused(reading)
     if not reading.rows and not reading.problems:
         hint = "paste the output of `etcdctl member list`, or a CSV with the columns name, old and new"
         reading.refuse("no line contains a member name and an IP address", hint=hint, code="table-empty")
@@ -102,20 +99,46 @@ def _api_address(reading: Reading) -> Row | None:
     return None
 
 
+def _lines(text: str, place: str) -> list[Line]:
+    """Return the lines that are neither empty nor rulers. Raises Refused if the text is too large."""
+    if len(text) > limits.TABLE_BYTES:
+        raise limits.too_large(limits.TABLE_BYTES, place, ONLY_DOCUMENTS)
+    lines = text.splitlines()
+    limits.check_count(len(lines), limits.TABLE_LINES, "lines", place)
+    return [Line(n, line) for n, line in enumerate(lines, 1) if not RULER.fullmatch(line) or line.rstrip() == "---"]
+
+
 def _read(lines: list[Line], reading: Reading) -> None:
-    """By the first form that knows these lines."""
+    """Read the lines in the first format that recognizes them."""
     if initial_cluster.read(lines, reading):
         return
-    kept = [line for line in lines if not NO_MEMBER.match(line.text)]
+    kept = []
     for line in lines:
-        if line not in kept:
+        if is_noise(line.text):
             reading.skip(line)
-    in_lines = [line for line in kept if not RULER.fullmatch(line.text)]
-    if documents.read(kept, reading) or any(form(in_lines, reading) for form in FORMS):
+        else:
+            kept.append(line)
+    if documents.read(kept, reading):
         return
-    if reading.choice.order or reading.choice.titles or not hosts_file.read(in_lines, reading):
-        plain_table.read(_with_titles(lines, in_lines, reading), reading)
-    by_name(reading)
+    rows = [line for line in kept if not RULER.fullmatch(line.text)]
+    _check_limits(rows, reading)
+    if etcdctl.read(rows, reading):
+        return
+    if not (kubectl_nodes.read(rows, reading) or arrows.read(rows, reading)):
+        if ansible.read(rows, reading):
+            return
+        if reading.choice.order or reading.choice.titles or not hosts_file.read(rows, reading):
+            plain_table.read(_with_titles(lines, rows, reading), reading)
+        by_name(reading)
+    refuse_lost_hosts(rows, reading)
+
+
+def _check_limits(lines: list[Line], reading: Reading) -> None:
+    for line in lines:
+        if len(line.text) > limits.LINE_CHARACTERS:
+            raise limits.too_many("characters in this line", limits.LINE_CHARACTERS, reading.at(line.number))
+    hosts = sum(may_hold_an_address(line.text) for line in lines)
+    limits.check_count(hosts, limits.ENTRIES, "lines with IP addresses", reading.place)
 
 
 def _with_titles(lines: list[Line], kept: list[Line], reading: Reading) -> list[Line]:

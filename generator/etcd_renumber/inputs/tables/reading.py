@@ -61,7 +61,9 @@ class Reading:
     settings: dict[str, bool] = field(default_factory=dict)
     skipped: dict[int, str] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
+    notes: dict[str, None] = field(default_factory=dict)  # an ordered set
+    rows_by_line: dict[int, Row] = field(default_factory=dict)
+    table_lines: set[int] = field(default_factory=set)  # the rows of a table with known columns, even if not taken
     used: set[str] = field(default_factory=set)  # the options of the user that had a meaning for this form
     has_roles: bool = False  # the input gives the role of each host
 
@@ -72,6 +74,7 @@ class Reading:
     def take(self, line: int, row: Row, role: Role = "member") -> None:
         """Record a host or a VIP. A repetition of the same row is ignored."""
         {"member": self.rows, "worker": self.workers, "vip": self.vips}[role].setdefault(row, self.at(line))
+        self.rows_by_line[line] = row
 
     def skip(self, line: Line) -> None:
         """A line that holds no member; it is shown."""
@@ -79,8 +82,7 @@ class Reading:
 
     def note(self, text: str) -> None:
         """A sentence for the user, once."""
-        if text not in self.notes:
-            self.notes.append(text)
+        self.notes[text] = None
 
     def refuse(self, fact: str, line: int = 0, hint: str = "", *, code: str) -> None:
         """Record an error in the input."""

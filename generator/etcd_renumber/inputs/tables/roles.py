@@ -81,7 +81,7 @@ def by_role(rows: tuple[Cells, ...], reading: Reading, titles: Sequence[str] = (
 def by_name(reading: Reading) -> None:
     """In a list without roles, take hosts such as worker1 for workers, and api-vip for the VIP."""
     workers = [row for row in reading.rows if "worker" in row.name.casefold()]
-    vips = [row for row in reading.rows if VIP_NAME.fullmatch(row.name) and row not in workers]
+    vips = [row for row in reading.rows if VIP_NAME.fullmatch(row.name) and "worker" not in row.name.casefold()]
     if reading.has_roles or len(workers) + len(vips) in (0, len(reading.rows)):
         return
     reading.workers.update({row: reading.rows.pop(row) for row in workers})
@@ -102,7 +102,7 @@ def _has_roles(rows: tuple[Cells, ...], column: int, titles: Sequence[str]) -> b
     """Return whether a column gives the roles, even if some of them are unknown."""
     roles = [role(cells[column]) for _, cells in rows]
     title = titles[column] if column < len(titles) else ""
-    if all(roles):
+    if all(roles) or (ROLE_TITLE.fullmatch(title) and {"worker", "vip"} & set(roles)):
         return True
     if meaning(title, False) == "name" or "member" not in roles:
         return False
@@ -120,6 +120,8 @@ def _name_column(rows: tuple[Cells, ...], role_column: int, titles: Sequence[str
     hosts = [cells for _, cells in rows if role(cells[role_column]) in ("member", "worker")]
     width = min(len(cells) for _, cells in rows)
     titled = [n for n, title in enumerate(titles[:width]) if n != role_column and meaning(title, False) == "name"]
+    if titled and not hosts:
+        return titled[0]
     plain = [n for n in range(width) if n != role_column and all(_can_be_name(cells[n]) for cells in hosts)]
     return next((n for n in (*titled, *plain) if not all(role(cells[n]) for cells in hosts)), None)
 

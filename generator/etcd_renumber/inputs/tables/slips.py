@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from etcd_renumber.inputs.tables.cells import addresses, is_address
+from etcd_renumber.inputs.tables.cells import EMPTY, addresses, is_address
 from etcd_renumber.model.addresses import QUAD
 from etcd_renumber.model.change import Address
 
@@ -14,6 +14,33 @@ ALONE = re.compile(
     rf"""(?:[^\W\d][\w+.-]*(?:://|[=:@]))?["'`*(<\[]*(?:{QUAD}|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)(?:%\w+)?["'`*)>\]]*"""
     rf"""(?:/[89]|/\d\d+|/{QUAD}|:\d\d+)?(?:/[^\d\s]*)?["'`*)>\],;]*"""
 )
+# What a spreadsheet makes of 192.168.100.110 if its language has dots between thousands: 192168100110 or 1,92168E+11.
+SPREADSHEET_NUMBER = re.compile(r"\d{10,12}([.,]0+)?|(\d[.,])?\d+E\+(09|1[01])", re.IGNORECASE)
+SPREADSHEET_ERROR = re.compile(r"#(REF!|VALUE!|NUM!|NULL!|DIV/0!|NAME\?|N/A|NV\b|BEZUG!|WERT!)")
+# What else appears in place of an address: `dhcp`, `x.x.x.x`, `########`, `10.2.0` or `10.2.0.300`.
+PLACEHOLDER = re.compile(r"dhcp|pending|tba|tbc|missing|x+(\.x+)*|##+|\d+(\.[\dx]*){2,}(/\d+)?", re.IGNORECASE)
+# 192.168.110.010
+LEADING_ZERO = re.compile(rf"(?=(\d+\.)*0\d){QUAD}(/\d+)?")
+
+
+def is_spreadsheet_number(word: str) -> bool:
+    """Return whether a spreadsheet may have made this number of an address."""
+    return bool(SPREADSHEET_NUMBER.fullmatch(word))
+
+
+def is_placeholder(word: str) -> bool:
+    """Return whether a person or a spreadsheet may have put this word in place of an address."""
+    patterns = (EMPTY, PLACEHOLDER, SPREADSHEET_NUMBER, SPREADSHEET_ERROR)
+    return any(pattern.fullmatch(word) for pattern in patterns) and not is_address(word)
+
+
+def advice(word: str) -> str:
+    """Return how to repair a damaged address whose cause is known, or ""."""
+    if is_spreadsheet_number(word):
+        return "a spreadsheet has probably read the address as a number. Format the column as text, and type it again"
+    if LEADING_ZERO.fullmatch(word):
+        return "remove the leading zeros. Some programs read a number such as 010 as octal, and others as decimal"
+    return ""
 
 
 def is_damaged(text: str) -> bool:

@@ -6,19 +6,25 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.tables import columns
 from etcd_renumber.inputs.tables.ask import WORDS, ask
-from etcd_renumber.inputs.tables.cells import EMPTY, Cells, addresses, is_name, is_node_name
+from etcd_renumber.inputs.tables.cells import EMPTY, Cells, addresses, is_name, is_node_name, not_struck_out
+from etcd_renumber.inputs.tables.clusters import of_one_cluster
 from etcd_renumber.inputs.tables.columns import Grid, Roles
+from etcd_renumber.inputs.tables.purposes import refuse_doubtful
 from etcd_renumber.inputs.tables.reading import Reading, Role, Row
 from etcd_renumber.inputs.tables.roles import by_role
 from etcd_renumber.inputs.tables.shapes import texts_of
-from etcd_renumber.inputs.tables.slips import grown_together, is_damaged
+from etcd_renumber.inputs.tables.slips import advice, grown_together, is_damaged
 from etcd_renumber.inputs.tables.titles import is_gateway, is_title
 
 
 def read_grid(grid: Grid, reading: Reading) -> Roles | None:
     """Read a table with titles, by them and by the user's options. Return the columns that were used, if any."""
+    limits.check_count(len(grid.titles), limits.TABLE_COLUMNS, f"{grid.what}s", reading.place)
+    reading.table_lines.update(line for line, _ in grid.rows)
+    grid = replace(grid, rows=of_one_cluster(grid.titles, grid.rows, reading))
     grouped = by_role(grid.rows, reading, grid.titles)
     members = replace(grid, rows=grouped["member"])
     can = columns.find(members, reading) if members.rows else None
@@ -28,6 +34,8 @@ def read_grid(grid: Grid, reading: Reading) -> Roles | None:
         ask(members, can, reading)
         return None
     roles = {"name": can.names[0], "old": can.olds[0], **({"new": can.news[0]} if can.news else {})}
+    if refuse_doubtful(members, roles, reading):
+        return None
     reading.note(
         "columns were selected by title: "
         + ", ".join(f"{WORDS[role]} from {grid.titles[n]}" for role, n in roles.items())
@@ -45,6 +53,7 @@ def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading, kind: Ro
     width = max((len(cells) for _, cells in rows), default=0)
     for line, cells in rows:
         word = {role: cells[n].rstrip(":") if n < len(cells) else "" for role, n in roles.items()}
+        word["old"] = not_struck_out(word["old"])
         found = {role: addresses(word.get(role, "")) for role in ("old", "new")}
         name, before = word["name"], len(reading.problems)
         if kind == "vip":
@@ -76,8 +85,7 @@ def read_roles(rows: tuple[Cells, ...], roles: Roles, reading: Reading, kind: Ro
                 reading.refuse(
                     f"{text} is not an IP address",
                     line,
-                    f"write {WORDS[role]} of {name} as an IP address, without leading zeros. Host names are not "
-                    "accepted",
+                    advice(text) or f"write {WORDS[role]} of {name} as an IP address. Host names are not accepted",
                     code="address-not-ip",
                 )
             elif not there and role == "old":
@@ -103,6 +111,7 @@ def read_records(
     titles = tuple(dict.fromkeys(title for _, one in records for title, v in one.items() if isinstance(v, str | int)))
     if not titles or all(len(one) < 2 for _, one in records):
         return False
+    limits.check_count(len(titles), limits.TABLE_COLUMNS, "different keys", reading.place)
     rows = tuple(
         (
             line_of(f"{key}.{(places or {}).get(id(found[n]), n)}".lstrip(".")),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Literal
 
 Meaning = Literal["old", "new", "address", "name", "other", ""]
@@ -55,6 +56,7 @@ WHOLE = {
     "从": "old",
     "到": "new",
 }  # words too short inside a title
+LONGEST_TITLE = 100
 NEUTRAL = {"etcd", "kubernetes", "kube", "k8s", "inventory"}
 FIRST = (  # a title without blanks: 旧主机地址
     (re.compile(r"旧|舊|原|老|现|現|当前|當前|(变更|更改|修改|迁移|调整|更换)前"), "old"),
@@ -66,6 +68,7 @@ ADDRESS = re.compile(
 )
 
 
+@lru_cache(maxsize=4096)
 def meaning(title: str, holds_addresses: bool) -> Meaning:
     """What a column of this title is for; `` where the title is not understood.
 
@@ -99,6 +102,8 @@ def is_title(word: str) -> bool:
 
 def is_title_with_network(text: str) -> bool:
     """`old (10.2.0.0/24)`, `new 10.3.0.x`: a title that says where its addresses are."""
+    if len(text) > LONGEST_TITLE:
+        return False
     match = re.fullmatch(r"([^\d(\[]+?)\s*[(\[]?[0-9a-fA-F][0-9a-fA-F.:]*[0-9xX*.:]*(?:/\d+)?[)\]]?", text)
     return match is not None and is_title(match[1])
 
