@@ -1,84 +1,180 @@
-"""A change folder that release 0.2.0 rendered: today's commands still open it."""
+"""Today's commands read the inputs, change folders and evidence that earlier releases wrote."""
 
 from __future__ import annotations
 
 import json
-from dataclasses import replace
+import shutil
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
-from etcd_renumber.change_folder.write import sha256
-from etcd_renumber.cli.main import app
-from etcd_renumber.manifests.renumber import manifests_of
-from etcd_renumber.model.change import Line
-from etcd_renumber.planning.plan import from_json
-from tests.conftest import ROOT
-from tests.paper import Paper
-from tests.scenario import Scenario, hosts
+from etcd_renumber.change_folder.earlier_releases import RELEASES
+from etcd_renumber.change_folder.write import sha256, sums_of
+from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber_rehearsal.open_change import opened
+from tests.recorded import VERSIONS, command, recorded_files, unpack
 from tests.ssh import key
 
-CHANGE = (ROOT / "tests" / "released.json").read_text(encoding="utf-8")
-SCRIPT = f'#!/usr/bin/env bash\nreadonly DIGEST={sha256(CHANGE.encode())[:12]}\necho "$DIGEST"\n'
+METHODS = ("rolling", "bridge", "restore")
+CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
+EVERY_FOLDER = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
+every_release = pytest.mark.parametrize("version", VERSIONS)
+every_folder = pytest.mark.parametrize(("version", "case"), EVERY_FOLDER)
 
 
-@pytest.fixture
-def folder(tmp_path: Path) -> Path:
-    """change.json and manifests are those of 0.2.0; nobody reads its scripts any more, so others stand in their place."""
-    top = tmp_path / "three-masters"
-    files = {
-        "change.json": CHANGE,
-        "RUNBOOK.md": "# three-masters\n",
-        "run.sh": SCRIPT,
-        "hosts/diff.txt": "",
-    }
-    change = from_json(CHANGE)
-    for member, of in zip(change.cluster.mapping.members, json.loads(CHANGE)["members"], strict=True):
-        made = manifests_of(change.cluster.facts[member.name], member, change.cluster.mapping.moves())
-        here = {"runbook.sh": SCRIPT, "manifests.diff": ""}
-        here |= {f"manifests/{m.file}": m.new for m in made if m.new != m.old}
-        sums = {file: sha256(text.encode()) for file, text in here.items()}
-        then = {f"manifests/{file}": said["new_sha256"] for file, said in of["manifests"].items()}
-        assert {file: sums[file] for file in sums if "/" in file}.items() <= then.items()
-        here["SHA256SUMS"] = "".join(f"{sums[file]}  {file}\n" for file in sorted(sums))
-        files |= {f"hosts/{member.name}/{file}": text for file, text in here.items()}
-    files["SHA256SUMS"] = "".join(f"{sha256(files[file].encode())}  {file}\n" for file in sorted(files))
-    for file, text in files.items():
-        (top / file).parent.mkdir(parents=True, exist_ok=True)
-        (top / file).write_text(text, encoding="utf-8")
-    return top
+def change_folder(version: str, case: str, top: Path) -> Path:
+    return unpack(version, f"{case}/out/test", top)
 
 
-def said(status: int, *words: object) -> str:
-    ran = CliRunner().invoke(app, [str(word) for word in words])
-    assert ran.exit_code == status, ran.output
-    return ran.output
+def replace_in(path: Path, old: str, new: str) -> None:
+    text = path.read_text(encoding="utf-8")
+    assert old in text
+    path.write_text(text.replace(old, new), encoding="utf-8")
 
 
-def test_review_passes_with_a_note_on_the_release(folder: Path) -> None:
-    problems = json.loads(said(0, "review", folder, "--json"))["problems"]
-    assert [p["code"] for p in problems] == ["other-release", "bootstrap-member", "not-rehearsed"]
-    assert {p["severity"] for p in problems} == {"note"}
+def update_checksums(folder: Path) -> None:
+    """Write every SHA256SUMS again, as somebody would after an edit."""
+    for top in (*folder.glob("hosts/*/"), folder):
+        lines = [f"{sha256((top / name).read_bytes())}  {name}\n" for name, _ in sums_of(top)]
+        if lines:
+            (top / "SHA256SUMS").write_text("".join(lines))
 
 
-def test_review_and_verify_report_an_edited_file(folder: Path) -> None:
-    said(0, "verify", folder, "--checksums-only")
-    (folder / "RUNBOOK.md").write_text("edited\n")
-    assert "[checksum-mismatch]" in said(1, "review", folder)
-    assert "[checksum-mismatch]" in said(1, "verify", folder, "--checksums-only")
+def test_every_release_whose_code_is_kept_has_test_data() -> None:
+    assert tuple(release.version for release in RELEASES) == VERSIONS
 
 
-@pytest.mark.full  # it needs ssh-keygen
-def test_it_is_signed_verified_and_bundled(folder: Path, tmp_path: Path) -> None:
-    (tmp_path / "allowed").write_text(f"ann {key(tmp_path, 'ann')[1]}")
-    assert "[other-release]" in said(0, "sign", folder, "--key", tmp_path / "ann")
-    assert "signed by ann" in said(0, "verify", folder, "--allowed-signers", tmp_path / "allowed")
-    said(0, "bundle", folder, "-o", tmp_path / "ticket.tar.gz")
+@every_folder
+def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    problems = json.loads(command(0, "review", folder, "--json").stdout)["problems"]
+    codes = {problem["code"] for problem in problems}
+    assert "earlier-release" in codes and "other-release" not in codes
+    assert ("not-rehearsed" in codes) == (case != "finished")
+    assert command(0, "verify", folder, "--checksums-only").codes == []
 
 
-def test_report_reads_what_its_hosts_have_written(folder: Path) -> None:
-    text = (folder / "change.json").read_text(encoding="utf-8")
-    order = tuple(Line(**line) for line in json.loads(text)["order"])
-    Paper(Scenario(hosts(3), folder, replace(from_json(text), order=order, digest=sha256(text.encode())[:12])))
-    assert "REPORT.md: Completed" in said(0, "report", folder)
+@every_folder
+def test_its_input_is_still_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
+    source = unpack(version, case, tmp_path)
+    then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
+    now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
+    for before, after in zip(then["members"], now["members"], strict=True):
+        assert before["facts"].items() <= after["facts"].items()
+        assert {file: one["new_sha256"] for file, one in before["manifests"].items()} == {
+            file: one["new_sha256"] for file, one in after["manifests"].items()
+        }
+
+
+@every_folder
+def test_it_is_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    text = (folder / "change.json").read_bytes()
+    command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
+    assert sha256(text)[:12] in (tmp_path / "fleet/inventory.yml").read_text()
+    assert [step.phase for step in opened(folder).order] == [step["phase"] for step in json.loads(text)["order"]]
+
+
+@every_release
+@pytest.mark.parametrize(
+    ("file", "old", "new"),
+    [("RUNBOOK.md", "192.168.110.10", "192.168.110.99"), ("hosts/master2/runbook.sh", "stop kubelet", "stop sshd")],
+)
+def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "rolling", tmp_path)
+    replace_in(folder / file, old, new)
+    assert "checksum-mismatch" in command(1, "verify", folder, "--checksums-only").codes
+    update_checksums(folder)
+    assert set(command(2, "sign", folder, "--key", tmp_path / "unused").codes) == {"differs-from-plan"}
+    assert not (folder / "signatures").exists()
+
+
+@every_release
+def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    (folder / "json.py").write_text("raise SystemExit('code from the folder was run')\n")
+    with (folder / "SHA256SUMS").open("a") as sums:
+        sums.write(f"{sha256((folder / 'json.py').read_bytes())}  json.py\n")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        assert "differs-from-plan" in command(1, "review", ".").codes
+
+
+@every_release
+def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    replace_in(folder / "change.json", '"ca_fingerprint"', '"renamed"')
+    update_checksums(folder)
+    assert "change-json-unusable" in command(1, "review", folder).codes
+
+
+@every_release
+def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    command(0, "bundle", folder)
+    archive = folder.with_suffix(".tar.gz")
+    assert sha256(archive.read_bytes()) == recorded_files(version)["bundle.sha256"][0].decode().strip()
+    assert "earlier-release" in command(0, "review", archive).codes
+
+
+@pytest.mark.full  # It needs ssh-keygen.
+@every_release
+def test_its_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
+    folder, allowed = change_folder(version, "finished", tmp_path), unpack(version, "allowed_signers", tmp_path)
+    command(0, "verify", folder, "--allowed-signers", allowed)
+    allowed.write_text(f"{allowed.read_text()}bob {key(tmp_path, 'bob')[1]}")
+    assert command(0, "sign", folder, "--key", tmp_path / "bob").codes == []
+    command(0, "verify", folder, "--allowed-signers", allowed, "--needed", "2")
+
+
+@every_release
+@pytest.mark.parametrize("case", [*METHODS, "finished"])
+def test_report_accepts_its_evidence(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    for report in folder.glob("evidence/REPORT.*"):
+        report.unlink()
+    assert command(0, "report", folder).codes == []
+    assert {path.name for path in folder.glob("evidence/REPORT.*")} == {"REPORT.md", "REPORT.html"}
+
+
+def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> None:
+    folder = change_folder("0.3.0", "finished", tmp_path)
+    (journal,) = folder.glob("evidence/*/master1/journal.jsonl")
+    replace_in(journal, "systemctl stop kubelet", "systemctl stop sshd")
+    assert set(command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
+
+
+@every_release
+def test_its_rehearsal_is_read(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    run = last_rehearsal(folder)
+    assert run and run.passed and run.folder_sha256 == sha256((folder / "SHA256SUMS").read_bytes())
+
+
+def test_report_reads_its_ansible_export(tmp_path: Path) -> None:
+    fleet, folder = unpack("0.3.0", "fleet", tmp_path), change_folder("0.3.0", "finished", tmp_path)
+    command(1, "report", fleet)
+    (evidence,) = (path for path in (folder / "evidence").iterdir() if path.is_dir())
+    shutil.make_archive(str(fleet / "fetched/test" / evidence.name / "evidence"), "gztar", evidence)
+    command(0, "report", fleet)
+    assert (fleet / "REPORT.html").is_file() and (fleet / "reports/test/evidence/REPORT.md").is_file()
+    command(0, "export", "ansible", folder, "-o", fleet)
+
+
+@every_release
+def test_render_replaces_it_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
+    source = unpack(version, "rolling", tmp_path)
+    assert command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]
+    shutil.rmtree(source / "out/test/evidence")
+    command(0, "render", source, "-o", source / "out")
+    command(0, "verify", source / "out/test", "--checksums-only")
+
+
+@pytest.mark.chaos
+@every_release
+def test_it_is_rehearsed_on_real_etcd(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    shutil.rmtree(folder / "rehearsal")
+    command(0, "rehearse", folder, "--writers", "1")
+    run = last_rehearsal(folder)
+    assert run and run.passed

@@ -93,7 +93,7 @@ def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
     ]
     monkeypatch.setattr("etcd_renumber.change_folder.sign.review", lambda folder: found)
     ran = CliRunner().invoke(app, ["sign", str(made.folder), "--key", str(made.folder / "missing")])
-    assert codes(ran.stderr, "(?:note|warning)") == ["other-release"]
+    assert codes(ran.stderr, "warning") == ["other-release"]
     assert isinstance(ran.exception, Refused) and ran.exception.problems[0].code == "public-key-unreadable"
 
 

@@ -11,8 +11,9 @@ from typing import Any
 
 from etcd_renumber import __version__
 from etcd_renumber.change_folder.api_manifests import api_manifests
+from etcd_renumber.change_folder.earlier_releases import Release, release_of, render_with
 from etcd_renumber.change_folder.founders import founders
-from etcd_renumber.change_folder.lint import LIBRARY_CHECKSUM, LIBRARY_FILE, lint
+from etcd_renumber.change_folder.lint import LIBRARY_CHECKSUM, LIBRARY_FILE, blanked, lint
 from etcd_renumber.change_folder.rendering.library import library_checksum, release_checksum
 from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.change_folder.write import SUMS, sha256
@@ -44,15 +45,22 @@ def review(folder: Path) -> list[Problem]:
     must_be_a_change_folder(folder)
     files, problems = _read(folder)
     problems += _check_checksums(files)
-    problems += lint(files)
     change, found = read_change(files.get(CHANGE, ""), CHANGE)
+    earlier = release_of(change) if change and not _is_of_this_release(change) else None
+    # An earlier release has linted its own scripts, and they are compared with its output below.
+    problems += _check_values(files) if earlier else lint(files)
     problems += found
     if change is not None:
         problems += _check_digests(files)
         problems += _check_host_folders(files, change)
         problems += _check_manifests(files, change)
         problems += api_manifests(files, change)
-        problems += _compare_with_rendering(files) if _is_of_this_release(change) else [_other_release(change)]
+        if earlier:
+            problems += _compare_with_release(files, earlier)
+        elif _is_of_this_release(change):
+            problems += _compare_with_rendering(files)
+        else:
+            problems.append(_other_release(change))
         problems += _check_library(files, change)
         problems += founders(files, change)
     return _below(folder, sorted(problems, key=lambda p: ("error", "warning", "note").index(p.severity)))
@@ -123,6 +131,11 @@ def _check_checksums(files: dict[str, str], top: str = "") -> Iterator[Problem]:
             yield _error("unlisted-file", "this file is not listed in SHA256SUMS", path, hint)
 
 
+def _check_values(files: dict[str, str]) -> list[Problem]:
+    """Check that every value in a script is one literal word."""
+    return [problem for name, text in files.items() if name.endswith(".sh") for problem in blanked(text, name)[1]]
+
+
 def _check_digests(files: dict[str, str]) -> Iterator[Problem]:
     """Check that run.sh and every runbook belong to this change.json."""
     digest = sha256(files[CHANGE].encode())[:12]
@@ -188,12 +201,11 @@ def _is_of_this_release(change: dict[str, Any]) -> bool:
 
 def _other_release(change: dict[str, Any]) -> Problem:
     version = change["tool"].get("version")
-    release = f"another build of release {version}" if version == __version__ else f"release {version}"
     fact = (
-        f"this folder was rendered by {release}, so its scripts and RUNBOOK.md were NOT compared with the plan; "
-        "an edit is not detected if SHA256SUMS was updated too"
+        f"this folder was rendered by an unknown build (version {version}), so its scripts and RUNBOOK.md were NOT "
+        "compared with the plan; an edit is not detected if SHA256SUMS was updated too"
     )
-    hint = "to compare them, run `review` of the release that rendered the folder"
+    hint = "to compare them, run `review` of the build that rendered the folder"
     return Problem(fact, CHANGE, hint=hint, severity="note", code="other-release")
 
 
@@ -203,6 +215,21 @@ def _compare_with_rendering(files: dict[str, str]) -> list[Problem]:
         rendered = render(from_json(files[CHANGE]))
     except (KeyError, TypeError, ValueError, Refused) as error:
         return [_error("change-json-unusable", f"cannot render this change.json: {error!r}", CHANGE)]
+    return _differences(files, rendered)
+
+
+def _compare_with_release(files: dict[str, str], release: Release) -> list[Problem]:
+    """Let an earlier release render change.json again. Report each file that differs, or a note if none does."""
+    try:
+        rendered = render_with(release, files[CHANGE])
+    except Refused as refused:
+        return list(refused.problems)
+    fact = f"this folder was rendered by release {release.version}, and every file is what that release renders"
+    hint = "its scripts lack the fixes of later releases; if the change has not begun, consider rendering it again"
+    return _differences(files, rendered) or [Problem(fact, CHANGE, hint=hint, severity="note", code="earlier-release")]
+
+
+def _differences(files: dict[str, str], rendered: dict[str, str]) -> list[Problem]:
     fact = "this file differs from what change.json renders to"
     return [_error("differs-from-plan", fact, name) for name in sorted(rendered) if files.get(name) != rendered[name]]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from etcd_renumber.change_folder.review import review
@@ -26,13 +27,14 @@ def sign(
     """Sign SHA256SUMS, and with it every rendered file. Return the path of signatures/SIGNER.sig.
 
     `signer` is the person's name in allowed_signers; the default is the comment of the public key. `on_unchecked` receives
-    the warnings of `review` and its notes on what it could not compare, before the key is used. Raises Refused if `review`
+    the warnings of `review`, and a warning on what it could not compare, before the key is used. Raises Refused if `review`
     finds an error, if the key cannot be read, or if ssh-keygen is missing or fails.
     """
     problems = review(folder)
     if errors := [p for p in problems if p.severity == "error"]:
         raise Refused(*errors)
-    on_unchecked([p for p in problems if p.severity == "warning" or p.code == OTHER_RELEASE])
+    unchecked = [p for p in problems if p.severity == "warning" or p.code == OTHER_RELEASE]
+    on_unchecked([replace(p, severity="warning") for p in unchecked])
     name = signer or _comment(key)
     if not SIGNER.fullmatch(name):
         hint = "use --signer with your name in allowed_signers; it may contain letters, digits and the characters ._@+-"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import asdict, replace
 
+from etcd_renumber.change_folder.earlier_releases import Release, release_of, run_in
 from etcd_renumber.methods.command import describe, matches
 from etcd_renumber.model.change import Change, Problem
 from etcd_renumber.model.errors import Refused
@@ -13,9 +15,27 @@ from etcd_renumber.planning.command_values import Host, HostRules, audited_hosts
 from etcd_renumber.planning.plan import from_json, moved_before
 from etcd_renumber.reports.evidence.commands import Ran
 
+# Runs in an earlier release. The journals of release 0.2.0 contain no commands, so it is never needed there.
+COMPARE = """
+from etcd_renumber.reports.compared import compared
+from etcd_renumber.reports.evidence.commands import Ran
+exactly, problems = compared(request["change"], request["digest"], [Ran(**one) for one in request["ran"]])
+result = exactly, [vars(problem) for problem in problems]
+"""
+# Release 0.3.0 has no codes. Its archived wording cannot change, so the hint identifies each kind of problem.
+CODE_BY_HINT = {
+    "find out who changed runbook.sh": "unexpected-command",
+    "a disk that is full keeps lines out of the journal": "missing-command",
+    "": "no-commands-journalled",
+}
+
 
 def compared(change_json: str, digest: str, ran: list[Ran]) -> tuple[bool, list[Problem]]:
     """Return whether exactly the planned commands were run, and every difference. Journals without commands give none."""
+    if not ran:
+        return False, []
+    if release := release_of(json.loads(change_json)):
+        return _compared_by(release, change_json, digest, ran)
     change = _change(change_json, digest)
     if change is None:
         return False, []
@@ -31,6 +51,17 @@ def compared(change_json: str, digest: str, ran: list[Ran]) -> tuple[bool, list[
         problems += _unexpected(rules, by_host[host.name])
         problems += _missing(host.name, rules, _phases_with_work(change, host), by_host[host.name])
     return not problems, problems
+
+
+def _compared_by(release: Release, change_json: str, digest: str, ran: list[Ran]) -> tuple[bool, list[Problem]]:
+    """Let an earlier release compare the commands, because its phases ran other commands than today's."""
+    request = {"change": change_json, "digest": digest, "ran": [asdict(command) for command in ran]}
+    try:
+        exactly, found = run_in(release, COMPARE, request)
+    except Refused as refused:
+        fact = f"the commands in the journals were not compared with the plan: {refused}"
+        return False, [Problem(fact, severity="warning", code="commands-not-compared")]
+    return exactly, [Problem(**{"code": CODE_BY_HINT.get(one["hint"]), **one}) for one in found]
 
 
 def _change(text: str, digest: str) -> Change | None:
