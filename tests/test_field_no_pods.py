@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.change_folder.rendering.render import render
+from etcd_renumber.cli.checked import planned
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.model.change import Problem
@@ -53,12 +55,29 @@ NO_PODS = {
 
 
 @pytest.mark.parametrize("case", NO_PODS)
-@pytest.mark.parametrize("file", [API, "etcd.yaml", "kube-vip.yaml"])
+@pytest.mark.parametrize("file", [API, "etcd.yaml"])
 def test_a_manifest_that_is_no_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
     text, expected = NO_PODS[case]
     (problem,) = said(tmp_path, {f"master2/manifests/{file}": text})
     assert problem == expected
     assert f"master2/manifests/{file}" in problem.place and problem.hint
+
+
+@pytest.mark.parametrize("case", NO_PODS)
+def test_another_file_that_is_no_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
+    text, expected = NO_PODS[case]
+    said(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
+    change, problems = planned(tmp_path / "e", None)
+    assert [(p.code, p.severity) for p in problems] == [(expected.code, "warning")] * 3
+    # `preflight` refuses every file in the host's directory that is not in this list.
+    assert "/etc/kubernetes/manifests/README\n" in render(change)["hosts/master1/reviewed.sha256"]
+
+
+@pytest.mark.parametrize(
+    ("text", "code"), [("a: b: c\n", "invalid-yaml"), (pod("my api", "kube-apiserver"), "pod-invalid-name")]
+)
+def test_invalid_yaml_and_a_damaged_api_server_are_refused_under_any_name(text: str, code: str, tmp_path: Path) -> None:
+    assert said(tmp_path, {"master2/manifests/other": text}) == [Expected(code)]
 
 
 @pytest.mark.parametrize("file", ["etcd.yaml", API, "kube-controller-manager.yaml", "kube-scheduler.yaml"])

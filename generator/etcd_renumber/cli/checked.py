@@ -9,6 +9,7 @@ from etcd_renumber.change_folder.lint import lint
 from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.change_folder.review import review
 from etcd_renumber.cli import messages
+from etcd_renumber.inputs.facts import stray_files
 from etcd_renumber.inputs.mapping import read
 from etcd_renumber.inputs.mapping_form import cut_texts
 from etcd_renumber.model.change import Change, Problem
@@ -24,7 +25,7 @@ def planned(path: Path, method: str | None) -> tuple[Change, list[Problem]]:
     """The change and its warnings. Raises Refused when there is an error, with every problem of the mapping and of the facts."""
     cluster, problems = read(path, method)
     if not problems:
-        problems = [*cut_texts(cluster.mapping.places), *check(cluster)]
+        problems = [*cut_texts(cluster.mapping.places), *stray_files(cluster), *check(cluster)]
     elif cluster.mapping.members:
         problems += check_mapping(cluster)
     if any(p.severity == "error" for p in problems):

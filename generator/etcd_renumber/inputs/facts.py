@@ -5,15 +5,20 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Collection
+from dataclasses import replace
 from pathlib import Path
+
+import yaml
 
 from etcd_renumber.inputs import located_yaml
 from etcd_renumber.inputs.which_etcd import owned, the_etcd
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
+from etcd_renumber.manifests.nodes import documents
+from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.manifests.unit import etcd_of_unit, files_of_etcd, is_unit_file
 from etcd_renumber.model.about_host import AboutHost, about_host
-from etcd_renumber.model.change import Facts, Mapping, Problem
+from etcd_renumber.model.change import Cluster, Facts, Mapping, Problem
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 
@@ -24,6 +29,7 @@ KEYS = (
     rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF|BSSVZBVE)",
 )
 ABOUT = "host.txt"
+MANIFEST_SUFFIXES = (".yaml", ".yml", ".json", ".manifest")
 TAKE_IT_AWAY = "remove the file from the facts folder, because every reviewer of the change can read the facts"
 
 
@@ -87,6 +93,34 @@ def worker_facts(mapping: Mapping) -> tuple[dict[str, AboutHost], list[Problem]]
         except Refused as refused:
             problems += refused.problems
     return found, problems
+
+
+def stray_files(cluster: Cluster) -> list[Problem]:
+    """Return a warning for each file among the manifests that kubelet cannot run, such as a README."""
+    hint = (
+        "if this file should be a pod, collect it again or correct it on the host. Otherwise, nothing is needed. "
+        "`preflight` checks that the host has the same file"
+    )
+    return [
+        replace(problems[-1], hint=hint, severity="warning")
+        for facts in cluster.facts.values()
+        for file, text in facts.manifests.items()
+        if (problems := not_a_pod(text, str(facts.folder / "manifests" / file)))
+    ]
+
+
+def _is_stray(file: str, text: str) -> bool:
+    """Return whether the plan can go on although this file is not a pod.
+
+    The control plane's own manifests must be pods. Every file must be YAML, or its addresses cannot be checked.
+    """
+    if Path(file).stem in PROGRAMS and Path(file).suffix in MANIFEST_SUFFIXES:
+        return False
+    try:
+        documents(text)
+    except (yaml.YAMLError, ValueError, RecursionError):
+        return False
+    return main_of(text).program not in PROGRAMS
 
 
 def _is_of_worker(folder: Path) -> bool:
@@ -156,12 +190,13 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
     ca = folder / "pki" / "etcd" / "ca.crt"
     ca_pem = located_yaml.read_text(ca) if ca.is_file() else None
     no_pods = {file: wrong for file, text in texts.items() if (wrong := not_a_pod(text, str(manifests / file)))}
-    problems += [p for wrong in no_pods.values() for p in wrong]
+    damaged = [p for file, wrong in no_pods.items() if not _is_stray(file, texts[file]) for p in wrong]
+    problems += damaged
     pods = {file: text for file, text in texts.items() if file not in no_pods}
     if unit_files:
         etcd = _etcd_of_unit(unit_files, pods, folder, problems)
     else:
-        etcd = _etcd(pods, manifests, name, problems, is_whole=not no_pods)
+        etcd = _etcd(pods, manifests, name, problems, is_whole=not damaged)
     said = folder / ABOUT
     about = about_host(located_yaml.read_text(said)) if said.is_file() else None
     return Facts(name, folder, texts, ca_pem, etcd, unit_files, about), problems
