@@ -32,13 +32,9 @@ def test_the_page_says_first_when_another_way_loses_nothing(size: int, words: st
     assert "3.5.26" in page
 
 
-def test_a_write_ahead_log_elsewhere_and_pods_of_other_names_are_refused(tmp_path: Path) -> None:
+def test_pods_of_other_names_are_refused_but_a_write_ahead_log_elsewhere_is_not(tmp_path: Path) -> None:
     members = hosts(3)
     facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
     facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")
     cluster = rendered(tmp_path, members, facts).change.cluster  # rolling takes all of them
-    found = list(restore_rules(cluster))
-    assert found == [
-        Expected("restore-with-wal-dir", "/wal"),
-        Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver"),
-    ]
+    assert list(restore_rules(cluster)) == [Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver")]

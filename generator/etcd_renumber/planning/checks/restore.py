@@ -1,4 +1,4 @@
-"""Rules about `method: restore`: shapes of clusters for which docs/restore.md has the commands by hand."""
+"""Rules about `method: restore`: clusters that its runbooks cannot stop."""
 
 from __future__ import annotations
 
@@ -15,16 +15,8 @@ HINT = (
 
 
 def restore_rules(cluster: Cluster) -> Iterator[Problem]:
-    """`quiesce` moves four manifests away by their names, and `restore` exchanges one data folder."""
+    """Refuse control plane pods that `quiesce` would leave running. It moves four manifests away by their names."""
     for name, facts in cluster.facts.items():
-        if facts.etcd and facts.etcd.wal_dir:
-            yield Problem(
-                f"{name} has --wal-dir={facts.etcd.wal_dir}, but `restore` replaces only the data directory",
-                "",
-                "method",
-                HINT,
-                code="restore-with-wal-dir",
-            )
         for file, text in facts.manifests.items():
             program = process(text)
             if program.name[:15] in {pod[:15] for pod in PODS} and not (
