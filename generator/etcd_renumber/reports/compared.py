@@ -61,7 +61,7 @@ def _compared_by(release: Release, change_json: str, digest: str, ran: list[Ran]
     except Refused as refused:
         fact = f"the commands in the journals were not compared with the plan: {refused}"
         return False, [Problem(fact, severity="warning", code="commands-not-compared")]
-    return exactly, [Problem(**{"code": CODE_BY_HINT.get(one["hint"]), **one}) for one in found]
+    return exactly, [Problem(code=one.pop("code", None) or CODE_BY_HINT[one["hint"]], **one) for one in found]
 
 
 def _change(text: str, digest: str) -> Change | None:
