@@ -52,7 +52,8 @@ def test_the_wheel_holds_templates_example_and_both_commands(dist: Path) -> None
         "nothing else in site-packages"
     )
     assert "etcd_renumber/py.typed" in names
-    assert wheel.stat().st_size < 1_000_000
+    assert "etcd_renumber/change_folder/releases/0.3.0.tar.gz" in names
+    assert wheel.stat().st_size < 1_600_000
 
 
 def test_the_source_archive_contains_the_documentation(dist: Path) -> None:

@@ -81,6 +81,7 @@ def _member_values(change: Change, member: Member) -> Values:
         **_address_values(member.old, member.new),
         "peer_port": str(shape.peer_port),
         "data": shape.data,
+        "wal": shape.wal or frozenset(),
         "aside": f"{shape.data}/.etcd-renumber-{change.digest}",
         "tools": change.cluster.mapping.tools or "/proc",
         "unit": facts.etcd.unit.name if facts.etcd and facts.etcd.unit else "",

@@ -22,6 +22,21 @@ START_STATIC_PODS = (
     Command("systemctl daemon-reload"),
     Command("systemctl start kubelet"),
 )
+# With --wal-dir, data that is set aside gets a copy of its write-ahead log.
+SWAP_WAL = (
+    Command("rm -r {data}/member/wal-copy"),
+    Command("install -d -m 0700 {data}/member/wal-copy"),
+    Command("cp -p {wal}/FILE.wal {data}/member/wal-copy/"),
+    Command("sync {data}/member/wal-copy/FILE.wal"),
+    Command("sync {data}/member/wal-copy"),
+    Command("install -d -m 0700 {wal}"),
+    Command("chown --reference={data} {wal}"),
+    Command("rm {wal}/FILE.wal"),
+    Command("cp -p {aside}/new-HEX/wal-copy/FILE.wal {wal}/"),
+    Command("cp -p {aside}/old-HEX/wal-copy/FILE.wal {wal}/"),
+    Command("sync {wal}/FILE.wal"),
+    Command("sync {wal}"),
+)
 
 QUIESCE = Phase(
     "quiesce",
@@ -58,6 +73,7 @@ RESTORE = Phase(
         Command("mv -T {data}/member {aside}/old-HEX"),
         Command("mv -T {aside}/new-HEX {data}/member", required=True),
         Command("sync {data}"),
+        *SWAP_WAL,
         *START_STATIC_PODS,
     ),
     undo_commands=(
@@ -65,6 +81,7 @@ RESTORE = Phase(
         Command("mv -T {data}/member {aside}/new-HEX"),
         Command("mv -T {aside}/old-HEX {data}/member"),
         Command("sync {data}"),
+        *SWAP_WAL,
     ),
 )
 
