@@ -179,6 +179,13 @@ def test_init_reads_an_encoding(encoding: str, titles: str, tmp_path: Path) -> N
     assert members_from(pasted.table(titles, "won").encode(encoding), tmp_path) == BOTH
 
 
+def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -> None:
+    table = "name,old,new\nno,10.0.0.1,10.0.1.1\n1e3,10.0.0.2,10.0.1.2\n01,10.0.0.3,10.0.1.3\n"
+    assert [name for name, _, _ in members_from(table.encode(), tmp_path / "a")] == ["no", "1e3", "01"]
+    broken = table.replace("\n01,", "\nmaster\n01,").encode()
+    assert "table-name-numeric" in command(2, "init", tmp_path / "b", "--from", "-", stdin=broken).codes
+
+
 @pytest.mark.parametrize("columns", ["new,old,name", "name=c,old=b,new=a"])
 def test_init_takes_columns_by_order_and_by_title(columns: str, tmp_path: Path) -> None:
     assert members_from(pasted.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH

@@ -180,9 +180,10 @@ def _refuse_twice(reading: Reading) -> None:
     owners: dict[Address, str] = {}
     hosts = (*reading.rows, *reading.workers)
     olds, news = {row.old for row in hosts}, {row.new for row in hosts if row.new != row.old}
-    have_words = any(not row.name.isdigit() for row in reading.rows)
+    # A line break inside a name such as master1 leaves a skipped line, followed by a member that is named 1.
+    may_be_broken = bool(reading.skipped) and any(not row.name.isdigit() for row in reading.rows)
     for row, place in (*reading.rows.items(), *reading.workers.items()):
-        if have_words and row.name.isdigit() and row in reading.rows:
+        if may_be_broken and row.name.isdigit() and row in reading.rows:
             fact = f"the member name in this line is a number, {row.name}, unlike the other names"
             reading.problems.append(
                 Problem(
