@@ -1,4 +1,4 @@
-"""A thousand clusters of three by one `etcd-renumber render`, beside 0.2.0 and ansible-core that templates two files a host."""
+"""A thousand clusters of three by one `etcd-renumber render`, beside 0.3.0 and ansible-core that templates two files a host."""
 
 from __future__ import annotations
 
@@ -12,23 +12,13 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench.earlier import RELEASED, unpacked
+from bench.earlier import unpacked
 from etcd_renumber.model.assets import folder
 
 CLUSTERS, BY_ANSIBLE = 1000, 10  # a thousand would take it half an hour
 EXAMPLE = folder("examples") / "three-masters"
 BIN = Path(sys.executable).parent
-BEFORE = """import pathlib, sys
-sys.path.insert(0, sys.argv[1])
-from etcd_renumber.change_folder.lint import lint
-from etcd_renumber.checks.cluster import check
-from etcd_renumber.inputs.mapping import load
-from etcd_renumber.planning.plan import plan
-from etcd_renumber.rendering.render import render
-seen = set()
-for cluster in map(load, map(pathlib.Path, sys.argv[2:])):
-    assert not check(cluster) and not lint(render(plan(cluster)), seen)
-"""  # its command line took one cluster at a time
+LAST_RELEASE = "23b425e"
 PLAYBOOK = """- hosts: all
   gather_facts: false
   connection: local
@@ -65,11 +55,12 @@ def table() -> Iterator[str]:
         yield row("`render`, the first time on a machine", CLUSTERS, tmp, *render, "-o", "first")
         yield row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")
         yield row("the same with `-j 1`", CLUSTERS, tmp, *render, "-o", "third", "-j", "1")
-        if before := unpacked(RELEASED, tmp):
-            for mapping in tmp.glob("c*/mapping.yaml"):  # without the keys that it does not know
-                mapping.write_text(re.sub(r"(?ms)^window:.*?(?=^members:)", "", mapping.read_text()))
-            words = [sys.executable, "-c", BEFORE, before / "generator", *render[2:]]
-            yield row("0.2.0, in one process, nothing written", CLUSTERS, tmp, *words)
+        if before := unpacked(LAST_RELEASE, tmp):
+            for mapping in tmp.glob("c*/mapping.yaml"):  # without the key that it does not know
+                mapping.write_text(re.sub(r"(?ms)^notes:.*?(?=^contacts:)", "", mapping.read_text()))
+            earlier = ["env", f"PYTHONPATH={before}/generator", sys.executable, "-m", "etcd_renumber", *render[1:]]
+            yield row("0.3.0, the first time on a machine", CLUSTERS, tmp, *earlier, "-o", "fourth")
+            yield row("0.3.0, ShellCheck's verdicts known", CLUSTERS, tmp, *earlier, "-o", "fifth")
         for file in ("etcd.yaml", "kube-apiserver.yaml"):
             text = (EXAMPLE / "facts/master1/manifests" / file).read_text(encoding="utf-8")
             (tmp / f"{file}.j2").write_text(text.replace("192.168.100.10", "{{ new }}"), encoding="utf-8")
