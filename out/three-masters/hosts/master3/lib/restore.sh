@@ -8,6 +8,9 @@
 #   old-SUM   the data from before the restore
 #   new-SUM   restored data that is not in use: not yet, or not since an undo
 # SUM is the first 12 digits of the snapshot's checksum.
+#
+# With --wal-dir, the write-ahead log may be on another file system, so it cannot be renamed with
+# the data. Data that is not in use then contains a copy of its log, in the directory wal-copy.
 
 readonly -a STATIC_PODS=(
   kube-controller-manager.yaml kube-scheduler.yaml kube-apiserver.yaml etcd.yaml
@@ -101,8 +104,11 @@ require_space_for_restore() {
   local needed
 
   needed=$((300 + 3 * $(size_in_mib "$DATA_DIR/member/snap/db" "$STATE/snapshot.db")))
-  require_free_space "$DATA_DIR" "$needed"
   require_free_space "$STATE" "$needed"
+  if has_separate_wal; then
+    needed=$((needed + $(size_in_mib "$WAL_DIR")))
+  fi
+  require_free_space "$DATA_DIR" "$needed"
 }
 
 # An etcd that was killed has writes in its log that are not yet in its database.
@@ -335,6 +341,11 @@ unpack_snapshot() {
   if [[ -f $file ]] && (($(stat -Lc %s "$file") % 512 == 0)); then
     options+=(--skip-hash-check)
   fi
+  if has_separate_wal; then
+    options+=("--wal-dir=$aside/part/member/wal-copy")
+  elif [[ $WAL_DIR != "$DATA_DIR/member/wal" ]]; then
+    options+=("--wal-dir=$aside/part/${WAL_DIR#"$DATA_DIR/"}")
+  fi
 
   heading 'Restore the snapshot beside the current data'
   run rm -rf "$aside/part"
@@ -399,6 +410,7 @@ switch_to_restored_data() {
 
   aside=$(set_aside_directory)
   swap_data "$aside/new-$snapshot_id" "$aside/old-$snapshot_id"
+  remove_wal_copy
 }
 
 # The restored data is kept for the next `restore`. A member that came back with less than it has
@@ -410,6 +422,7 @@ switch_to_old_data() {
   if [[ -n $old_data ]]; then
     swap_data "$old_data" "$(set_aside_directory)/new-${old_data##*-}"
   fi
+  remove_wal_copy
 }
 
 # swap_data INCOMING OUTGOING
@@ -421,15 +434,74 @@ swap_data() {
   if [[ ! -e $incoming ]]; then
     return 0
   fi
+  if [[ ! -e $outgoing ]] && has_separate_wal; then
+    copy_wal_into_data
+  fi
   if [[ ! -e $outgoing && -e $DATA_DIR/member ]]; then
     run mv -T "$DATA_DIR/member" "$outgoing"
   elif [[ ! -e $outgoing ]]; then
     # This host has lost its data. The empty directory records that it is restored.
     run install -d -m 0700 "$outgoing"
   fi
+  if has_separate_wal; then
+    replace_wal "$incoming/wal-copy"
+  fi
   run mv -T "$incoming" "$DATA_DIR/member"
   # The manifest may be on another disk. After a power failure, it must not be back without data.
   run sync "$DATA_DIR"
+}
+
+# True if the write-ahead log is not renamed together with DATA_DIR/member.
+has_separate_wal() {
+  [[ $WAL_DIR != "$DATA_DIR"/member/* ]]
+}
+
+# Until the data is set aside, WAL_DIR is unchanged. So an earlier copy can be discarded.
+copy_wal_into_data() {
+  remove_wal_copy
+  run install -d -m 0700 "$DATA_DIR/member/wal-copy"
+  copy_wal_files "$WAL_DIR" "$DATA_DIR/member/wal-copy"
+}
+
+# replace_wal SOURCE
+# WAL_DIR itself stays, because it may be a mount point or a link.
+replace_wal() {
+  local source=$1
+  local file
+
+  # After a power failure, the outgoing data must not be back in use without its log.
+  run sync "$DATA_DIR"
+  if [[ ! -d $WAL_DIR ]]; then
+    run install -d -m 0700 "$WAL_DIR"
+    run chown --reference="$DATA_DIR" "$WAL_DIR"
+  fi
+  for file in "$WAL_DIR"/*.wal; do
+    if [[ -e $file ]]; then
+      run rm "$file"
+    fi
+  done
+  copy_wal_files "$source" "$WAL_DIR"
+}
+
+# copy_wal_files SOURCE TARGET
+copy_wal_files() {
+  local source=$1 target=$2
+  local file
+
+  for file in "$source"/*.wal; do
+    if [[ -e $file ]]; then
+      run cp -p "$file" "$target/"
+      run sync "$target/${file##*/}"
+    fi
+  done
+  run sync "$target"
+}
+
+# The data in use has its log in WAL_DIR. A copy would soon be outdated, and contains Secrets.
+remove_wal_copy() {
+  if has_separate_wal && [[ -e $DATA_DIR/member/wal-copy ]]; then
+    run rm -r "$DATA_DIR/member/wal-copy"
+  fi
 }
 
 # remove_api_endpoints ADDRESS...
