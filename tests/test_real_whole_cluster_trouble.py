@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
 from etcd_renumber_rehearsal.kubeadm import acceptance
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
@@ -80,10 +81,12 @@ def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: P
         with Load(cluster, pause=0.1) as load:
             for line in move.change.order:
                 if KILLED.get(line.phase) == line.host:
-                    move.run_sh("apply", "--to", line.line - 1)
+                    # run.sh would run a confirming phase together with the one before it.
+                    if line.phase not in CONFIRMING_PHASE.values():
+                        move.run_sh("apply", "--to", line.line - 1)
                     kills = move.kill_at_every_command(line)
                     print(f"{line.phase} on {line.host} was killed {kills} times")
-                    assert kills > 0 or line.phase == "finish"
+                    assert kills > 0
                 if (line.phase, line.host) == ("switch", "worker1"):
                     # master3 has moved, and worker2 has both addresses but has not switched.
                     cluster.reboot("master3", "worker2")
