@@ -166,6 +166,9 @@ def _bootstrap(cluster: Cluster) -> None:
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(cluster.join, spec.workers))
     if programs.has_dns:
+        # The scheduler of Kubernetes 1.24 takes five minutes to notice the new nodes for a pod that did not fit.
+        unscheduled = ("--selector=k8s-app=kube-dns", "--field-selector=spec.nodeName=")
+        cluster.must_kubectl("delete", "pods", "--namespace=kube-system", *unscheduled)
         cluster[first.name].wait_for(lambda: _coredns_is_rolled_out(cluster), 180, "CoreDNS runs")
 
 
