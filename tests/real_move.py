@@ -125,7 +125,7 @@ def addresses_of(spec: Spec) -> Callable[[dict[str, Any]], None]:
 def unnoticed(cluster: Cluster) -> Iterator[tuple[Probes, Load]]:
     """Require that no pod or Service connection fails in this block, no pod restarts, and no write is lost.
 
-    The Service `kubernetes` is judged by the caller, because each API server stops once.
+    With a single control plane node, the Service `kubernetes` fails while its API server restarts.
     """
     began = time.monotonic()
     with Probes(cluster) as probes, Load(cluster, writers=2, pause=0.1) as load:
@@ -141,7 +141,8 @@ def unnoticed(cluster: Cluster) -> Iterator[tuple[Probes, Load]]:
     traffic = probes.traffic()
     assert load.lost() == []
     assert traffic.restarted == ()
-    assert {kind: part.failed for kind, part in traffic.by_kind().items() if part.failed and kind != "api"} == {}
+    failed = {kind: part.failed for kind, part in traffic.by_kind().items() if part.failed}
+    assert failed.keys() <= ({"api"} if len(cluster.spec.nodes) == 1 else set()), failed
 
 
 def files_with(cluster: Cluster, addresses: list[str]) -> list[str]:

@@ -97,6 +97,14 @@ def _check_paths(cluster: Cluster, seconds: float, services: tuple[str, ...] = (
     with Probes(cluster, services) as running:
         if broken := running.wait_until_working(seconds):
             raise NotAccepted("paths", probes.describe(broken))
+    _forget_failed_connections(cluster)
+
+
+def _forget_failed_connections(cluster: Cluster) -> None:
+    """A node tracks an unanswered connection for two minutes. A later one from the same port would fail as well."""
+    for node in cluster.kubernetes_nodes():
+        # The exit status is 1 if there is no such connection.
+        cluster[node.name].run(["conntrack", "--delete", "--proto", "tcp", "--state", "SYN_SENT"])
 
 
 def _check_new_service(cluster: Cluster, seconds: float) -> None:
