@@ -37,7 +37,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=9971bcce6acd
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=f989760e0349
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -45,9 +45,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 a7bc562d5ffd347f5ba0182b1669c504f0159589e7b259371b383b5bfa9f632c /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 98b76bf86c43dd01bc38ece049ecd51dbae5ec55a65fa1ef3b07313fb2f08c94 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 036f404e54fee4e542d1b61e93fbac5a7844318867dc789b7d7f4fe8f259991b /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 b7a3cdb39e6848f895aa0a9bce308c08abf01cdac7b51990f3242b855082a721 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 cab7b8b58114c2d51afe9730e22d181295208e482e5c7e608d8dd052adcc277b /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 d472f694539d26701aab50b4c604bf27d7342f6082b1b18c6dde1184b1b0f21e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

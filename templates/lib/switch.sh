@@ -157,7 +157,7 @@ wait_for_ready_pods() {
 
 pods_are_ready_again() {
   local pods uid namespace name phase deleted ready
-  local waiting=''
+  local unready=''
 
   if ! pods=$(own_pods '' metadata.uid metadata.namespace metadata.name status.phase \
     metadata.deletionTimestamp status.conditions.Ready.status); then
@@ -166,11 +166,11 @@ pods_are_ready_again() {
   fi
   while read -r uid namespace name phase deleted ready; do
     if [[ $ready_pods == *" $uid "* && $phase == Running && $deleted == - && $ready != True ]]; then
-      waiting+=" $namespace/$name"
+      unready+=" $namespace/$name"
     fi
   done <<<"$pods"
-  if [[ -n $waiting ]]; then
-    problem pod-not-ready "these pods were ready before kubelet restarted:$waiting"
+  if [[ -n $unready ]]; then
+    problem pod-not-ready "these pods were ready before kubelet restarted:$unready"
     hint 'See why with kubectl describe pod. To continue without them, run this step again.'
     return 1
   fi
