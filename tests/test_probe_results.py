@@ -13,7 +13,8 @@ from etcd_renumber.reports.chart import picture
 from etcd_renumber.reports.run_report import reports
 from etcd_renumber_rehearsal.control_plane.wanted import pod_network
 from etcd_renumber_rehearsal.kubeadm.probe_log import Attempt, Route, parse, result
-from etcd_renumber_rehearsal.kubeadm.spec import Node
+from etcd_renumber_rehearsal.kubeadm.probes import probed_nodes
+from etcd_renumber_rehearsal.kubeadm.spec import Node, worker
 from tests.test_control_plane_said import LINE, PLANE
 from tests.test_rehearse_pages import made_up
 
@@ -99,3 +100,9 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
 )
 def test_a_rehearsal_uses_a_pod_network_that_flannel_can_route(given: str, address: str, used: str) -> None:
     assert pod_network(given, [Node("a", ip_address(address), ip_address("192.0.2.1"))], "") == used
+
+
+def test_only_a_large_cluster_is_probed_in_part() -> None:
+    nodes = [worker(number) for number in range(1, 22)]
+    assert probed_nodes(nodes[:7]) == nodes[:7]
+    assert [node.name for node in probed_nodes(nodes)] == ["worker1", "worker2", "worker20", "worker21"]

@@ -14,7 +14,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -35,13 +35,15 @@ SETTLE_SECONDS = 1.2
 # A path works if it has had no failure for this long. That is 15 attempts, so a Service with one
 # dead backend in five still passes one time in 28; the paths of all pods together do not.
 WORKING_SECONDS = 3.0
+# The number of paths grows with the square of the nodes. Beyond this size, they would take all processor time.
+MOST_NODES = 7
 
 
 class Probes:
     """A measurement. Only one can run in a cluster at a time. `services` names further Services in the lab's namespace."""
 
     def __init__(self, cluster: Cluster, services: tuple[str, ...] = ()) -> None:
-        self.cluster, self.nodes = cluster, cluster.kubernetes_nodes()
+        self.cluster, self.nodes = cluster, probed_nodes(cluster.kubernetes_nodes())
         listed = cluster.get("services", "--all-namespaces")["items"]
         specs = {(item["metadata"]["namespace"], item["metadata"]["name"]): item["spec"] for item in listed}
         self.shared_targets = _shared_targets(specs, services, cluster.programs.has_dns)
@@ -168,6 +170,11 @@ class Probes:
             )
         restarted = "not checked" if traffic.restarted is None else ", ".join(traffic.restarted) or "none"
         return "\n".join([*lines, f"restarted pods: {restarted}"])
+
+
+def probed_nodes(nodes: Sequence[Node]) -> Sequence[Node]:
+    """Return all nodes, or the first two and the last two of a large cluster."""
+    return nodes if len(nodes) <= MOST_NODES else (*nodes[:2], *nodes[-2:])
 
 
 def describe(broken: Mapping[Route, str]) -> str:
