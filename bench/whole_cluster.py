@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import statistics
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import nullcontext
+from contextlib import nullcontext, redirect_stdout
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -40,7 +41,9 @@ class Run:
 
 def runbook(cluster: Cluster, directory: Path) -> Callable[[], object]:
     """Run `run.sh apply`, which moves the nodes and the VIP."""
-    folder = collect(cluster, directory).folder
+    # The output of `collect` would end up inside the table.
+    with redirect_stdout(sys.stderr):
+        folder = collect(cluster, directory).folder
     return lambda: on_workstation(cluster, folder, "bash", "run.sh", "apply", "--yes", timeout=3600)
 
 
