@@ -20,9 +20,9 @@ def bash(folder: Path, *words: str | Path, seconds: float) -> subprocess.Complet
     """Run `bash WORDS` outside of any host. `folder` is for the notes."""
     notes = folder / "run_lines"
     env = os.environ | {"BASH_ENV": str(LISTENER), "RUN_LINES": str(notes)}
-    done = subprocess.run(
-        ["bash", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds, env=env
-    )
+    # bash cannot trap a signal that was ignored when it started, as SIGHUP is under nohup.
+    argv = ["env", "--default-signal=HUP,INT", "bash", *words]
+    done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds, env=env)
     note(notes)
     return done
 
