@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -128,6 +129,13 @@ def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_pat
         move.report()
         assert not kube_proxy_settings(cluster).get("nodePortAddresses")
         accept_without_old_subnet(cluster)
+
+        # This is the state that a restart of kube-proxy 1.33 to 1.35 can leave.
+        worker = cluster["worker2"]
+        chain = re.findall(r"chain (endpoint-\S+/udp/dns__\S+)", worker.must(["nft", "list", "ruleset"]))[0]
+        worker.must(["nft", "flush", "chain", "ip", "kube-proxy", chain])
+        verified = worker.run(["bash", f"{move.change.state_directory}/folder/runbook.sh", "verify", "finish"])
+        assert verified.exit == 1 and chain.split("-", 2)[2] in verified.out, verified.text
 
 
 def put_haproxy_on(cluster: Cluster, name: str) -> None:
