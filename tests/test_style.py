@@ -32,7 +32,7 @@ LAYERS = (
     ("manifests",),
     ("inputs", "planning"),
     ("change_folder",),
-    ("reports",),
+    ("reports", "recovery"),
     ("etcd_renumber_rehearsal",),
     ("cli",),
 )

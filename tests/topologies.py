@@ -11,13 +11,14 @@ from etcd_renumber.change_folder.rendering.render import render
 from etcd_renumber.change_folder.write import write
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Change
-from tests import cluster_moves
+from tests import cluster_moves, moved_cluster
 from tests.checked_example import EXAMPLE
 from tests.external import external, members, only_etcd
 from tests.scenario import Host, Scenario, hosts, manifests, rendered, scenario
 from tests.unit_shapes import SHAPES, facts
 
 THREE = hosts(3)
+OF_MEMBERS = [name for name, method in METHODS.items() if not method.recovers]
 WORKERS = [{"name": "worker1"}, {"name": "worker2", "calls": "master2"}]
 
 
@@ -64,8 +65,8 @@ def written(planner: Callable[[Path], Change], tmp: Path) -> Scenario:
 
 
 TOPOLOGIES: dict[str, Callable[[Path], Scenario]] = {
-    **{method: partial(scenario, members=THREE, method=method) for method in METHODS},
-    **{f"{method} with workers and options": partial(with_options, method) for method in METHODS},
+    **{method: partial(scenario, members=THREE, method=method) for method in OF_MEMBERS},
+    **{f"{method} with workers and options": partial(with_options, method) for method in OF_MEMBERS},
     **{f"services of {installer}": partial(with_services, installer) for installer in SHAPES},
     "one member with --wal-dir": with_one_wal_dir,
     "one member under systemd": with_one_service,
@@ -86,7 +87,7 @@ TOPOLOGIES: dict[str, Callable[[Path], Scenario]] = {
             Host(name, host.old, host.new) for name, host in zip(("lib", "manifests", "workers"), THREE, strict=True)
         ],
     ),
-    **{name: partial(written, planner) for name, planner in cluster_moves.PLANS.items()},
+    **{name: partial(written, planner) for name, planner in (cluster_moves.PLANS | moved_cluster.PLANS).items()},
 }
 
 

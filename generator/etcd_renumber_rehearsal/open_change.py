@@ -35,3 +35,12 @@ def opened(folder: Path) -> Change:
         hint = "render the folder again"
         raise Refused(Problem(f"cannot read the plan: {error!r}", place, hint=hint, code="plan-unreadable")) from None
     return replace(change, order=order, json=text, digest=sha256(text)[:12])
+
+
+def rehearsable(folder: Path) -> Change:
+    """Return the change of a folder. Raises Refused if no test cluster can be in the state in which it begins."""
+    change = opened(folder)
+    if change.method.recovers:
+        hint = "read RUNBOOK.md, and run `etcd-renumber review`. A recovery keeps a copy of every file that it changes"
+        raise Refused(Problem("a recovery cannot be rehearsed", str(folder), hint=hint, code="recovery-not-rehearsed"))
+    return change

@@ -22,7 +22,7 @@ from etcd_renumber_rehearsal.drills import Drills, drills
 from etcd_renumber_rehearsal.etcd_binaries import choose
 from etcd_renumber_rehearsal.etcd_binaries.choose import Chosen
 from etcd_renumber_rehearsal.etcd_steps import describe, etcd_steps, skipped_steps
-from etcd_renumber_rehearsal.open_change import opened
+from etcd_renumber_rehearsal.open_change import rehearsable
 from etcd_renumber_rehearsal.output_folder import put, results
 from etcd_renumber_rehearsal.progress import Progress, Tell
 from etcd_renumber_rehearsal.replica import Replica
@@ -42,7 +42,7 @@ def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica
     `tell` hears about every line, many times a second. `keep` is called with the replica before it goes. Raises Refused,
     before anything was built, for what cannot be rehearsed.
     """
-    whole = opened(folder)
+    whole = rehearsable(folder)
     change = etcd_steps(whole)
     asked = drills(list(options.fail), change)
     chosen = choose.choose(options.etcd, _images(change), lambda line: tell(Progress(0, 0, "", line, 0, 0, 0)))

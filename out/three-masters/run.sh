@@ -3,7 +3,7 @@
 #
 # Usage:  bash run.sh            list the steps and show which are done; changes nothing
 #         bash run.sh apply      run the steps, from the first one that is not done
-#         bash run.sh undo       roll back a move of the whole cluster, from the last step upwards
+#         bash run.sh undo       roll back a recovery or a move of the whole cluster
 #         bash run.sh status     print each host's view of the cluster
 #         bash run.sh collect    copy the journals and outputs of the hosts to evidence/
 #
@@ -12,6 +12,8 @@
 #   --from N, --to N        run only these steps; repeating a completed step changes nothing.
 #                           With undo, --to N is the last step that is rolled back
 #   --only HOST             run only the steps of this host
+#   --local HOST            this machine is HOST: run its steps here, with sudo and without ssh
+#   --known-hosts FILE      also accept the ssh host keys in this file
 #   --without NAME          leave out a host that is permanently lost (repeatable)
 #   --confirm N|PHASE       confirm a step that the host cannot check (repeatable)
 #   --allow-reference ID    continue although this reference to an old address remains (repeatable)
@@ -37,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=f989760e0349
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=0b124a867843
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -45,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 b7a3cdb39e6848f895aa0a9bce308c08abf01cdac7b51990f3242b855082a721 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 cab7b8b58114c2d51afe9730e22d181295208e482e5c7e608d8dd052adcc277b /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 d472f694539d26701aab50b4c604bf27d7342f6082b1b18c6dde1184b1b0f21e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 7ec254010adcd30dd8a5a32d6281a87c5e0d0bf6977a40cd969b6101ad3d710d /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 c1bb926ec276a08cae5c572a7eb02b6e1718961f454303b6650c68e48be3836c /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 001dcf59d990d065d1887150ff7e5af2bee5a8616ae77061e08b85b8183e4415 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -119,6 +121,7 @@ left_out=' '
 confirmed=' '
 allowed_references=()
 own_snapshot=''
+known_hosts_file=''
 retry_seconds=600
 operator_seconds=3600
 
@@ -192,7 +195,8 @@ parse_options() {
         accept_outage=yes
         repeated_options+=" $1"
         ;;
-      --from | --to | --wait | --only | --without | --confirm | --allow-reference | --snapshot)
+      --from | --to | --wait | --only | --without | --local | --confirm | --allow-reference | \
+        --snapshot | --known-hosts)
         set_option "$1" "${2-}"
         shift
         ;;
@@ -208,10 +212,11 @@ set_option() {
 
   case $option in
     --from | --to | --wait) require_number "$option" "$value" ;;
-    --only | --without) require_host_name "$option" "$value" ;;
+    --only | --without | --local) require_host_name "$option" "$value" ;;
     --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
+    --known-hosts) require_readable_file "$option" "$value" ;;
   esac
 
   case $option in
@@ -222,10 +227,12 @@ set_option() {
       operator_seconds=$value
       ;;
     --only) only_host=$value ;;
+    --local) SSH_TARGETS[$value]=$THIS_MACHINE ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
     --allow-reference) allowed_references+=("$value") ;;
     --snapshot) own_snapshot=$value ;;
+    --known-hosts) known_hosts_file=$value ;;
   esac
 
   if [[ $option != --from ]]; then
@@ -240,6 +247,13 @@ require_number() {
 
   if [[ ! $2 =~ $positive_number ]]; then
     usage_error "$1 needs a number from 1 to 999999, not '$2'"
+  fi
+}
+
+# require_readable_file OPTION VALUE
+require_readable_file() {
+  if [[ ! -f $2 || ! -r $2 ]]; then
+    usage_error "$1 needs a file that can be read, not '$2'"
   fi
 }
 
@@ -1611,7 +1625,11 @@ fail_for_hosts() {
 }
 
 show_target() {
-  print_for "$1" "answers on ${target_of[$1]}"
+  if [[ ${target_of[$1]} == "$THIS_MACHINE" ]]; then
+    print_for "$1" 'is this machine'
+  else
+    print_for "$1" "answers on ${target_of[$1]}"
+  fi
 }
 
 show_status() {
@@ -1735,6 +1753,9 @@ is_more_serious() {
 # -------------------------------------------------------------------------------------- connections
 # connect always logs in anew, and checks which host has answered. on_host reuses that login through
 # a socket of ssh. Each login has its own socket, so a dead connection cannot delay a new one.
+
+# The target of the host that --local names. No ssh target has this form.
+readonly THIS_MACHINE=/local
 
 # How each host was last reached.
 declare -A socket_of=() target_of=() key_alias_of=()
@@ -1970,7 +1991,10 @@ run_over_ssh() {
   local command
   local -a ssh
 
-  if [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
+  if [[ $target == "$THIS_MACHINE" ]]; then
+    # shellcheck disable=SC2016 # Like ssh, this gets the target and the command as arguments.
+    ssh=(sh -c 'exec sh -c "$2"' sh)
+  elif [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
     ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
@@ -1978,6 +2002,9 @@ run_over_ssh() {
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
     if [[ -n $alias ]]; then
       ssh+=(-o "HostKeyAlias=${alias##*@}")
+    fi
+    if [[ -n $known_hosts_file ]]; then
+      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")
     fi
     ssh+=(--)
   fi

@@ -32,6 +32,8 @@ print_cluster_facts() {
   print_daemon_sets "$temporary"
   print_kube_proxy "$temporary"
   print_endpoint "$temporary"
+  print_cluster_info "$temporary"
+  print_node_leases "$temporary"
   print_pods "$temporary" "$(wc -l <<<"$nodes")" | limit_lines pod-with-node-address 2000
 }
 
@@ -89,13 +91,17 @@ columns() {
 
 # print_nodes TEMPORARY
 print_nodes() {
+  local flannel='.metadata.annotations.flannel\.alpha\.coreos\.com'
   # shellcheck disable=SC2016 # These are awk variables.
   local filter='
-    NF == 6 {
+    NF >= 6 {
       role = $4 ~ /"node-role.kubernetes.io\/(control-plane|master)"/ ? "control-plane" : "worker"
       # Example: aws:///eu-west-1a/i-0123
       sub(/:.*/, "", $5)
       print "node", substr($1, 2), $2, $3, role, $5, $6
+      # flannel publishes the address of a NAT if one is given, and that is not on the node.
+      tunnels = ($9 == "" ? $7 : "") " " $8 " " $10
+      if (tunnels ~ /[^ ]/) print "tunnel", substr($1, 2), tunnels
     }'
 
   query "$1" nodes 30 "$filter" nodes "$(columns \
@@ -103,7 +109,19 @@ print_nodes() {
     '.status.conditions[?(@.type=="Ready")].status' \
     .metadata.labels \
     .spec.providerID \
-    .status.nodeInfo.operatingSystem)"
+    .status.nodeInfo.operatingSystem \
+    "$flannel"/{public-ip,node-public-ip,public-ip-overwrite} \
+    '.metadata.annotations.projectcalico\.org/IPv4Address')"
+}
+
+# print_node_leases TEMPORARY
+# Prints when each kubelet has last renewed its Lease, and this host's time for comparison.
+print_node_leases() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='NF == 2 && sub(/.*\//, "", $1) { print "lease", $1, substr($2, 1, 19) "Z" }'
+
+  print_fact leases-read "$(optional date -u +%FT%TZ)"
+  query "$1" leases 10 "$filter" leases -n kube-node-lease "$(columns .spec.renewTime)"
 }
 
 # print_daemon_sets TEMPORARY
@@ -203,6 +221,19 @@ print_endpoint() {
 
   query "$1" kubeadm-config 10 "$filter" configmap kubeadm-config -n kube-system \
     --ignore-not-found '--output=jsonpath={.data.ClusterConfiguration}'
+}
+
+# print_cluster_info TEMPORARY
+print_cluster_info() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    sub(/^ *server: *["\047]?https:\/\/([^\/@]*@)?/, "") {
+      sub(/[\/ "\047].*/, "")
+      print "cluster-info-server", "https://" $0
+    }'
+
+  query "$1" cluster-info 10 "$filter" configmap cluster-info -n kube-public --ignore-not-found \
+    '--output=jsonpath={.data.kubeconfig}'
 }
 
 # print_pods TEMPORARY NODE_COUNT

@@ -18,8 +18,8 @@
 #
 # Configuration files of the network, of load balancers and of VIPs are not copied. host.txt has
 # their checksums and their lines with addresses, without any word that could be a secret.
-# On a control plane node, the script also reads Nodes, DaemonSets, pods and two ConfigMaps from
-# the API, with kubectl and admin.conf.
+# On a control plane node, the script also reads Nodes, Leases, DaemonSets, pods and three
+# ConfigMaps from the API, with kubectl and admin.conf.
 #
 # It contains no key, token or kubeconfig. If one of the files contains such a secret, the script
 # writes no archive and exits with status 3.
@@ -64,9 +64,11 @@ main() {
   {
     print_fact role "$role"
     print_host_facts "$ssh_connection"
+    print_node_state
     optional print_configuration
     if [[ -n $ca ]]; then
       print_etcd_facts "$dir" "$ca"
+      print_stored_members "$dir"
     fi
     if [[ $role == control-plane ]]; then
       print_cluster_facts "$temporary"

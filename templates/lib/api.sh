@@ -50,7 +50,9 @@ api_server_addresses() {
     on_old+=("${OLD_ADDRESS[$name]}")
     on_new+=("${NEW_ADDRESS[$name]}")
   done
-  if [[ $VERB == undo || $(remembered switched old) == old ]]; then
+  if [[ $RECOVERS == yes ]]; then
+    printf '%s\n' "${on_new[@]}"
+  elif [[ $VERB == undo || $(remembered switched old) == old ]]; then
     printf '%s\n' "${on_old[@]}" "${on_new[@]}"
   else
     printf '%s\n' "${on_new[@]}" "${on_old[@]}"

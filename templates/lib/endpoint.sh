@@ -104,7 +104,7 @@ obstacles_in() {
 # Each program checks its staged files before the first one is installed.
 install_endpoint_files() {
   local stage=$1
-  local kind file
+  local kind
 
   pending_reloads=$(remembered reloads '')
   for kind in haproxy nginx keepalived; do
@@ -115,6 +115,11 @@ install_endpoint_files() {
   done
   begin_endpoint_stage "$stage"
   remember reloads "$pending_reloads"
+  install_staged_configs
+}
+
+install_staged_configs() {
+  local file
 
   for file in ${staged_files[@]+"${staged_files[@]}"}; do
     if is_mounted_in_container "$file"; then

@@ -2,6 +2,9 @@
 # connect always logs in anew, and checks which host has answered. on_host reuses that login through
 # a socket of ssh. Each login has its own socket, so a dead connection cannot delay a new one.
 
+# The target of the host that --local names. No ssh target has this form.
+readonly THIS_MACHINE=/local
+
 # How each host was last reached.
 declare -A socket_of=() target_of=() key_alias_of=()
 login_count=0
@@ -236,7 +239,10 @@ run_over_ssh() {
   local command
   local -a ssh
 
-  if [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
+  if [[ $target == "$THIS_MACHINE" ]]; then
+    # shellcheck disable=SC2016 # Like ssh, this gets the target and the command as arguments.
+    ssh=(sh -c 'exec sh -c "$2"' sh)
+  elif [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
     ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
@@ -244,6 +250,9 @@ run_over_ssh() {
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
     if [[ -n $alias ]]; then
       ssh+=(-o "HostKeyAlias=${alias##*@}")
+    fi
+    if [[ -n $known_hosts_file ]]; then
+      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")
     fi
     ssh+=(--)
   fi

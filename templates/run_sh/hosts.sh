@@ -113,7 +113,11 @@ fail_for_hosts() {
 }
 
 show_target() {
-  print_for "$1" "answers on ${target_of[$1]}"
+  if [[ ${target_of[$1]} == "$THIS_MACHINE" ]]; then
+    print_for "$1" 'is this machine'
+  else
+    print_for "$1" "answers on ${target_of[$1]}"
+  fi
 }
 
 show_status() {

@@ -11,6 +11,7 @@ left_out=' '
 confirmed=' '
 allowed_references=()
 own_snapshot=''
+known_hosts_file=''
 retry_seconds=600
 operator_seconds=3600
 
@@ -84,7 +85,8 @@ parse_options() {
         accept_outage=yes
         repeated_options+=" $1"
         ;;
-      --from | --to | --wait | --only | --without | --confirm | --allow-reference | --snapshot)
+      --from | --to | --wait | --only | --without | --local | --confirm | --allow-reference | \
+        --snapshot | --known-hosts)
         set_option "$1" "${2-}"
         shift
         ;;
@@ -100,10 +102,11 @@ set_option() {
 
   case $option in
     --from | --to | --wait) require_number "$option" "$value" ;;
-    --only | --without) require_host_name "$option" "$value" ;;
+    --only | --without | --local) require_host_name "$option" "$value" ;;
     --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
     --snapshot) require_snapshot_location "$value" ;;
+    --known-hosts) require_readable_file "$option" "$value" ;;
   esac
 
   case $option in
@@ -114,10 +117,12 @@ set_option() {
       operator_seconds=$value
       ;;
     --only) only_host=$value ;;
+    --local) SSH_TARGETS[$value]=$THIS_MACHINE ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
     --allow-reference) allowed_references+=("$value") ;;
     --snapshot) own_snapshot=$value ;;
+    --known-hosts) known_hosts_file=$value ;;
   esac
 
   if [[ $option != --from ]]; then
@@ -132,6 +137,13 @@ require_number() {
 
   if [[ ! $2 =~ $positive_number ]]; then
     usage_error "$1 needs a number from 1 to 999999, not '$2'"
+  fi
+}
+
+# require_readable_file OPTION VALUE
+require_readable_file() {
+  if [[ ! -f $2 || ! -r $2 ]]; then
+    usage_error "$1 needs a file that can be read, not '$2'"
   fi
 }
 

@@ -94,6 +94,12 @@ def lint(files: Mapping[str, str], seen: set[str] | None = None) -> list[Problem
     return sorted(problems, key=lambda p: (p.place, p.fact))
 
 
+def unsafe_values(files: Mapping[str, str]) -> list[Problem]:
+    """Return the part of `lint` that needs no other program: each value that is not one literal word."""
+    scripts = {path: text for path, text in files.items() if path.endswith(".sh") and not LIBRARY_FILE.fullmatch(path)}
+    return [problem for path, text in scripts.items() for problem in blanked(text, path)[1]]
+
+
 def blanked(text: str, path: str) -> tuple[str, list[Problem]]:
     """Return the script with `x` for its values, and a problem for each unsafe value. Line numbers stay the same."""
     if f"\n{LOADS_LIBRARY}\n" in text:

@@ -42,6 +42,8 @@ def summary_rows(change: Change) -> list[tuple[str, str]]:
         endpoint.append("external, changed manually")
     if endpoint:
         rows.append(("API endpoint:", ", ".join(endpoint)))
+    if mapping.recovers:
+        return rows
     if any(node.moves for node in change.cluster.nodes.values()):
         rows.append(("Network plugin:", addons.plugin or "none"))
     if any(node.gains_address or node.loses_address for node in change.cluster.nodes.values()):

@@ -24,13 +24,14 @@ from etcd_renumber.cli.collect import collect
 from etcd_renumber.cli.export import ansible
 from etcd_renumber.cli.init import init
 from etcd_renumber.cli.output import LINTING, AsJson, complain, refused_as_json, say, status
+from etcd_renumber.cli.recover import recover
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.mapping_schema import schema_text
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 app = typer.Typer(
-    help="Change the IP addresses of a Kubernetes control plane and its etcd members, without losing a write.",
+    help="Change the IP addresses of a Kubernetes cluster, or repair one whose addresses have already changed.",
     no_args_is_help=True,
     context_settings={"help_option_names": ["-h", "--help"]},
     pretty_exceptions_enable=False,
@@ -132,10 +133,10 @@ def reconnect(
     ],
     peer_port: Annotated[int, typer.Option(metavar="PORT", min=1, max=65535, help="The etcd peer port.")] = PORTS[1],
 ) -> None:
-    """Recover a cluster whose IP addresses have already changed.
+    """Make the old addresses of a cluster work again, until the next reboot.
 
-    Writes one script that makes the old addresses work again. Run it on every host of the cluster. It needs only the
-    names and addresses in the mapping, and no facts.
+    Writes one script that changes no file. Run it on every host of the cluster. It needs only the names and addresses
+    in the mapping, and no facts. For a permanent repair, use `recover`.
     """
     found = load_mapping(mapping)
     text = reconnect_script(found, client_port, peer_port)
@@ -158,6 +159,7 @@ def schema() -> None:
 
 
 for command in (
+    recover,
     init,
     collect,
     plan,

@@ -8,7 +8,7 @@ import re
 import shlex
 import subprocess
 import tarfile
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,6 +16,7 @@ from statistics import mode
 
 from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.inputs.facts import ABOUT, has_key
+from etcd_renumber.inputs.known_keys import any_known_key, key_alias
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
 from etcd_renumber.manifests.etcd import (
@@ -36,10 +37,13 @@ from etcd_renumber.model.hashes import fingerprint
 from etcd_renumber.model.mapping_types import SSH_TARGET
 
 SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
-SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10")
+# With "LogLevel QUIET" in the user's configuration, ssh would not report a rejected host key.
+SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10", "-oLogLevel=ERROR")
+# In place of an SSH target. No target has this form.
+THIS_MACHINE = "(this machine)"
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
 MARK = "-- collect.sh --"  # what a login script prints comes before it
-SECONDS = 150  # for one host; the timeouts of its queries to the API add up to 100 s
+SECONDS = 180  # for one host; the timeouts of its queries to the API add up to 120 s
 CONNECTIONS = 32
 WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
@@ -133,7 +137,7 @@ def _first(name: str, targets: list[str], is_member: bool, is_worker: bool) -> t
     problems: list[Problem] = []
     for where in targets:
         try:
-            files = unpacked(_ask(name, where, targets[0]), name, where)
+            files = _collect_known_host(name, where, targets[0])
         except Refused as refused:
             problems += refused.problems
             continue
@@ -171,44 +175,60 @@ def about_of(files: Files) -> AboutHost:
     return about_host(files.get(ABOUT, b"").decode(errors="replace"))
 
 
-def _ask(name: str, where: str, first: str) -> bytes:
-    """As run.sh has it: the host key that is known for the first address is good for the others."""
-    if not SSH_TARGET.fullmatch(where):
-        raise Refused(
-            Problem(
-                f"{where!r} is not a valid SSH target", key=name, hint="write [USER@]HOST", code="invalid-ssh-target"
-            )
-        )
-    own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
+def _collect_known_host(name: str, where: str, known_as: str) -> Files:
+    """Return the files of a host. Its key must be known for `where` or for the target `known_as`. Raises Refused."""
+    ran = _run_script(name, where, [])
+    if where != known_as and _has_rejected_key(ran) and SSH_TARGET.fullmatch(known_as):
+        ran = _run_script(name, where, key_alias(known_as))
+    return unpacked(_archive(ran, name, where), name, where)
+
+
+def collect_at_new_address(where: str) -> Files:
+    """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused."""
+    name = "this machine" if where == THIS_MACHINE else where
+    ran = _run_script(name, where, [])
+    if _has_rejected_key(ran):
+        with any_known_key(where) as options:
+            again = _run_script(name, where, options)
+        # The first error shows whether the key is unknown or has changed.
+        ran = ran if _has_rejected_key(again) else again
+    return unpacked(_archive(ran, name, where), name, where)
+
+
+def _run_script(name: str, where: str, options: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
+    if where == THIS_MACHINE:
+        words = ["sh", "-c", AS_ROOT]
+    elif SSH_TARGET.fullmatch(where):
+        own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
+        words = [*(own or [*SSH, *options]), where, f"sh -c {shlex.quote(AS_ROOT)}"]
+    else:
+        fact = f"{where!r} is not a valid SSH target"
+        raise Refused(Problem(fact, key=name, hint="write [USER@]HOST", code="invalid-ssh-target"))
     sent = f"echo '{MARK}'\n{script()}".encode()
-    for alias in ([], [f"-oHostKeyAlias={first.rpartition('@')[2]}"]):
-        words = [*(own or [*SSH, *alias]), where, f"sh -c {shlex.quote(AS_ROOT)}"]
-        try:
-            ran = subprocess.run(words, input=sent, capture_output=True, timeout=SECONDS, check=False)
-        except subprocess.TimeoutExpired:
-            raise Refused(
-                Problem(
-                    f"timed out after {SECONDS} s waiting for {name}",
-                    where,
-                    name,
-                    HINT.format(where),
-                    code="ssh-timeout",
-                )
-            ) from None
-        except OSError as error:
-            raise Refused(
-                Problem(f"cannot run {words[0]}: {error.strerror}", where, name, code="ssh-not-runnable")
-            ) from None
-        if where == first or b"Host key verification failed" not in ran.stderr:
-            break
-    if ran.returncode and b"Host key verification failed" in ran.stderr:
+    try:
+        return subprocess.run(words, input=sent, capture_output=True, timeout=SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        fact = f"timed out after {SECONDS} s waiting for {name}"
+        raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-timeout")) from None
+    except OSError as error:
+        fact = f"cannot run {words[0]}: {error.strerror}"
+        raise Refused(Problem(fact, where, name, code="ssh-not-runnable")) from None
+
+
+def _has_rejected_key(ran: subprocess.CompletedProcess[bytes]) -> bool:
+    return ran.returncode != 0 and b"Host key verification failed" in ran.stderr
+
+
+def _archive(ran: subprocess.CompletedProcess[bytes], name: str, where: str) -> bytes:
+    """Return the archive in the script's output. Raises Refused if ssh or the script has failed."""
+    if _has_rejected_key(ran):
         raise Refused(_host_key_problem(name, where, has_changed=b"IDENTIFICATION HAS CHANGED" in ran.stderr))
     if ran.returncode:
         said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit status {ran.returncode}"]
         why = re.sub(r"[^ -~]", "?", said[-1])[:300]
         fact = f"could not collect the facts of {name}: {why}"
         # collect.sh puts its name before its own errors. In that case SSH and sudo have worked.
-        if why.startswith(SCRIPT):
+        if why.startswith(SCRIPT) or where == THIS_MACHINE:
             raise Refused(Problem(fact, where, name, code="collect-script-failed"))
         raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-failed"))
     return ran.stdout.split(f"{MARK}\n".encode(), 1)[-1]

@@ -6,7 +6,7 @@ from functools import cache
 
 from etcd_renumber.model.assets import template
 
-PARTS = ("main", "copies", "host", "files", "network", "endpoint", "etcd", "cluster", "settings", "output")
+PARTS = ("main", "copies", "host", "files", "network", "endpoint", "etcd", "cluster", "recovery", "settings", "output")
 LAST_LINES = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'
 
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcd_renumber.inputs.mapping_schema import SCHEMA_LINE
+from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Address
 from etcd_renumber.model.mapping import Mapping, Network
 from etcd_renumber.model.mapping_keys import keys_of
@@ -45,6 +46,7 @@ class DraftHost:
     new: Address | None = None
     ssh: str | tuple[str, ...] = ""
     comment: str = ""
+    earlier: tuple[Address, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -100,7 +102,10 @@ def _paragraphs(draft: Draft) -> Iterator[str]:
 
     todo = "" if draft.change else " # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)"
     yield f"{SCHEMA_LINE}\ncluster: {_scalar(draft.cluster)}\nchange: {_scalar(draft.change)}{todo}"
-    for key, value in {**{key: keys[key].default for key in ALWAYS_WRITTEN}, **draft.settings}.items():
+    method = METHODS[str(draft.settings.get("method", keys["method"].default))]
+    of_others = {key for other in METHODS.values() for key in other.keys} - {*method.keys}
+    defaults = {key: keys[key].default for key in ALWAYS_WRITTEN if key not in of_others}
+    for key, value in {**defaults, **draft.settings}.items():
         yield paragraph(key, f"{key}: {_scalar(value)}")
     yield FREE_TEXT
     if draft.networks:
@@ -123,6 +128,8 @@ def _host(host: DraftHost, has_addresses: bool = True) -> str:
     addresses: dict[str, object] = {"old": host.old, "new": host.new} if has_addresses else {}
     if host.old and host.old == host.new:
         addresses = {"old": host.old, "stays": True}
+    if host.earlier:
+        addresses["earlier"] = host.earlier
     missing = " and ".join(f"{side} address" for side, value in addresses.items() if value is None)
     comment = "; ".join(filter(None, (missing and f"TODO: {missing}", _printable(host.comment))))
     entry = _braces(name=host.name, **addresses, **({"ssh": host.ssh} if host.ssh else {}))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from etcd_renumber.methods.bridge import BRIDGE
 from etcd_renumber.methods.method import Method
+from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.methods.restore import RESTORE
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 
-METHODS: dict[str, Method] = {m.name: m for m in (ROLLING, BRIDGE, RESTORE)}
+METHODS: dict[str, Method] = {m.name: m for m in (ROLLING, BRIDGE, RESTORE, RECOVER)}
 # `method: rolling` has another order if the mapping moves the whole cluster.
 ALL_ORDERS = (*METHODS.values(), WHOLE_CLUSTER)

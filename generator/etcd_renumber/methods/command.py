@@ -76,6 +76,13 @@ PLACEHOLDERS = {
     "VIP_PREFIX": r"[0-9]+|-",
     "SERVICE": r"[^\t/]+\.service",
     "OBJECT": r"[a-z0-9.-]+",
+    # For a recovery. The sed script replaces a former address in a kubeconfig or in kubelet's settings.
+    "FORMER_SCRIPT": (r"s#[^#\t]*{any_former_in_sed}[^#\t]*#(?:\\1{at_new_server}\\2#I|\\1\\4{new}\\6#gI)"),
+    "ENDPOINT_KIND": "haproxy|nginx|keepalived|kube-vip",
+    "IPTABLES": "ip6?tables",
+    "NAT_NAME": "etcd_renumber(?:_peers)?",
+    "NAT_RULE": r"[A-Z]+\t(?:[^\t]+\t)+--comment\tetcd_renumber(?:_peers)?\t-j\t[DS]NAT\t--to-[a-z]+\t[^\t]+",
+    "OUTPUT_HOOK": r"[{] type nat hook output priority -110; [}]",
     # For `host_network: auto`.
     "IP_VERSION": "-[46]",
     "STATIC_ROUTE": r"[a-z0-9.:/]+(?:\t[A-Za-z0-9.:/@_-]+)+",

@@ -106,6 +106,7 @@ class Method:
     same_cluster: bool = True  # the cluster ID and the member IDs stay
     has_both: bool = True  # a host may have its old and its new address at the same time
     begins_down: bool = False  # the addresses have already changed, and etcd has no leader
+    recovers: bool = False  # every node already has its new address, and no step makes an old one work
     page: str = "rolling"  # its part of RUNBOOK.md, in templates/pages/runbook/
 
     @property

@@ -19,6 +19,7 @@ class Topology:
     updates_configmaps: bool = False  # `objects: kubeadm`
     narrows_certificates: bool = False  # `certificates: narrow`
     moves_cluster: bool = False  # workers, the API's address and the pod network move too
+    recovers: bool = False  # the nodes already have their new addresses
     moves_api: bool = True  # a member or the API's own address moves
     automates_network: bool = False  # `host_network: auto`
     single_api_server: bool = False

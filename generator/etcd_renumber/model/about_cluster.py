@@ -8,15 +8,18 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
+from datetime import timedelta
 from typing import Any
 
 from etcd_renumber.model.etcd_on_host import Address
-from etcd_renumber.model.fact_lines import FactLines, addresses_of
+from etcd_renumber.model.fact_lines import FactLines, addresses_of, time_or_none
 
 # Example: worker-1.example.com
 OBJECT_NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
 # Example: kube-system/kube-proxy-x7k2p
 NAMESPACED_NAME = re.compile(rf"{OBJECT_NAME.pattern}/{OBJECT_NAME.pattern}")
+# kubelet renews its Lease every 10 s. Its Node stays Ready for much longer after it has stopped.
+OLDEST_LEASE = timedelta(seconds=25)
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,7 @@ class ApiNode:
     is_control_plane: bool = False
     provider: str = ""  # the scheme of its providerID, such as "aws"
     system: str = "linux"
+    tunnels: tuple[Address, ...] = ()  # in the annotations of flannel and Calico
 
 
 @dataclass(frozen=True)
@@ -70,6 +74,8 @@ class AboutCluster:
     daemon_sets: tuple[DaemonSet, ...] | None = None
     kube_proxy: KubeProxy | None = None
     control_plane_endpoint: str | None = None  # HOST[:PORT] from kubeadm's ConfigMap; empty if it has none
+    cluster_info_server: str | None = None  # the URL that `kubeadm join` gets
+    connected_nodes: frozenset[str] | None = None  # the Nodes whose kubelet has just renewed its Lease
     # These take status.hostIP, or status.podIP on the host network, from the downward API.
     pods_with_node_address: tuple[PodOnNode, ...] | None = None
     rook_on_host_network: tuple[PodOnNode, ...] | None = None  # Ceph monitors and OSDs
@@ -89,6 +95,8 @@ def about_cluster(lines: FactLines) -> AboutCluster:
         daemon_sets=_daemon_sets(lines) if "daemonsets" in checked else None,
         kube_proxy=_kube_proxy(lines) if "kube-proxy" in checked else None,
         control_plane_endpoint=lines.value("endpoint") if "kubeadm-config" in checked else None,
+        cluster_info_server=lines.value("cluster-info-server") if "cluster-info" in checked else None,
+        connected_nodes=_connected_nodes(lines) if "leases" in checked else None,
         pods_with_node_address=_pods(lines, "pod-with-node-address") if has_pods else None,
         rook_on_host_network=_pods(lines, "rook-on-host-network") if has_labelled_pods else None,
         ovn_central=_pods(lines, "ovn-central") if has_labelled_pods else None,
@@ -104,11 +112,26 @@ def merged(results: Iterable[AboutCluster]) -> AboutCluster:
 
 
 def _nodes(lines: FactLines) -> tuple[ApiNode, ...]:
+    tunnels = dict(lines.pairs("tunnel"))
     return tuple(
-        ApiNode(name, addresses_of(addresses), ready == "True", role == "control-plane", provider, system or "linux")
+        ApiNode(
+            name,
+            addresses_of(addresses),
+            is_ready=ready == "True",
+            is_control_plane=role == "control-plane",
+            provider=provider,
+            system=system or "linux",
+            tunnels=addresses_of(tunnels.get(name, "")),
+        )
         for name, addresses, ready, role, provider, system in lines.rows("node", 6)
         if OBJECT_NAME.fullmatch(name)
     )
+
+
+def _connected_nodes(lines: FactLines) -> frozenset[str]:
+    now = time_or_none(lines.value("leases-read"))
+    renewals = ((name, time_or_none(time)) for name, time in lines.pairs("lease"))
+    return frozenset(name for name, time in renewals if now and time and now - time <= OLDEST_LEASE)
 
 
 def _daemon_sets(lines: FactLines) -> tuple[DaemonSet, ...]:

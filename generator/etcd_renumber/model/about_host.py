@@ -6,15 +6,15 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
-from functools import lru_cache
+from datetime import datetime
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from itertools import pairwise
 
 from etcd_renumber.model.about_cluster import OBJECT_NAME, AboutCluster, about_cluster
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.etcd_on_host import Address
-from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of
+from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, time_or_none
+from etcd_renumber.model.node_state import NodeState, node_state
 
 INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
 # An absolute path of printable ASCII characters, without blanks and without "..". Example: /etc/netplan/50-a.yaml
@@ -84,6 +84,7 @@ class AboutHost:
     lacks_node_ip: bool = False  # kubelet is known to have no --node-ip with an address
     kubelet_address: Address | None = None  # the address on which kubelet listens, if it is configured
     certificate_addresses: tuple[Address, ...] = ()  # the IP SANs of etcd and kube-apiserver
+    certificates: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # the same, by path
     cloud_provider: str = ""  # kubelet's --cloud-provider
     server_tls_bootstrap: bool = False
     cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
@@ -104,6 +105,7 @@ class AboutHost:
     ] = ()  # (kind, path) of files with blanks or control characters in the path
     not_checked: tuple[tuple[str, str], ...] = ()  # (query, reason)
     cluster: AboutCluster = field(default_factory=AboutCluster)
+    state: NodeState = field(default_factory=NodeState)
 
     def interface_of(self, address: Address) -> tuple[Interface, str] | None:
         """Return this address with its prefix, and the name of its interface, if the host has it."""
@@ -146,10 +148,10 @@ def about_host(text: str) -> AboutHost:
     files = tuple(_files(lines))
     in_use = {file.path for file in files}
     node_ips = tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified)
-    alternative_names = " ".join(names for _, names in lines.pairs("certificate"))
+    certificates = [(path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate")]
     vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
     return AboutHost(
-        collected=_time(lines.value("collected")),
+        collected=time_or_none(lines.value("collected")),
         kubelet=lines.value("kubelet").removeprefix("v"),
         addresses=tuple((own, fields[-1] == "lease") for own, fields in addresses),
         resolves=lines.value("resolves"),
@@ -171,7 +173,8 @@ def about_host(text: str) -> AboutHost:
         node_ips=node_ips,
         lacks_node_ip=bool(lines.values("node-ip")) and not node_ips,
         kubelet_address=address_or_none(lines.value("kubelet-address")),
-        certificate_addresses=tuple(dict.fromkeys(addresses_of(" ".join(IP_SAN.findall(alternative_names))))),
+        certificate_addresses=tuple(dict.fromkeys(address for _, some in certificates for address in some)),
+        certificates=tuple(certificates),
         cloud_provider=lines.value("cloud-provider"),
         server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
         cni=lines.value("cni"),
@@ -187,15 +190,8 @@ def about_host(text: str) -> AboutHost:
         refused_files=tuple(_refused_files(lines)),
         not_checked=lines.pairs("not-checked"),
         cluster=about_cluster(lines),
+        state=node_state(lines),
     )
-
-
-@lru_cache(maxsize=64)
-def _time(text: str) -> datetime | None:
-    try:
-        return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
-    except ValueError:
-        return None
 
 
 def _interface(text: str) -> Interface | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from datetime import datetime, timezone
 from functools import lru_cache
 from ipaddress import ip_address
 
@@ -45,6 +46,15 @@ def address_or_none(text: str) -> Address | None:
     """Return the address that the text is, without any prefix length."""
     try:
         return None if "%" in text else ip_address(text.partition("/")[0])
+    except ValueError:
+        return None
+
+
+@lru_cache(maxsize=64)
+def time_or_none(text: str) -> datetime | None:
+    """Return the time that a text such as 2030-01-02T03:04:05Z is."""
+    try:
+        return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
     except ValueError:
         return None
 

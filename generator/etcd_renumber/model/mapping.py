@@ -14,6 +14,7 @@ from typing import Annotated, Any, Literal
 from pydantic import ConfigDict, Field, StrictBool, StrictInt, TypeAdapter, with_config
 from typing_extensions import TypedDict
 
+from etcd_renumber.methods import METHODS
 from etcd_renumber.model.etcd_on_host import Address
 from etcd_renumber.model.mapping_keys import Section, key
 from etcd_renumber.model.mapping_types import (
@@ -33,6 +34,7 @@ OLD = "The IP address before the change."
 NEW = "The IP address after the change."
 STAYS = "true: the host keeps its address, and has no `new`."
 OLD_STAYS = "true: the host keeps its old address in addition to the new one, for other services."
+EARLIER = "For a recovery: further former addresses of the host that some files still contain."
 SSH = "How to connect to the host: [USER@]HOST, or a list of such targets."
 NODE = "The name of the Node, as `kubectl get nodes` shows it."
 
@@ -47,6 +49,7 @@ class Member(Section):
     stays: StrictBool = key(STAYS, False, stored=True)
     ssh: SshTargets = key(SSH, (), stored=True)
     old_stays: StrictBool = key(OLD_STAYS, False)
+    earlier: tuple[IpAddress, ...] = key(EARLIER, ())
 
 
 @dataclass(frozen=True)
@@ -60,6 +63,7 @@ class Worker(Section):
     new: IpAddress | None = key(NEW, None)
     stays: StrictBool = key(STAYS, False)
     old_stays: StrictBool = key(OLD_STAYS, False)
+    earlier: tuple[IpAddress, ...] = key(EARLIER, ())
 
 
 @dataclass(frozen=True)
@@ -107,8 +111,9 @@ class Mapping(Section):
     facts: Folder = key("The folder with the facts of the hosts, relative to this file.", Path("facts"), stored=False)
     method: MethodName = key(
         "rolling: changes one member at a time. The cluster stays available.\n"
-        "bridge: recovers a cluster that has lost quorum because its addresses have already changed.\n"
-        "restore: creates a new etcd cluster from one snapshot.",
+        "bridge: makes the old addresses of the members work again with NAT, then changes one member at a time.\n"
+        "restore: creates a new etcd cluster from one snapshot.\n"
+        "recover: repairs all nodes of a cluster whose addresses have already changed.",
         "rolling",
         stored=True,
     )
@@ -168,18 +173,24 @@ class Mapping(Section):
 
     def moves(self) -> dict[Address, Address]:
         """Old address to new one, of every member that does not stay, in the mapping's order."""
-        return {m.old: m.new for m in self.members if not m.stays}
+        return {old: m.new for m in self.members if not m.stays for old in (m.old, *m.earlier)}
+
+    @property
+    def recovers(self) -> bool:
+        """Whether the nodes already have their new addresses, and the change repairs all of them."""
+        return METHODS[self.method].recovers
 
     @property
     def moves_cluster(self) -> bool:
-        """Whether this is a move of the whole cluster, in which every node keeps its old address until all have switched."""
+        """Whether the change covers the whole cluster, with its workers, the API's address and the pod network."""
         has_addresses = any(worker.old for worker in self.workers)
-        return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto")
+        return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto" or self.recovers)
 
     def all_moves(self) -> dict[Address, Address]:
         """Return the new address for each old one: of members, of workers and of the API."""
         pairs = [(one.old, one.new) for one in (*self.workers, self.api_address) if one]
-        return self.moves() | {old: new for old, new in pairs if old and new and old != new}
+        pairs += [(address, worker.new) for worker in self.workers for address in worker.earlier]
+        return {old: new for old, new in pairs if old and new and old != new} | self.moves()
 
     def is_worker(self, host: str) -> bool:
         """Whether this host is one of the workers."""

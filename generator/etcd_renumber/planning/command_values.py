@@ -70,6 +70,7 @@ def values_of(change: Change, host: Host) -> Values:
         "state": change.state_directory,
         **(_member_values(change, host) if isinstance(host, Member) else {}),
         **(_node_values(change, node) if node else {}),
+        **(_recovery_values(change, host) if change.method.recovers else {}),
     }
 
 
@@ -113,6 +114,21 @@ def _node_values(change: Change, node: Node) -> Values:
         "at_new_server": frozenset(_url_host(new) for _, new in servers),
         "at_departing": frozenset(map(_url_host, departing)),
         "config": frozenset(["/etc/hosts", *(file.path for file in node.files)]),
+    }
+
+
+def _recovery_values(change: Change, host: Host) -> Values:
+    mapping = change.cluster.mapping
+    former = [address for address in (host.old, *host.earlier) if address]
+    members = [member.new for member in mapping.members]
+    return {
+        "originals": f"{change.state_directory}/config",
+        "former": frozenset(map(str, former)),
+        "at_former": frozenset(map(_url_host, former)),
+        "any_former": frozenset(map(str, mapping.all_moves())),
+        "at_departing": frozenset(map(_url_host, mapping.all_moves())),
+        "member": frozenset(map(str, members)),
+        "at_member": frozenset(map(_url_host, members)),
     }
 
 

@@ -48,7 +48,7 @@ def plan(cluster: Cluster) -> Change:
     if mapping.moves_cluster and not cluster.nodes:
         cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
     manifests = {m.name: renumber.manifests_of(cluster.facts[m.name], m, moves) for m in mapping.members}
-    method = WHOLE_CLUSTER if mapping.moves_cluster else METHODS[mapping.method]
+    method = WHOLE_CLUSTER if mapping.moves_cluster and not mapping.recovers else METHODS[mapping.method]
     topology = topology_of(cluster)
     apis = {name: apiserver.manifests(text, moves) for name, text in cluster.apiservers.items()}
     order = order_of(cluster, method, topology)

@@ -24,6 +24,7 @@ def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
         updates_configmaps=mapping.objects != "list",
         narrows_certificates=mapping.certificates != "wide",
         moves_cluster=mapping.moves_cluster,
+        recovers=mapping.recovers,
         moves_api=api_moves,
         automates_network=mapping.host_network == "auto",
         single_api_server=len(mapping.members) == 1,

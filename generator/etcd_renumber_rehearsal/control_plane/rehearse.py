@@ -31,7 +31,7 @@ from etcd_renumber_rehearsal.kubeadm import bring_up, probes, requirements
 from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.probes import Probes
-from etcd_renumber_rehearsal.open_change import opened
+from etcd_renumber_rehearsal.open_change import rehearsable
 from etcd_renumber_rehearsal.output_folder import put, results
 from etcd_renumber_rehearsal.progress import Tell
 from etcd_renumber_rehearsal.rehearse import RATE, carried_out, crashes_in_vain
@@ -54,7 +54,7 @@ class Furnished:
 
 def rehearse(folder: Path, options: Options, tell: Tell, keep: Callable[[Replica], None] | None = None) -> Run:
     """As `rehearse` of the replica with stand-ins. Raises Refused, before anything was built, for what cannot be."""
-    change = opened(folder)
+    change = rehearsable(folder)
     drills(list(options.fail), change)
     _fits(change, options)
     requirements.check()

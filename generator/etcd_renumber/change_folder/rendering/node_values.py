@@ -6,8 +6,9 @@ from collections.abc import Sequence
 
 from etcd_renumber.change_folder.rendering.bash import Code
 from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.change import Address, Change, Member, Worker
 from etcd_renumber.model.nodes import Node
+from etcd_renumber.planning.addons import KUBE_PROXY, PLUGINS
 from etcd_renumber.planning.node_ports import node_ports_of
 from etcd_renumber.planning.vip import new_vip_of
 
@@ -43,6 +44,8 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         """Return the kind and the path of each file of these kinds, once."""
         return list(dict.fromkeys((file.kind, file.path) for node in nodes for file in node.files_of(*kinds)))
 
+    mapping = change.cluster.mapping
+    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
     return {
         "moves": any(node.moves for node in nodes),
         "gains_address": any(node.gains_address for node in nodes),
@@ -53,6 +56,8 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "node_ports": node_ports_of(change.cluster) if change.topology.limits_node_ports else None,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
+        "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
+        "addon_labels": [KUBE_PROXY, *PLUGINS],
     }
 
 

@@ -128,7 +128,7 @@ def _stranded_endpoints(change: Change) -> list[Address]:
     mapping = change.cluster.mapping
     planned = {*mapping.all_moves(), *(member.new for member in mapping.members)}
     others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
-    if not others or any(member.stays or member.old_stays for member in mapping.members):
+    if not others or mapping.recovers or any(member.stays or member.old_stays for member in mapping.members):
         return []
     left = [ip_network(network) for network in ranges_left(change.cluster)]
     near = [network for network in left if network.prefixlen >= NEIGHBOUR_PREFIX[network.version]]

@@ -166,6 +166,7 @@ def _cluster_worker_runbook(change: Change, title: str) -> str:
         skipped_steps=[(name, names) for name, names in skipped.items() if names],
         phases=[(step, _description(change, SEVERAL_HOSTS, step)) for step in steps if isinstance(step, Phase)],
         topology=change.topology,
+        changed_files=[],
         api_port=shape_of(change.cluster.facts[mapping.members[0].name]).api_port,
         **worker_values(change),
     )

@@ -6,6 +6,15 @@ from etcd_renumber.methods.command import Command
 from etcd_renumber.methods.method import Phase
 from etcd_renumber.methods.phases.shared_commands import REISSUE_CERTIFICATES, REMOVE_ROUTE, stage_and_install
 
+BACK_UP = (
+    Command("rm -rf {state}/backup.part"),
+    Command("install -d -m 0700 {state}/backup.part/manifests"),
+    Command("cp -aL FILES {state}/backup.part/manifests/"),
+    Command("cp -aL FILES {state}/backup.part/"),
+    Command("sync FILES"),
+    Command("mv {state}/backup.part {state}/backup", required=True),
+)
+
 PREPARE = Phase(
     "prepare",
     template="member/prepare",
@@ -17,12 +26,7 @@ PREPARE = Phase(
         Command("install FOLDER/etcdutl {state}/.etcdutl"),
         Command("install FOLDER/etcdutl {state}/etcdutl"),  # in folders of release 0.3.0
         Command("mv {state}/.TOOL {state}/TOOL"),
-        Command("rm -rf {state}/backup.part"),
-        Command("install -d -m 0700 {state}/backup.part/manifests"),
-        Command("cp -aL FILES {state}/backup.part/manifests/"),
-        Command("cp -aL FILES {state}/backup.part/"),
-        Command("sync FILES"),
-        Command("mv {state}/backup.part {state}/backup", required=True),
+        *BACK_UP,
         Command("ETCDCTL snapshot save {state}/before.db"),
         *REISSUE_CERTIFICATES,
     ),

@@ -22,15 +22,21 @@ def address_rules(cluster: Cluster) -> Iterator[Problem]:
     mapping = cluster.mapping
     entries = entries_of(mapping)
     moving = [entry for entry in entries if not entry.stays]
+    yield from basic_address_rules(mapping)
+    yield from _new_is_new(mapping, entries)
+    yield from _in_cluster_ranges(cluster, moving)
+    yield from _used_by_pods(cluster, [entry for entry in moving if not entry.is_api])
+    yield from _duplicates(mapping, entries)
+
+
+def basic_address_rules(mapping: Mapping) -> Iterator[Problem]:
+    """Yield the problems that do not depend on whether old and new addresses are in use at the same time."""
+    entries = entries_of(mapping)
     yield from _names(mapping)
     yield from _families(mapping, entries)
     for entry in entries:
         for side in ("old",) if entry.stays else ("old", "new"):
             yield from _usable(getattr(entry, side), *location(mapping, f"{entry.key}.{side}"))
-    yield from _new_is_new(mapping, entries)
-    yield from _in_cluster_ranges(cluster, moving)
-    yield from _used_by_pods(cluster, [entry for entry in moving if not entry.is_api])
-    yield from _duplicates(mapping, entries)
 
 
 def cluster_ranges(cluster: Cluster) -> dict[Network, str]:

@@ -12,7 +12,7 @@ from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.etcd_on_host import Etcd
 from etcd_renumber.model.hashes import fingerprint
 from etcd_renumber.planning.checks.address_typos import typo_rules
-from etcd_renumber.planning.checks.addresses import address_rules
+from etcd_renumber.planning.checks.addresses import address_rules, basic_address_rules
 from etcd_renumber.planning.checks.api_address import members_with_the_api_address
 from etcd_renumber.planning.checks.apiservers import apiserver_rules
 from etcd_renumber.planning.checks.availability import availability_rules
@@ -23,7 +23,9 @@ from etcd_renumber.planning.checks.identities import identity_rules
 from etcd_renumber.planning.checks.networks import network_rules
 from etcd_renumber.planning.checks.pods import pod_rules
 from etcd_renumber.planning.checks.reconnect import reconnect_rules
+from etcd_renumber.planning.checks.recovery import earlier_address_rules, recovery_key_rules, recovery_rules
 from etcd_renumber.planning.checks.restore import restore_rules
+from etcd_renumber.planning.checks.secrets import secret_rules
 from etcd_renumber.planning.checks.subnets import subnet_rules
 from etcd_renumber.planning.checks.unit import place_of
 from etcd_renumber.planning.checks.whole_cluster import whole_cluster_key_rules, whole_cluster_rules
@@ -44,6 +46,8 @@ RANK = {"error": 0, "warning": 1, "note": 2}
 
 def check(cluster: Cluster) -> list[Problem]:
     """Everything that is wrong, errors first, then warnings, then notes; each in the order of the mapping."""
+    if cluster.mapping.recovers:
+        return _check_recovery(cluster)
     # Every other rule would only report what follows from this mistake.
     if mistaken := list(members_with_the_api_address(cluster)):
         return mistaken
@@ -67,9 +71,27 @@ def check(cluster: Cluster) -> list[Problem]:
     return sorted(dict.fromkeys(found), key=lambda p: RANK[p.severity])
 
 
+def _check_recovery(cluster: Cluster) -> list[Problem]:
+    """The other rules compare a running cluster with its future addresses, which a recovery has no use for."""
+    found = [
+        *check_mapping(cluster),
+        *etcd_rules(cluster),
+        *secret_rules(cluster),
+        *identity_rules(cluster),
+        *recovery_rules(cluster),
+        *_authorities(cluster),
+        *(problem for problem in _proof(cluster) if problem.severity == "error"),
+    ]
+    return sorted(dict.fromkeys(found), key=lambda p: RANK[p.severity])
+
+
 def check_mapping(cluster: Cluster) -> list[Problem]:
     """Return the problems that can be found even if the facts are missing."""
+    if cluster.mapping.recovers:
+        rules = (recovery_key_rules, earlier_address_rules, basic_address_rules)
+        return [*(problem for rule in rules for problem in rule(cluster.mapping)), *worker_rules(cluster)]
     return [
+        *earlier_address_rules(cluster.mapping),
         *whole_cluster_key_rules(cluster.mapping),
         *address_rules(cluster),
         *typo_rules(cluster.mapping),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 
 from etcd_renumber.methods import METHODS
@@ -11,6 +12,7 @@ from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets
 from etcd_renumber.model.change import Cluster, Member, Problem
 from etcd_renumber.planning.checks.entries import host_file, listed, location
 from etcd_renumber.planning.checks.hosts_file import api_names_for, hosts_entries
+from etcd_renumber.planning.checks.node_state import node_state_rules
 from etcd_renumber.planning.nodes import cluster_facts
 
 LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")  # of KubeKey and Sealos, in /etc/hosts
@@ -32,6 +34,7 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
         place = str(cluster.facts[member.name].folder / "host.txt")
         yield from _of_host(cluster, member, about, place)
         yield from _of_calls(cluster, member, about, place)
+        yield from (replace(one, severity="warning") for one in node_state_rules(member.name, about, place))
     for key in ("kubelet", "etcd"):
         minors = {".".join(said.split(".")[:2]): m.name for m, about in hosts if (said := getattr(about, key))}
         if len(minors) > 1:

@@ -5,6 +5,7 @@
 #   main.sh       the verbs: status, plan, apply, verify and undo
 #   execution.sh  run, require and wait_for, through which every change and every check goes
 #   move.sh       how etcd is stopped and started on another address
+#   recovery.sh   how a cluster is repaired after its addresses have changed
 #
 # Function names follow a pattern:
 #   require_*     Stops the phase with exit status 3 or 4 if a precondition does not hold.

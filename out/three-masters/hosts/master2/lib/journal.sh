@@ -164,6 +164,10 @@ require_completed() {
 note_unfinished_changes() {
   local backup directory completed
 
+  # A recovery finishes only after a further one has repaired the workers that it has found.
+  if [[ $RECOVERS == yes ]]; then
+    return 0
+  fi
   for backup in "${STATE%/*}"/*/backup; do
     directory=${backup%/backup}
     if [[ ! -d $backup || $directory == "$STATE" ]]; then

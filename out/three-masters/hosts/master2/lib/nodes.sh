@@ -152,13 +152,21 @@ print_pair() {
 # addresses_left DIRECTION
 # Prints the addresses that nothing should use once all nodes have switched in this direction.
 addresses_left() {
-  address_pairs "$1" | cut -d ' ' -f 1
+  if [[ $RECOVERS == yes ]]; then
+    departed_addresses
+  else
+    address_pairs "$1" | cut -d ' ' -f 1
+  fi
 }
 
 # Prints the old addresses that stop working in this change.
 departing_addresses() {
   local name
 
+  if [[ $RECOVERS == yes ]]; then
+    departed_addresses
+    return
+  fi
   for name in "${NODES[@]}"; do
     if ! contains_word "$name" ${NODES_THAT_KEEP_OLD[@]+"${NODES_THAT_KEEP_OLD[@]}"}; then
       print_pair new "${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}"

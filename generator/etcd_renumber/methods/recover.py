@@ -1,0 +1,34 @@
+"""The method `recover`: the nodes already have their new addresses, and their files are repaired directly."""
+
+from __future__ import annotations
+
+from etcd_renumber.methods.method import InBatches, Method
+from etcd_renumber.methods.phases import recovery
+
+
+def meaning(size: int) -> str:
+    """Describe what is available during the change."""
+    return "The control plane restarts on all members whose manifests change, at the same time."
+
+
+RECOVER = Method(
+    name="recover",
+    order=(
+        InBatches((recovery.PREFLIGHT,)),
+        # The control plane comes first, so that kube-proxy on the workers starts with the new ConfigMap.
+        InBatches((recovery.REPAIR,)),
+        InBatches((recovery.REDIRECT,)),
+        recovery.REGISTER,
+        recovery.CLUSTER,
+        InBatches((recovery.SWITCH,)),
+        recovery.APPROVE_CERTIFICATES,
+        # These only check. They fail while a Node outside the mapping is cut off.
+        InBatches((recovery.FINISH,)),
+        recovery.VERIFY_CLUSTER,
+    ),
+    meaning=meaning,
+    gated=(),
+    begins_down=True,
+    recovers=True,
+    page="recover",
+)

@@ -1,0 +1,133 @@
+"""The folders of recoveries: writing the input of a new one, and finding those that are unfinished."""
+
+from __future__ import annotations
+
+import json
+import os
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from pathlib import Path
+
+from etcd_renumber.inputs import collect
+from etcd_renumber.inputs.discovery import as_same_user
+from etcd_renumber.inputs.mapping import FILE
+from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, mapping_text
+from etcd_renumber.inputs.scaffold import begin
+from etcd_renumber.methods.phases.recovery import FINISH
+from etcd_renumber.methods.recover import RECOVER
+from etcd_renumber.model.change import Mapping
+from etcd_renumber.model.errors import refusing
+from etcd_renumber.model.hashes import fingerprint, sha256
+from etcd_renumber.model.mapping import from_json_data
+from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
+from etcd_renumber.recovery.hosts import Survey
+
+PREFIX = "recovery-"
+KNOWN_HOSTS = "known_hosts"
+
+
+@dataclass(frozen=True)
+class Recovery:
+    """A rendered change folder."""
+
+    folder: Path
+    digest: str
+    mapping: Mapping
+    ca_fingerprint: str
+    first_check: int  # the steps from this one on change nothing
+    last_step: int
+
+    @property
+    def known_hosts(self) -> Path:
+        """The file with the hosts' keys, beside the mapping."""
+        return self.folder.parents[1] / KNOWN_HOSTS
+
+
+def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
+    """Write the mapping, the facts and the hosts' keys into a new folder below `parent`, and return it. Raises Refused."""
+    change = f"{PREFIX}{datetime.now(timezone.utc):%Y%m%d-%H%M%S}"
+    while os.path.lexists(parent / change):
+        change += "a"
+    api = diagnosis.api_address
+    draft = Draft(
+        cluster=diagnosis.nodes[0].host.name,
+        change=change,
+        members=tuple(_entry(node) for node in diagnosis.nodes if node.host.is_member),
+        workers=tuple(_entry(node) for node in diagnosis.nodes if not node.host.is_member),
+        api_address=DraftAddress(api.old, api.new) if api else None,
+        settings={"method": RECOVER.name, "objects": "kubeadm", "hosts_file": True},
+    )
+    begin(parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _known_hosts(diagnosis).encode()})
+    for node in diagnosis.nodes:
+        with refusing(parent / change):
+            collect.write(parent / change / "facts" / node.host.name, node.host.files)
+    return parent / change
+
+
+def _entry(node: NodeFinding) -> DraftHost:
+    old, *earlier = node.former or [node.address]
+    return DraftHost(node.host.name, old, node.address, _target(node), earlier=tuple(earlier))
+
+
+def _target(node: NodeFinding) -> str:
+    """A VIP is no SSH target, because it can move to another host at any time."""
+    host = node.host
+    if host.target == collect.THIS_MACHINE:
+        return str(node.address)
+    is_at_vip = any(str(vip) == host.about.reached for vip, _ in host.about.vips)
+    return as_same_user(host.target, node.address) if is_at_vip else host.target
+
+
+def _known_hosts(diagnosis: Diagnosis) -> str:
+    """Return each host's keys under its new target. The hosts have sent them over a connection that ssh has verified."""
+    names = ((_target(node).rpartition("@")[2], node.host.about.state.ssh_keys) for node in diagnosis.nodes)
+    return "".join(f"{name},[{name}]:* {key}\n" for name, keys in names for key in keys)
+
+
+def read_recovery(folder: Path) -> Recovery:
+    """Read a change folder. Raises OSError, ValueError, LookupError or TypeError if it is not that of a recovery."""
+    text = (folder / "change.json").read_text(encoding="utf-8")
+    data = json.loads(text)
+    checks = [int(step["line"]) for step in data["order"] if step["phase"] == FINISH.name]
+    mapping = from_json_data(data["mapping"])
+    return Recovery(folder, sha256(text)[:12], mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
+
+
+def unfinished_recoveries(parent: Path, survey: Survey) -> list[Recovery]:
+    """Return the recoveries of this cluster that have begun since the last one that ended, the oldest first."""
+    ca = fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
+    found: list[Recovery] = []
+    for folder in sorted(parent.glob(f"{PREFIX}*/out/*"), reverse=True):
+        with suppress(OSError, ValueError, LookupError, TypeError):
+            recovery = read_recovery(folder)
+            # In a shared directory, somebody else could have put a run.sh there.
+            if recovery.ca_fingerprint != ca or folder.parents[1].stat().st_uid not in (0, os.geteuid()):
+                continue
+            if _has_ended(recovery):
+                break
+            if _still_fits(recovery, survey):
+                found.insert(0, recovery)
+    return found
+
+
+def _has_ended(recovery: Recovery) -> bool:
+    """Return whether its last step has passed, or a rollback has begun. Raises OSError if it has never run."""
+    for line in (recovery.folder / "evidence" / recovery.digest / "run.jsonl").read_text(encoding="utf-8").splitlines():
+        # A power failure can leave half a line.
+        with suppress(ValueError):
+            entry = json.loads(line)
+            is_done = (entry["event"], entry["line"], entry["exit"]) == ("end", recovery.last_step, 0)
+            if is_done or entry["event"].startswith("undo-"):
+                return True
+    return False
+
+
+def _still_fits(recovery: Recovery, survey: Survey) -> bool:
+    """Return whether no address has changed again, and no further member has been found."""
+    mapping = recovery.mapping
+    planned = {member.name: member.new for member in mapping.members}
+    if any(member.name not in planned for member in survey.members):
+        return False
+    planned |= {worker.name: worker.new for worker in mapping.workers if worker.new}
+    return all(host.about.interface_of(planned[host.name]) for host in survey.hosts if host.name in planned)

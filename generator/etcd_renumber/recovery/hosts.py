@@ -1,0 +1,135 @@
+"""The nodes that `recover` has reached. A node is identified by its certificates, never by its address."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+from etcd_renumber.inputs.collect import THIS_MACHINE, Files, about_of, flags_of_etcd
+from etcd_renumber.model.about_cluster import AboutCluster, merged
+from etcd_renumber.model.about_host import AboutHost, Interface
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Address
+
+# The devices of network plugins, container runtimes and local virtual machines. Examples: flannel.1 and br-0a1b2c3d4e5f
+POD_DEVICE = re.compile(
+    r"cni.*|flannel.*|kube-.*|nodelocaldns|docker.*|podman.*|br-[0-9a-f]{12}|virbr.*|lx[cd]br.*|tunl0|.*\.calico"
+    r"|wireguard\.cali|cilium_.*|weave|antrea-.*|ovn0"
+)
+
+
+@dataclass(frozen=True, eq=False)
+class Host:
+    """A machine and its facts. `target` is [USER@]HOST, or THIS_MACHINE."""
+
+    target: str
+    files: Files
+
+    @cached_property
+    def about(self) -> AboutHost:
+        """Its host.txt."""
+        return about_of(self.files)
+
+    @cached_property
+    def etcd_flags(self) -> Mapping[str, str]:
+        """The flags of its etcd. A worker has none."""
+        return flags_of_etcd(self.files)
+
+    @property
+    def is_member(self) -> bool:
+        """Whether it has an etcd member."""
+        return bool(self.etcd_flags.get("name"))
+
+    @property
+    def name(self) -> str:
+        """The name of its member, or else of its Node."""
+        return self.etcd_flags.get("name") or self.about.node_name
+
+    @property
+    def place(self) -> str:
+        """Its target, for a message."""
+        return "this machine" if self.target == THIS_MACHINE else self.target
+
+    @property
+    def peer_address(self) -> Address | None:
+        """The address on which its etcd is configured to run."""
+        return url_of(self.etcd_flags.get("initial-advertise-peer-urls", "").partition(",")[0]).address
+
+
+@dataclass(frozen=True)
+class Missing:
+    """A member or a Node that was not reached. `address` is the last one that the cluster knows."""
+
+    name: str
+    address: Address | None
+    is_member: bool
+    is_connected: bool = False  # its kubelet renews its Lease
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The hosts of one cluster. There is at least one member, and the members come first."""
+
+    hosts: tuple[Host, ...]
+
+    @cached_property
+    def members(self) -> tuple[Host, ...]:
+        """The hosts with an etcd member."""
+        return tuple(host for host in self.hosts if host.is_member)
+
+    @cached_property
+    def api(self) -> AboutCluster:
+        """What the members have read from the API. All of it is None if the API is down."""
+        return merged(member.about.cluster for member in self.members)
+
+    @cached_property
+    def version(self) -> int:
+        """The cluster's IP version."""
+        address = self.members[0].peer_address
+        return address.version if address else 4
+
+    @cached_property
+    def vips(self) -> frozenset[Address]:
+        """The addresses that keepalived or kube-vip is configured to hold."""
+        return frozenset(vip for host in self.hosts for vip, _ in host.about.vips)
+
+    @cached_property
+    def registered(self) -> dict[str, list[Address]]:
+        """The addresses of each member, as a running etcd lists them, or else as the databases contain them."""
+        listed = [pair for member in self.members for pair in member.about.members]
+        addresses: dict[str, list[Address]] = {}
+        for name, url in listed or [pair for member in self.members for pair in member.about.state.stored_members]:
+            known = addresses.setdefault(name, [])
+            if (address := url_of(url).address) and address not in known:
+                known.append(address)
+        return addresses
+
+    @cached_property
+    def missing(self) -> tuple[Missing, ...]:
+        """The members and the Nodes that are not among the hosts."""
+        names = {name for host in self.hosts for name in (host.name, host.about.node_name)}
+        found = {
+            name: Missing(name, next(iter(addresses), None), True, self.is_connected(name))
+            for name, addresses in self.registered.items()
+            if name and name not in names
+        }
+        for node in self.api.nodes or ():
+            if node.name not in names and node.name not in found:
+                address = next((one for one in node.addresses if one.version == self.version), None)
+                found[node.name] = Missing(node.name, address, False, self.is_connected(node.name))
+        return tuple(found.values())
+
+    def is_connected(self, node_name: str) -> bool:
+        """Return whether this Node's kubelet is known to reach the API."""
+        return node_name in (self.api.connected_nodes or ())
+
+    def interfaces_of(self, host: Host) -> list[tuple[Interface, str]]:
+        """Return the addresses that could be this node's own, each with its device."""
+        not_own = {*self.vips, *host.about.state.reconnect_addresses}
+        return [
+            (own, device)
+            for own, device in host.about.interfaces
+            if own.version == self.version and own.ip not in not_own and not POD_DEVICE.fullmatch(device)
+        ]

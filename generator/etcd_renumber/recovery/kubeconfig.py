@@ -1,0 +1,86 @@
+"""The kubeconfig of the user who runs `recover`."""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+import shutil
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from etcd_renumber.model.addresses import renumber, url_of
+from etcd_renumber.model.change import Address
+from etcd_renumber.model.hashes import fingerprint
+
+
+def own_kubeconfig() -> Path:
+    """Return the path of ~/.kube/config. Under sudo, it is that of the user who has called sudo."""
+    user = os.environ.get("SUDO_USER", "") if os.geteuid() == 0 else ""
+    return Path(os.path.expanduser(f"~{user}/.kube/config"))
+
+
+def repaired_text(path: Path, cluster_ca: str, moves: Mapping[Address, Address]) -> str | None:
+    """Return the file with the new address in this cluster's entries, or None if there is nothing to change.
+
+    Another cluster may now have the old address, so an entry counts only if it has this cluster's CA.
+    """
+    try:
+        text = path.read_bytes().decode("utf-8")
+        document = yaml.compose(text, yaml.SafeLoader)
+    except (OSError, ValueError, RecursionError, yaml.YAMLError):
+        return None
+    spans = set()
+    entries = _child(document, "clusters")
+    for entry in entries.value if isinstance(entries, yaml.SequenceNode) else ():
+        cluster = _child(entry, "cluster")
+        server = _child(cluster, "server")
+        is_stale = isinstance(server, yaml.ScalarNode) and url_of(server.value).address in moves
+        if is_stale and _ca_of(cluster, path.parent) == cluster_ca:
+            spans.add((server.start_mark.index, server.end_mark.index))
+    for start, end in sorted(spans, reverse=True):
+        text = text[:start] + renumber(text[start:end], moves) + text[end:]
+    return text if spans else None
+
+
+def replace_with_backup(path: Path, text: str, suffix: str) -> Path:
+    """Write the file, and return the path of its former version. Both have its owner and mode. Raises OSError."""
+    path = path.resolve()
+    backup, staged = (path.with_name(f"{path.name}.{ending}") for ending in (f"before-{suffix}", "etcd-renumber"))
+    if not backup.exists():
+        _write_like(path, backup, path.read_bytes())
+    _write_like(path, staged, text.encode())
+    staged.replace(path)
+    return backup
+
+
+def _write_like(model: Path, path: Path, content: bytes) -> None:
+    """The file contains a key, so it is created for its owner alone."""
+    path.unlink(missing_ok=True)
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        file.write(content)
+        file.flush()
+        os.fsync(file.fileno())
+        if os.geteuid() == 0:
+            os.fchown(file.fileno(), model.stat().st_uid, model.stat().st_gid)
+        shutil.copymode(model, path)
+
+
+def _child(node: Any, key: str) -> Any:
+    pairs = node.value if isinstance(node, yaml.MappingNode) else ()
+    return next((value for name, value in pairs if name.value == key), None)
+
+
+def _ca_of(cluster: Any, directory: Path) -> str:
+    """Return the fingerprint of an entry's CA, or "" if it has none."""
+    data, file = _child(cluster, "certificate-authority-data"), _child(cluster, "certificate-authority")
+    with suppress(OSError, ValueError, TypeError):
+        if data is not None:
+            return fingerprint(base64.b64decode(re.sub(r"\s", "", data.value)).decode())
+        if file is not None:
+            return fingerprint((directory / file.value).read_text(encoding="utf-8"))
+    return ""

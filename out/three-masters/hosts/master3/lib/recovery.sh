@@ -1,0 +1,215 @@
+# shellcheck shell=bash
+# A recovery: the nodes already have their new addresses, and their files still have former ones.
+#
+# A node's "former" addresses are its old one and any earlier ones. After DHCP, a worker may have
+# the former address of a member, so an address alone does not show which node is meant.
+
+RECOVERS=no
+declare -A EARLIER_ADDRESSES=()
+
+# Follows whole_cluster.
+recovery() {
+  RECOVERS=yes
+}
+
+# earlier_addresses NODE ADDRESS...
+earlier_addresses() {
+  EARLIER_ADDRESSES[$1]=${*:2}
+}
+
+# --------------------------------------------------------------------------------------- addresses
+
+# former_addresses NODE
+former_addresses() {
+  local name=$1
+  local address
+
+  for address in "${OLD_ADDRESS[$name]}" ${EARLIER_ADDRESSES[$name]-}; do
+    if [[ $address != "${NEW_ADDRESS[$name]}" ]]; then
+      printf '%s\n' "$address"
+    fi
+  done
+}
+
+# former_pairs NODE...
+# Prints "FORMER NEW" for each former address of these nodes.
+former_pairs() {
+  local name address
+
+  for name in "$@"; do
+    for address in $(former_addresses "$name"); do
+      printf '%s %s\n' "$address" "${NEW_ADDRESS[$name]}"
+    done
+  done
+}
+
+# Prints "FORMER NEW" for each address at which clients used to reach the API.
+api_pairs() {
+  former_pairs "${MEMBERS[@]}"
+  print_pair new "$OLD_API_ADDRESS" "$NEW_API_ADDRESS"
+}
+
+# Prints the former addresses that no node has now.
+departed_addresses() {
+  local address
+
+  for address in $(former_pairs "${NODES[@]}" | cut -d ' ' -f 1) $OLD_API_ADDRESS; do
+    if ! contains_word "$address" "${NEW_ADDRESS[@]}" "$NEW_API_ADDRESS"; then
+      printf '%s\n' "$address"
+    fi
+  done
+}
+
+# ----------------------------------------------------------------------------------- preconditions
+
+# The copy of etcd's data includes its write-ahead log.
+require_space_for_etcd_data() {
+  if [[ ! -d $STATE/etcd-data ]]; then
+    require_free_space "$STATE" $((100 + $(size_in_mib "$DATA_DIR/member" "$WAL_DIR")))
+  fi
+}
+
+# require_unused_vip ADDRESS
+# Once the recovery has begun, another node may hold the VIP.
+require_unused_vip() {
+  if [[ $completed_before == ' ' ]] && manages_vip; then
+    require_address_unused "$1"
+  fi
+}
+
+# ---------------------------------------------------------------------------------------- restarts
+
+# Succeeds if kubelet must restart: for new files, or to end its back-off and its dead connections.
+restart_is_due() {
+  local state
+
+  state=$(remembered restarted no)
+  if has_staged_files || [[ $state == partly ]]; then
+    return 0
+  fi
+  if [[ $state == yes || $VERB == undo ]]; then
+    return 1
+  fi
+  is_reconnected || ! client_has_switched kubelet new
+}
+
+begin_restart() {
+  remember restarted partly
+}
+
+end_restart() {
+  if [[ $VERB == undo ]]; then
+    remember restarted no
+  else
+    remember restarted yes
+  fi
+}
+
+# A kube-apiserver without etcd accepts connections and never replies. kubelet would wait for it.
+stop_api_server_and_controllers() {
+  stop_processes 1 kube-controller kube-scheduler kube-apiserver
+}
+
+# They read their kubeconfig only when they start.
+stop_controllers() {
+  stop_processes 1 kube-controller kube-scheduler
+}
+
+restart_kubelet_service() {
+  heading 'Restart kubelet. Pods keep running.'
+  run systemctl daemon-reload
+  run systemctl restart kubelet
+}
+
+# etcd must be stopped. No phase reads this copy: it is for an operator whose etcd does not start.
+copy_etcd_data() {
+  local copy=$STATE/etcd-data
+
+  if [[ -d $copy ]]; then
+    return 0
+  fi
+  heading "Copy etcd's data to $copy. It contains every Secret: delete it when the cluster works."
+  run rm -rf "$copy.part"
+  run cp -aH --sparse=always "$DATA_DIR/member" "$copy.part"
+  if [[ $WAL_DIR != "$DATA_DIR/member/wal" ]]; then
+    run cp -aH --sparse=always "$WAL_DIR" "$copy.part/wal"
+  fi
+  run sync "$copy.part/snap/db"
+  run mv "$copy.part" "$copy"
+}
+
+# If the address changed while the host was running, its connections look established but are dead.
+close_dead_connections() {
+  local address
+
+  for address in $(former_addresses "$HOST"); do
+    if [[ $VERB != verify && -n $(connections src "$(url_host "$address")") ]]; then
+      run ss -Kt state established src "$(url_host "$address")"
+    fi
+  done
+  close_connections_to_departed_addresses
+}
+
+# ----------------------------------------------------------------------------------------- the API
+
+wait_for_api_servers() {
+  wait_for 180 'the API answers on every control plane node, and at its endpoint' api_is_back
+}
+
+api_is_back() {
+  local name
+
+  for name in "${active_members[@]}"; do
+    api_is_ready "${NEW_ADDRESS[$name]}" || return 1
+  done
+  if ! endpoint_answers; then
+    hint 'If that is a load balancer or a name in DNS, point it to the new addresses. For a VIP,' \
+      'see the log of keepalived or kube-vip. Then run the same command again.'
+    return 1
+  fi
+}
+
+# repair_configmaps NAMESPACE/NAME...
+repair_configmaps() {
+  # shellcheck disable=SC2046 # One address per word.
+  replace_in_configmaps "$(configmap_script $(api_pairs))" "$@"
+}
+
+# restore_configmaps NAMESPACE/NAME...
+# Only a ConfigMap that this change has replaced gets the old addresses back.
+restore_configmaps() {
+  local name script
+
+  if [[ ! -d $STATE/configmaps ]]; then
+    return 0
+  fi
+  # shellcheck disable=SC2046 # One address per word.
+  script=$(configmap_script $(api_pairs | awk '!seen[$2]++ { print $2, $1 }'))
+  for name in "$@"; do
+    if [[ -e $STATE/configmaps/${name#*/}.json ]]; then
+      replace_in_configmaps "$script" "$name"
+    fi
+  done
+  run rm -r "$STATE/configmaps"
+}
+
+# The cluster was down, so there is no baseline. Only the operator knows which faults are old.
+require_working_cluster() {
+  local deadline=$(($(uptime_seconds) + 180))
+  local reported=''
+
+  until has_no_new_fault cluster; do
+    if ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
+      hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned. If these' \
+        'faults are older than the address change, run the same command with --confirm.'
+      refuse_unless_confirmed
+      return 0
+    fi
+    if [[ $problem_text != "$reported" ]]; then
+      reported=$problem_text
+      note "waiting: $problem_text"
+    fi
+    sleep 1
+  done
+  note 'ok: Nodes, DaemonSets, the pod network and Services work'
+}

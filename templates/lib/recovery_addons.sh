@@ -1,0 +1,140 @@
+# shellcheck shell=bash
+# Makes a node's Node, kube-proxy and network plugin follow its address in a recovery.
+#
+# The API was down when the runbook was rendered, so the plugin is found by its pod's label.
+
+# The labels of the pods that this run has deleted.
+restarted_labels=()
+
+wait_for_node_address() {
+  wait_for 180 "the Node has this host's address" node_has_own_address
+}
+
+# The Node may use an address of another network, which has not changed.
+node_has_own_address() {
+  local reported address
+
+  kubelet_is_listening && client_has_switched kubelet new || return 1
+  if ! reported=$(own_node status.addresses.InternalIP.address) || [[ -z $reported ]]; then
+    api_has_failed "the Node $(node_name)"
+    return 1
+  fi
+  for address in ${reported//,/ }; do
+    if [[ $address == - || ${address//[^.]/} == "${NEW//[^.]/}" ]] && ! has_address "$address"; then
+      problem node-address "the Node $(node_name) reports $address, which is not on this host"
+      hint "Check kubelet's --node-ip, and its log: journalctl -u kubelet."
+      return 1
+    fi
+  done 2>/dev/null
+}
+
+# On a node that was never cut off, a restart would only disturb its pods.
+addons_must_restart() {
+  local address
+
+  case $(remembered addons-restarted no) in
+    yes) return 1 ;;
+    partly) return 0 ;;
+  esac
+  if [[ $(remembered restarted no) != no ]]; then
+    return 0
+  fi
+  for address in $(former_addresses "$HOST"); do
+    network_plugin_is_off "$address" || return 0
+  done
+  [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]] && ! client_has_switched kube-proxy new
+}
+
+begin_addon_restart() {
+  remember addons-restarted partly
+}
+
+end_addon_restart() {
+  remember addons-restarted yes
+}
+
+# flannel does not start if an annotation names an address that the host lacks. Calico may keep the
+# address in its annotation.
+repair_tunnel_annotations() {
+  local name values value new_value
+  local -a names=(
+    "$(flannel_annotation node-public-ip)" "$(flannel_annotation public-ip-overwrite)"
+    "$(calico_address_annotation)"
+  )
+
+  if ! values=$(own_node "${names[@]/#/metadata.annotations.}"); then
+    api_has_failed "the Node $(node_name)"
+    refuse 5
+    return 0
+  fi
+  for name in "${names[@]}"; do
+    read -r value values <<<"$values"
+    # shellcheck disable=SC2046 # One address per word.
+    if ! contains_word "${value%/*}" $(former_addresses "$HOST"); then
+      continue
+    fi
+    new_value=$NEW
+    if [[ $value == */* ]]; then
+      new_value=$NEW_CIDR
+    fi
+    if is_changing; then
+      printf '%s %s\n' "$name" "$value" >>"$STATE/annotations"
+    fi
+    annotate_node "$name" "$new_value"
+  done
+}
+
+restore_tunnel_annotations() {
+  local name value
+
+  remember addons-restarted no
+  if [[ ! -e $STATE/annotations ]]; then
+    return 0
+  fi
+  while read -r name value; do
+    annotate_node "$name" "$value"
+  done <"$STATE/annotations"
+  run rm "$STATE/annotations"
+}
+
+# restart_daemonset_pods LABEL...
+# Deletes each host-network pod of a DaemonSet on this node that has one of these labels.
+restart_daemonset_pods() {
+  local pods label
+
+  if ! pods=$(own_pods '' spec.hostNetwork metadata.ownerReferences.kind \
+    metadata.labels.{k8s-app,app,component,name}); then
+    api_has_failed 'the pods of this node'
+    refuse 5
+    return 0
+  fi
+  for label in $(first_matching_labels "$@" <<<"$pods"); do
+    delete_own_pods "$label"
+    restarted_labels+=("$label")
+  done
+}
+
+# first_matching_labels LABEL...
+# Reads the table of restart_daemonset_pods. flannel's pod has two of the labels.
+first_matching_labels() {
+  awk -v wanted=" $* " '
+    BEGIN { split("k8s-app app component name", key, " ") }
+    $1 == "true" && $2 == "DaemonSet" {
+      for (i = 1; i <= 4; i++) {
+        label = key[i] "=" $(i + 2)
+        if (index(wanted, " " label " ")) {
+          if (!seen[label]++) print label
+          next
+        }
+      }
+    }
+  '
+}
+
+wait_for_restarted_pods() {
+  local label
+
+  for label in ${restarted_labels[@]+"${restarted_labels[@]}"}; do
+    wait_for_own_pods "$label"
+  done
+}
