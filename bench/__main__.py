@@ -5,11 +5,23 @@ from __future__ import annotations
 import os
 import sys
 
-from bench import change, control_plane, crash, phases, pod_network, rehearsal, rendering, rolling, whole_cluster
+from bench import (
+    change,
+    control_plane,
+    crash,
+    phases,
+    pod_network,
+    recover,
+    rehearsal,
+    rendering,
+    rolling,
+    whole_cluster,
+)
 
 TABLES = {
     "whole-cluster": whole_cluster.beside_kubeadm,
     "workers": whole_cluster.workers,
+    "recover": recover.table,
     "change": change.table,
     "pod-network": pod_network.table,
     "rendering": rendering.table,

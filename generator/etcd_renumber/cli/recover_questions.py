@@ -25,7 +25,7 @@ class Questions:
 
     def __init__(self, assume_yes: bool, addresses: Sequence[Address]) -> None:
         self.assume_yes = assume_yes
-        self._can_ask = sys.stdin.isatty() and not assume_yes
+        self._can_ask = has_terminal() and not assume_yes
         self._chosen = list(addresses)
         self._asked_for: set[str] = set()
 
@@ -83,13 +83,18 @@ class Questions:
         return targets
 
 
+def has_terminal() -> bool:
+    """Return whether a person can answer."""
+    return sys.stdin.isatty()
+
+
 def authenticate_sudo() -> None:
     """Let sudo ask for the password now, because the steps cannot. Raises Refused without root access."""
     if os.geteuid() == 0:
         return
     hint = "run this command as root, or as a user who may use sudo. For another machine, add --host"
     try:
-        status = subprocess.run(["sudo", *([] if sys.stdin.isatty() else ["-n"]), "true"], check=False).returncode
+        status = subprocess.run(["sudo", *([] if has_terminal() else ["-n"]), "true"], check=False).returncode
     except OSError as error:
         raise Refused(Problem(f"cannot run sudo: {error.strerror}", hint=hint, code="not-root")) from None
     if status:

@@ -61,6 +61,7 @@ def _cluster_of(hosts: list[Host], unreached: list[Problem]) -> Survey:
     if problems or not members:
         raise Refused(*unreached, *problems)
 
+    every = _in_order(hosts)
     distinct: dict[str, Host] = {}
     for host in hosts:
         first = distinct.setdefault(host.about.node_name, host)
@@ -68,7 +69,7 @@ def _cluster_of(hosts: list[Host], unreached: list[Problem]) -> Survey:
             fact = f"{host.name} has another Kubernetes CA than {members[0].name}"
             hint = "check its address. If `kubeadm init` has created a new CA, this node must be reset and joined again"
             problems.append(Problem(fact, host.place, host.name, hint, code="host-of-other-cluster"))
-        elif not {own.ip for own, _ in first.about.addresses} & {own.ip for own, _ in host.about.addresses}:
+        elif every.interfaces_of(first) != every.interfaces_of(host):
             fact = f"{host.place} and {first.place} both have the certificate of the Node {host.about.node_name}"
             hint = "one is a copy of the other. Switch that one off, and leave out its --host"
             problems.append(Problem(fact, host.place, host.name, hint, code="node-on-two-hosts"))
