@@ -148,7 +148,7 @@ def _carried_out(
     (change, folder), began = asked_for, datetime.now(timezone.utc)
     with (
         Probes(cluster) as running_probes,
-        Load(cluster, options.writers) as load,
+        Load(cluster, options.writers, pause=1 / RATE) as load,
         etcd_writer(cluster, options.writers, RATE * options.writers) as writer,
     ):
         stage, of_etcd, faults = carried_out(made.replica, writer, options, asked, tell, load)
