@@ -311,6 +311,26 @@ def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> Non
 
 
 @pytest.mark.full
+def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(1, new=SAME_SUBNET), ca_pem())
+    with Rig(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+        install(rig, "worker", "master1")
+        rig.everybody_crashes()
+        taken = made.members[0].old
+        rig["worker"].add_address(f"{taken}/24")
+        assert taken in assert_refused(rig, "worker", "address-conflict").err
+        assert codes(script(rig, "worker", expect=3)) == ["address-conflict"]
+        script(rig, "worker", "off")
+
+        # The member gets yet another address while reconnect is on.
+        script(rig, "master1", "on")
+        rig["master1"].remove_address(f"{made.members[0].new}/24")
+        rig["master1"].add_address("192.168.100.60/24")
+        assert_refused(rig, "master1", "address-changed-again")
+        script(rig, "master1", "off")
+
+
+@pytest.mark.full
 def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -> None:
     """Both addresses of master3 respond, as they do in a rolling change, but from two machines."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
@@ -386,7 +406,7 @@ def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
 
 @pytest.mark.chaos
 def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
-    """As k0s starts it."""
+    """Some installers start it that way."""
     members = hosts(3)
     texts = {m.name: manifests(m, members, version="3.5") for m in members}
     for m in members:

@@ -36,12 +36,17 @@ main() {
 
   case $verb in
     status)
+      if [[ -z $name ]]; then
+        require_no_foreign_address ''
+      fi
       print_status "$old"
       print_port_states
+      report_obstacles "$old" "$new"
       ;;
     on)
       switch_on "$name" "$old" "$new"
       print_port_states
+      report_obstacles "$old" "$new"
       ;;
     off)
       switch_off "$old" "$new"
@@ -59,6 +64,7 @@ switch_on() {
   local others moves
 
   require_no_foreign_address "$name"
+  require_current_address_listed "$old" "$new"
   flush_neighbour_cache "$name"
   others=$(locate_other_members "$name")
   moves=$(moves_of "$others")

@@ -12,10 +12,11 @@ find_local_member() {
     fi
   done
 
-  # A host that has only its old address has not moved.
+  # A host that has only its old address has not moved. A host without etcd is a worker that has
+  # received this address, for example from DHCP.
   for entry in "${MEMBERS[@]}"; do
     read -r name old _ <<<"$entry"
-    if has_address "$old"; then
+    if has_address "$old" && has_etcd; then
       printf '%s %s %s\n' "$name" "$old" "$old"
       return 0
     fi

@@ -19,11 +19,20 @@ add_nat_rules() {
 
   ruleset=$(nft_ruleset "$old" "$new" "$moves") || exit
   # The check fails if nft is missing or the kernel does not support these rules.
-  if nft -c "$ruleset" 2>/dev/null; then
+  if ! must_use_iptables && nft -c "$ruleset" 2>/dev/null; then
     run nft "$ruleset"
   else
     add_iptables_rules "$old" "$new" "$moves"
   fi
+}
+
+# Before Linux 4.18, NAT rules in nftables disable those in iptables, which kube-proxy needs.
+must_use_iptables() {
+  local major minor
+
+  # Example: 3.10.0-1160.el7.x86_64
+  IFS='.-+' read -r major minor _ < <(uname -r)
+  ((major * 100 + minor < 418)) && is_installed "$IPTABLES"
 }
 
 remove_nat_rules() {
@@ -51,43 +60,6 @@ close_redirected_connections() {
       run_optional ss -Kt state established dst "$destination"
     fi
   done
-}
-
-# etcd_listens_on_old OLD NEW
-# Succeeds on a member, unless etcd's configuration contains NEW and does not contain OLD.
-etcd_listens_on_old() {
-  local old=$1 new=$2
-
-  if [[ -z $old ]]; then
-    return 1
-  fi
-  [[ $old == "$new" ]] || etcd_config_contains "$old" || ! etcd_config_contains "$new"
-}
-
-# etcd_config_contains ADDRESS
-etcd_config_contains() {
-  local address=$1
-  local file status
-  local -a files=(
-    /etc/kubernetes/manifests/etcd.yaml
-    /etc/etcd.env
-    /etc/default/etcd
-    /etc/systemd/system/etcd.service
-  )
-
-  for file in "${files[@]}"; do
-    if [[ ! -f $file ]]; then
-      continue
-    fi
-    status=0
-    grep -qwF "$address" "$file" || status=$?
-    if ((status == 0)); then
-      return 0
-    elif ((status > 1)); then
-      fail 1 query-failed "Could not read $file." 'Fix the error above and run this script again.'
-    fi
-  done
-  return 1
 }
 
 # peers_must_appear_old OLD NEW

@@ -26,10 +26,23 @@ require_no_foreign_address() {
     read -r name old _ <<<"$entry"
     if [[ $name != "$own_name" ]] && has_address "$old"; then
       fail 3 address-conflict "This host has $old, which is the old address of $name." \
-        'Give this host a different address first.' \
+        'Use "etcd-renumber recover", or give this host a different address first.' \
         "If an incorrect MEMBERS list left it on lo: ip address del $old/$PREFIX_LENGTH dev lo"
     fi
   done
+}
+
+# require_current_address_listed OLD NEW
+# After a second change of address, the host has OLD only because an earlier "on" has added it.
+require_current_address_listed() {
+  local old=$1 new=$2
+
+  if [[ $old == "$new" ]] && has_address_marker "$old"; then
+    fail 3 address-changed-again \
+      "This host has $old from an earlier \"on\", but no longer has its new address." \
+      'Write its current address as NEW into MEMBERS, on every host. Then run "on" again.' \
+      'If it has its old address back, run: bash reconnect.sh off'
+  fi
 }
 
 # require_moved_member OLD NEW MOVES

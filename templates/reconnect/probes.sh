@@ -17,6 +17,8 @@ probe_port() {
   # Bash returns status 1 for every failed connection. The name of the error, which LC_ALL=C
   # keeps constant, is the only way to distinguish ECONNREFUSED from an unreachable host.
   local econnrefused='Connection refused'
+  # A bash that was built without /dev/tcp, as on Flatcar, looks for a file of that name.
+  local enoent='No such file or directory'
   # shellcheck disable=SC2016 # The inner bash expands these variables.
   local probe='
     exec 3<>"/dev/tcp/$1/$2" || exit
@@ -31,6 +33,33 @@ probe_port() {
     connected*"$read_timed_out") echo waiting ;;
     connected*) echo open ;;
     *"$econnrefused"*) echo closed ;;
+    *"$enoent"*) probe_port_with_openssl "$address" "$port" ;;
+    *) echo silent ;;
+  esac
+}
+
+# probe_port_with_openssl ADDRESS PORT
+# Prints the same words as probe_port. Any reply to the TLS handshake counts, even a rejection.
+probe_port_with_openssl() {
+  local address=$1 port=$2
+  local output
+  local status=0 timed_out=124 not_installed=127
+
+  if [[ $address == *:* ]]; then
+    address=[$address]
+  fi
+  # -state prints "SSL_connect:" once the connection exists. Unlike "CONNECTED", it is unbuffered.
+  output=$(
+    timeout "$PROBE_SECONDS" openssl s_client -state -connect "$address:$port" </dev/null 2>&1
+  ) || status=$?
+  case $status:$output in
+    "$timed_out":*SSL_connect:*) echo waiting ;;
+    *SSL_connect:*) echo open ;;
+    *'Connection refused'*) echo closed ;;
+    "$not_installed":*)
+      warn not-checked "Could not probe $address: bash has no /dev/tcp, and openssl is missing."
+      echo silent
+      ;;
     *) echo silent ;;
   esac
 }

@@ -1,6 +1,7 @@
 # --- Starting the control plane ---
 
 readonly WAIT_ATTEMPTS=25
+readonly -a UNSUPPORTED_SERVICES=(k3s rke2-server k0scontroller)
 
 # kill_apiserver_without_etcd OLD NEW
 # Without etcd, kube-apiserver accepts connections and never replies. kubelet would wait for that
@@ -42,7 +43,7 @@ pids_of() {
 restart_services() {
   local service enabled active
 
-  for service in kubelet etcd k3s rke2-server k0scontroller; do
+  for service in kubelet "${ETCD_SERVICES[@]}" "${UNSUPPORTED_SERVICES[@]}"; do
     # These queries fail for a disabled or stopped service, but they still print its state.
     enabled=$(systemctl is-enabled "$service" 2>/dev/null) || true
     active=$(systemctl is-active "$service" 2>/dev/null) || true

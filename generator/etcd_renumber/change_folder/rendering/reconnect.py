@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Sequence
 
 from etcd_renumber.change_folder.rendering.environment import environment
+from etcd_renumber.manifests.etcd import is_etcd
 from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Cluster, Mapping
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.reconnect import reconnect_rules
 
 PORTS = (2379, 2380)
+MANIFESTS = "/etc/kubernetes/manifests"
 # The files of templates/reconnect/, in the order in which they appear in the script.
 PARTS = (
     "main.sh",
     "preconditions.sh",
     "members.sh",
+    "etcd.sh",
     "probes.sh",
     "routes.sh",
     "nat.sh",
@@ -23,6 +27,7 @@ PARTS = (
     "iptables.sh",
     "address.sh",
     "services.sh",
+    "obstacles.sh",
     "commands.sh",
 )
 
@@ -33,11 +38,33 @@ def reconnect_of(cluster: Cluster) -> dict[str, str]:
     etcd = cluster.facts[mapping.members[0].name].etcd
     if etcd is None or [*reconnect_rules(mapping)]:
         return {}
-    return {"reconnect.sh": reconnect_script(mapping, etcd.client_port, etcd.peer_port)}
+    services, files = _etcd_configuration(cluster)
+    return {"reconnect.sh": reconnect_script(mapping, etcd.client_port, etcd.peer_port, services, files)}
 
 
-def reconnect_script(mapping: Mapping, client: int = PORTS[0], peer: int = PORTS[1]) -> str:
-    """Return the script, which is the same for every host. Raise Refused if the cluster cannot be reconnected."""
+def _etcd_configuration(cluster: Cluster) -> tuple[list[str], list[str]]:
+    """Return the systemd services and the files that run etcd on any member."""
+    services, files = set(), set()
+    for facts in cluster.facts.values():
+        if facts.etcd and facts.etcd.unit:
+            services.add(facts.etcd.unit.name.removesuffix(".service"))
+            files.update(facts.etcd.unit.paths.values())
+        else:
+            files.update(f"{MANIFESTS}/{name}" for name, text in facts.manifests.items() if is_etcd(text))
+    return sorted(services), sorted(files)
+
+
+def reconnect_script(
+    mapping: Mapping,
+    client: int = PORTS[0],
+    peer: int = PORTS[1],
+    services: Sequence[str] = (),
+    files: Sequence[str] = (),
+) -> str:
+    """Return the script, which is the same for every host. Raise Refused if the cluster cannot be reconnected.
+
+    `services` and `files` are those of etcd. Without them, the script looks in the usual places.
+    """
     problems = [*reconnect_rules(mapping)]
     if problems:
         raise Refused(*problems)
@@ -50,6 +77,8 @@ def reconnect_script(mapping: Mapping, client: int = PORTS[0], peer: int = PORTS
             client_port=client,
             peer_port=peer,
             members=[shlex.quote(f"{m.name} {m.old} {m.new}") for m in mapping.members],
+            services=[shlex.quote(service) for service in services or ["etcd"]],
+            files=[shlex.quote(file) for file in files or [f"{MANIFESTS}/etcd.yaml"]],
             parts=[template(f"reconnect/{name}") for name in PARTS],
         )
     )
