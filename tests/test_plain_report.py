@@ -103,10 +103,10 @@ FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
         "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147",
     ),
     "a command that every run needs and that is missing": (
-        lambda p: less(p, "master3", "systemctl daemon-reload"),
+        lambda p: less(p, "master3", "systemctl start kubelet"),
         "missing-command",
         "master3",
-        "systemctl daemon-reload",
+        "systemctl start kubelet",
     ),
 }
 

@@ -40,11 +40,7 @@ copy_etcd_service() {
   fi
   copy_file "$unit_file" "$dir/etcd.service"
 
-  # The name of the property depends on the systemd version.
   environment_file=$(etcd_service_path EnvironmentFiles)
-  if [[ -z $environment_file ]]; then
-    environment_file=$(etcd_service_path EnvironmentFile)
-  fi
   if [[ -f $environment_file ]]; then
     copy_file "$environment_file" "$dir/etcd.env"
   fi

@@ -9,20 +9,37 @@ manifests_directory() {
 }
 
 # kubelet_setting FLAG KEY
-# Prints the value of kubelet's flag, or else of the key in its configuration file.
+# Prints the value of kubelet's flag, or else the last value of the key in its configuration files.
 kubelet_setting() {
   local flag=$1 key=$2
-  local value config
+  local value file configured
   # Example: staticPodPath: "/etc/kubernetes/manifests"
   local value_pattern="^$key: *[\"']?([^\"' ]+).*"
 
   value=$(process_flag kubelet "$flag")
-  config=$(process_flag kubelet config)
-  config=${config:-/var/lib/kubelet/config.yaml}
+  if [[ -z $value ]]; then
+    while IFS= read -r file; do
+      configured=$(optional sed -nE "s/$value_pattern/\1/p" "$file")
+      value=${configured:-$value}
+    done < <(kubelet_config_files)
+  fi
   if [[ -n $value ]]; then
     printf '%s\n' "$value"
-  elif [[ -f $config ]]; then
-    optional sed -nE "s/$value_pattern/\1/p" "$config"
+  fi
+}
+
+# Prints the file of --config, and then the files in --config-dir, which override it.
+kubelet_config_files() {
+  local config directory
+
+  config=$(process_flag kubelet config)
+  config=${config:-/var/lib/kubelet/config.yaml}
+  if [[ -f $config ]]; then
+    printf '%s\n' "$config"
+  fi
+  directory=$(process_flag kubelet config-dir)
+  if [[ -d $directory ]]; then
+    optional find -L "$directory" -type f -name '*.conf' | sort
   fi
 }
 
@@ -74,7 +91,8 @@ etcd_service_path() {
   local property=$1
   local output
   # Example: EnvironmentFiles=/etc/etcd.env (ignore_errors=no)
-  local path_pattern="^$property=-?([^[:space:]]+)"
+  # Up to version 237, systemd prints that property under the name EnvironmentFile.
+  local path_pattern='^[A-Za-z]+=-?([^[:space:]]+)'
 
   output=$(optional systemctl show -p "$property" etcd)
   if [[ $output =~ $path_pattern ]]; then

@@ -190,6 +190,8 @@ show_this_host() {
   show_blocking_problems
   if [[ $OLD != "$NEW" ]]; then
     show_address_warnings
+    show_dependent_services
+    show_firewalld_warning
   fi
 }
 
@@ -262,6 +264,32 @@ show_address_warnings() {
   if has_own_phase finish && systemctl is-active systemd-networkd NetworkManager >/dev/null; then
     note 'NOTE: until the last step, change addresses only with ip. Applying a network' \
       "configuration would remove this change's routes."
+  fi
+}
+
+# systemd stops these together with the service that they depend on, and does not start them again.
+show_dependent_services() {
+  local service dependents
+
+  for service in $(services_of_this_host); do
+    dependents=$(
+      systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
+        tr '= ' '\n' | awk '/[.]service$/ && $0 != "kubelet.service"' | sort -u | paste -sd ' '
+    )
+    if [[ -n $dependents ]]; then
+      problem dependent-services "stopping $service also stops other services." \
+        "After this host's steps, run: systemctl start $dependents"
+      show_warning
+    fi
+  done
+}
+
+# firewalld accepts every connection with a translated destination before it consults a zone.
+show_firewalld_warning() {
+  if [[ $(systemctl is-active firewalld 2>/dev/null) == active ]] && is_reconnected; then
+    problem firewalld-bypassed "no check can test firewalld's zones while reconnect.sh is on." \
+      "Before this host moves, allow the ports $CLIENT_PORT and $PEER_PORT from the new addresses"
+    show_warning
   fi
 }
 

@@ -22,7 +22,7 @@ STOP = (
 )
 START = (
     *stage_and_install(*REWRITE_ADDRESS, required=True),
-    Command("systemctl daemon-reload", required=True),
+    Command("systemctl daemon-reload"),
     Command("systemctl start --no-block {unit}", required=True, when=lambda topology: topology.etcd_service),
     Command("systemctl start kubelet", required=True, when=lambda topology: topology.has_kubelet),
 )
