@@ -231,3 +231,25 @@ def test_no_process_lives_long_enough_to_fill_the_memory() -> None:
     results = many._each(own_pid, given, 1, "")
     assert [r.number for r in results] == list(range(1000))
     assert max(Counter(r.summary for r in results).values()) <= 200
+
+
+@pytest.mark.full
+def test_hosts_yml_keeps_the_ssh_options_and_the_port_of_the_site() -> None:
+    """The fake ssh connects to nothing. It records its arguments, and the play ends at the unreachable host."""
+    tool("render", "c1")
+    tool("export", "ansible", "out/c1", "-o", "fleet")
+    ssh = Path("ssh").resolve()
+    ssh.write_text(f'#!/bin/sh\necho "$*" >>{ssh}.calls\nexit 255\n')
+    ssh.chmod(0o755)
+    settings = {
+        "ansible_ssh_executable": str(ssh),
+        "ansible_port": 2222,
+        "ansible_ssh_common_args": "-o ProxyJump=bastion.invalid",
+    }
+    Path("fleet/group_vars").mkdir()
+    Path("fleet/group_vars/nodes.yml").write_text(yaml.safe_dump(settings))
+    run("ansible-playbook", "-i", "fleet/inventory.yml", "fleet/hosts.yml", "-e", "cluster=c1", expect=4)
+    old = yaml.safe_load(Path("fleet/inventory.yml").read_text())["nodes"]["hosts"]["master1@c1"]["old_address"]
+    calls = [call for call in Path("ssh.calls").read_text().splitlines() if "/bin/sh" in call]
+    assert calls
+    assert all("ProxyJump=bastion.invalid" in call and f"HostKeyAlias=[{old}]:2222 " in call for call in calls)

@@ -139,6 +139,19 @@ def test_host_keys_names_and_sudo_are_checked_before_anything_is_copied(tmp_path
         j.rig["master1"].must(["test", "!", "-e", "/var/lib/etcd-renumber"])
 
 
+@pytest.mark.full
+def test_the_known_key_is_accepted_on_the_new_address_with_another_port_and_a_quiet_ssh(tmp_path: Path) -> None:
+    with jump(scenario(tmp_path, hosts(1), ca_pem()), "3.5", tmp_path / "keys") as j:
+        host = j.rig["master1"]
+        host.start(["/usr/sbin/sshd", "-D", "-e", "-f", "/etc/ssh/sshd_config", "-p", "2222"])
+        host.wait_for(lambda: ":2222 " in host.must(["ss", "-Htln"]), 10, "sshd listens on port 2222")
+        j.host.write_text("/root/.ssh/config", "Port 2222\nLogLevel QUIET\n", 0o600)
+        j.know({"[192.168.100.10]:2222": "master1"})
+        j.rig.add_new("master1")
+        j.rig.remove_old("master1")
+        assert "192.168.110.10" in j.run("status").text
+
+
 @pytest.mark.chaos
 def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: Path) -> None:
     """The targets are a name that does not resolve, the other member's host, and the right host."""

@@ -105,9 +105,11 @@ all_targets() {
 try_target() {
   local host=$1 target=$2
   local error=''
-  local alias socket output
+  local index alias socket output
+  local -a aliases=(${key_alias_of[$host]:+"${key_alias_of[$host]}"} '')
 
-  for alias in ${key_alias_of[$host]-} '' ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+  for ((index = 0; index < ${#aliases[@]}; index++)); do
+    alias=${aliases[index]}
     login_count=$((login_count + 1))
     socket=$WORK/$BASHPID-$login_count.ssh
     if identify "$host" "$socket" "$target" "$alias"; then
@@ -120,9 +122,41 @@ try_target() {
       break
     fi
     error=${error:-$output}
+    if [[ -z $alias ]]; then
+      mapfile -t -O "${#aliases[@]}" aliases < <(key_aliases "$host")
+    fi
   done
   add_connection_error "$host" "$target" "$error"
   return 1
+}
+
+# key_aliases HOST
+# Prints each name under which known_hosts may have the key of this host.
+key_aliases() {
+  local host=$1
+  local target
+
+  for target in ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+    known_hosts_name "$target"
+    printf '%s\n' "${target##*@}"
+  done | awk 'NF && !seen[$0]++'
+}
+
+# known_hosts_name TARGET
+# ssh stores a key as [HOST]:PORT unless the port is 22, but looks an alias up without a port.
+# Prints nothing before OpenSSH 6.8, which cannot print its configuration.
+known_hosts_name() {
+  if [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
+    return 0
+  fi
+  ssh -G -- "$1" 2>/dev/null </dev/null | awk '
+    { setting[$1] = $2 }
+    END {
+      if ("hostkeyalias" in setting) print setting["hostkeyalias"]
+      else if (setting["port"] == 22) print setting["hostname"]
+      else if (NR) print "[" setting["hostname"] "]:" setting["port"]
+    }
+  ' || true
 }
 
 # identify HOST SOCKET TARGET KEY_ALIAS
@@ -246,10 +280,11 @@ run_over_ssh() {
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
     ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
-    ssh+=(-o ConnectTimeout=10 -o ServerAliveInterval=5)
+    # With "LogLevel QUIET" in the user's configuration, ssh would not print why it has failed.
+    ssh+=(-o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=5)
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
     if [[ -n $alias ]]; then
-      ssh+=(-o "HostKeyAlias=${alias##*@}")
+      ssh+=(-o "HostKeyAlias=$alias")
     fi
     if [[ -n $known_hosts_file ]]; then
       ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")

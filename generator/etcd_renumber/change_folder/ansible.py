@@ -198,8 +198,7 @@ def _nodes(mapping: dict[str, Any], folder: Path) -> dict[str, Any]:
         found[f"{host['name']}@{mapping['cluster']}"] = {
             "ansible_host": first,
             **({"ansible_user": user} if user else {}),
-            "ansible_ssh_common_args": "-o ServerAliveInterval=5"
-            + f" -o HostKeyAlias={first}" * (later == new != first),
+            **({"host_key_of": first} if later == new != first else {}),
             "later_host": later,
             **{f"{side}_address": host[side] for side in ("old", "new") if side in host},
             "part": part,
