@@ -164,4 +164,9 @@ def test_a_kubernetes_that_writes_its_files_itself_is_named(owner: str, tmp_path
     file, text = OWNED[owner]
     (problem,) = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
     assert problem == Expected("unsupported-distribution", owner, key="master1", hint=owner)
-    assert ("`etcd-renumber reconnect MAPPING`" in problem.hint) == (owner != "MicroK8s")  # that has no etcd
+    assert "reconnect" not in problem.hint
+
+
+def test_a_readme_on_one_host_is_not_a_missing_pod_on_the_others(tmp_path: Path) -> None:
+    problems = said(tmp_path, {"master1/manifests/README": "Managed by Ansible.\n"})
+    assert "pod-missing-on-host" not in [problem.code for problem in problems]

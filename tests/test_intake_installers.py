@@ -57,7 +57,7 @@ LEFT = "worker role: w1"
 
 READ = [
     ("KubeOne's file: the private address is etcd's", KUBEONE, OLD, ""),
-    ("k0sctl's file", K0SCTL, OLD, "`etcd-renumber reconnect`"),
+    ("k0sctl's file", K0SCTL, OLD, "k0s is not supported"),
     ("k0sctl's file, its worker", K0SCTL, OLD, LEFT),
     ("kubeadm's ClusterStatus", STATUS, OLD, "ClusterStatus"),
     ("kubeadm-config with ClusterStatus",

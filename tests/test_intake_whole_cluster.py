@@ -111,8 +111,19 @@ def test_an_unknown_role_beside_workers_is_refused(role: str) -> None:
     assert problems == (Expected("table-role-unknown", "cp2", place=":5"),)
 
 
-def test_a_worker_that_takes_the_address_of_a_member_is_refused() -> None:
-    assert read_table(PLAN.replace("10.3.0.21", "10.2.0.10")).problems == (Expected("duplicate-address", "w1", "cp1"),)
+def test_a_worker_that_takes_the_old_address_of_a_member_is_a_warning() -> None:
+    table = read_table(PLAN.replace("10.3.0.21", "10.2.0.10"))
+    assert table.problems == ()
+    assert table.warnings == (Expected("address-chain", "w1", "cp1", "10.2.0.10", severity="warning", hint="recover"),)
+
+
+@pytest.mark.parametrize(
+    ("new", "codes"),
+    [("10.0.0.3", ["address-chain"]), ("10.0.0.1", ["address-swap"] * 2), ("10.0.0.2", ["duplicate-address"])],
+)
+def test_a_member_that_takes_the_old_address_of_another_is_refused(new: str, codes: list[str]) -> None:
+    problems = read_table(f"a 10.0.0.1 10.0.0.2\nb 10.0.0.2 {new}\n").problems
+    assert [problem.code for problem in problems] == codes
 
 
 @pytest.mark.parametrize("table", [PLAN + "web,vip,10.2.0.6,10.3.0.6\n", PLAN.replace("10.3.0.5", "10.2.0.5")])

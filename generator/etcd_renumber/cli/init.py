@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli import messages
-from etcd_renumber.cli.output import say
+from etcd_renumber.cli.output import complain, say
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin, example
@@ -74,6 +74,7 @@ def init(
         raise Refused(*table.problems)
     if table.rows:
         say(f"members found in the input:\n{messages.understood(table)}")
+    complain(table.warnings)
     begin(folder, {FILE: mapping_text(draft_of(_cluster(cluster, folder), table)).encode()})
     say(f"{folder}/{FILE}: fill in the change ID and any other missing values\n")
     say(messages.next_steps(folder, is_open=not table.rows))

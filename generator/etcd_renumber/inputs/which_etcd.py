@@ -19,7 +19,7 @@ A_UNIT = (
     "if etcd is a systemd service, put its unit file and environment file (etcd.service, etcd.env) next to "
     "manifests/. If etcd runs on other hosts, list those hosts as the members. If this host is a worker, remove it "
     "from `members`. If an earlier change is unfinished on this host, continue it with its own change folder. K3s, "
-    "RKE2 and k0s are not supported, but `etcd-renumber reconnect` helps if their addresses have already changed"
+    "RKE2 and k0s are not supported: follow the vendor's procedure for changed IP addresses"
 )
 
 # Programs that write the files of their etcd themselves, at every start, by what only their files have.
@@ -28,10 +28,6 @@ OWNED = re.compile(
     r"|\bsnap(?:/| run )(?P<snap>microk8s)\b"
 )
 SPELLED = {"k3s": "K3s", "rke2": "RKE2", "k0s": "k0s", "microk8s": "MicroK8s"}
-RECONNECT = (
-    "If the addresses have already changed, `etcd-renumber reconnect MAPPING` makes the old addresses work again "
-    "without changing any file"
-)
 
 
 def owned(texts: Mapping[str, str], folder: Path, name: str) -> list[Problem]:
@@ -40,7 +36,6 @@ def owned(texts: Mapping[str, str], folder: Path, name: str) -> list[Problem]:
         if any(word in text for word in SPELLED) and (found := OWNED.search(text)):
             owner = SPELLED[found[found.lastgroup or 0]]
             hint = f"do not edit its files. To change the addresses, follow the {owner} documentation"
-            hint += "" if owner == "MicroK8s" else f". {RECONNECT}"
             fact = f"{name} runs {owner}, which is not supported because it generates its own control plane files"
             return [Problem(fact, str(folder / file), name, hint, code="unsupported-distribution")]
     return []

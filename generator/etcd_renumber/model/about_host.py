@@ -75,6 +75,7 @@ class AboutHost:
     servers: tuple[tuple[str, str], ...] = ()  # (kubeconfig, URL)
     members: tuple[tuple[str, str], ...] = ()  # (name, peer URL), as registered in its etcd
     callers: tuple[Address, ...] = ()  # the clients of its etcd
+    certificates: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # (path, IP SANs), if the names could be read
     virtual: tuple[tuple[str, str], ...] = ()  # (address, file) of keepalived, even if that file is not in use
     interfaces: tuple[tuple[Interface, str], ...] = ()  # each address, with its interface's name
 
@@ -164,6 +165,9 @@ def about_host(text: str) -> AboutHost:
         servers=lines.pairs("server"),
         members=lines.pairs("member"),
         callers=tuple(address for fields in lines.all_fields("caller") for address, _ in addresses_in(fields[-1])),
+        certificates=tuple(
+            (path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate") if names
+        ),
         virtual=lines.pairs("virtual"),
         interfaces=tuple(
             (own, fields[1]) for own, fields in addresses if len(fields) > 1 and INTERFACE_NAME.fullmatch(fields[1])

@@ -15,7 +15,7 @@ from etcd_renumber.inputs.tables.roles import refuse_only_workers, role
 from etcd_renumber.inputs.tables.shapes import mapping_of, mappings_of, texts_of
 from etcd_renumber.inputs.tables.titled import read_records, read_roles
 
-K0S = "k0s manages its own etcd, which `plan` does not support. Only `etcd-renumber reconnect` works with k0s"
+K0S = "k0s is not supported, because it manages its own etcd. To change its addresses, follow the k0s documentation"
 STATUS = (
     "the hosts were read from kubeadm's ClusterStatus, which lists kube-apiserver hosts. External etcd hosts are not "
     "included"
@@ -89,7 +89,7 @@ def _kubeone(data: dict[str, Any], line_of: Callable[[str], int], reading: Readi
 
 
 def _k0sctl(hosts: list[dict[Any, Any]], line_of: Callable[[str], int], reading: Reading) -> bool:
-    """Read the controllers. Only `reconnect` works with k0s, and it does not use workers."""
+    """Read the controllers, and note that k0s is not supported."""
     found: list[tuple[str, str]] = []
     workers: list[str] = []
     for host in hosts:

@@ -23,11 +23,12 @@ from etcd_renumber.inputs.tables.networks import networks_of
 from etcd_renumber.inputs.tables.noise import is_noise
 from etcd_renumber.inputs.tables.reading import Line, Reading, Row, Table
 from etcd_renumber.inputs.tables.roles import by_name
+from etcd_renumber.inputs.tables.shared_addresses import report_shared_addresses
 from etcd_renumber.inputs.tables.source import ONLY_DOCUMENTS
 from etcd_renumber.inputs.tables.titles import are_titles, spoken
 from etcd_renumber.model import decoding
 from etcd_renumber.model.addresses import may_hold_an_address
-from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.change import Problem
 from etcd_renumber.model.errors import Refused
 
 
@@ -63,6 +64,7 @@ def read_table(text: str, place: str = "input", choice: Choice | None = None) ->
     reading.workers = {row: at for row, at in reading.workers.items() if (row.name, row.old) not in members}
     api_address = _api_address(reading)
     _refuse_twice(reading)
+    report_shared_addresses(reading)
     if called := [row.name for row in reading.rows if "worker" in row.name.casefold()]:
         reading.note(
             f"these names look like workers: {', '.join(called)}. If they are not etcd members, move them to "
@@ -74,6 +76,7 @@ def read_table(text: str, place: str = "input", choice: Choice | None = None) ->
         rows=tuple(reading.rows),
         skipped=tuple(sorted(reading.skipped.items())),
         problems=tuple(reading.problems),
+        warnings=tuple(reading.warnings),
         notes=tuple(reading.notes),
         workers=tuple(reading.workers),
         api_address=api_address,
@@ -175,11 +178,8 @@ def _refuse_unused(reading: Reading) -> None:
 
 
 def _refuse_twice(reading: Reading) -> None:
-    """A name or an address that two members have, said once for each later member; the rest of a broken line."""
+    """Report a name that two hosts have, and the rest of a broken line."""
     names: set[str] = set()
-    owners: dict[Address, str] = {}
-    hosts = (*reading.rows, *reading.workers)
-    olds, news = {row.old for row in hosts}, {row.new for row in hosts if row.new != row.old}
     # A line break inside a name such as master1 leaves a skipped line, followed by a member that is named 1.
     may_be_broken = bool(reading.skipped) and any(not row.name.isdigit() for row in reading.rows)
     for row, place in (*reading.rows.items(), *reading.workers.items()):
@@ -193,20 +193,7 @@ def _refuse_twice(reading: Reading) -> None:
                     code="table-name-numeric",
                 )
             )
-        others = dict.fromkeys(owners[a] for a in (row.old, row.new) if a in owners and owners[a] != row.name)
         if row.name in names:
             fact, hint = f"{row.name} is listed twice, with different addresses", "remove one of the entries"
             reading.problems.append(Problem(fact, place, hint=hint, code="member-listed-twice"))
-        for other in others:
-            shared = next(a for a in (row.old, row.new) if a and owners.get(a) == other)
-            fact, hint = f"{row.name} and {other} have the same address {shared}", "correct one of them"
-            if shared in olds and shared in news:
-                hint = (
-                    "if this is a mistake, correct it. Otherwise make two changes: first move the host that has the "
-                    "address now, then give the address to the other host"
-                )
-            reading.problems.append(Problem(fact, place, hint=hint, code="duplicate-address"))
         names.add(row.name)
-        for address in (row.old, row.new):
-            if address:
-                owners.setdefault(address, row.name)

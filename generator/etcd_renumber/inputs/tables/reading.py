@@ -32,6 +32,7 @@ class Table:
     rows: tuple[Row, ...] = ()
     skipped: tuple[tuple[int, str], ...] = ()
     problems: tuple[Problem, ...] = ()
+    warnings: tuple[Problem, ...] = ()
     notes: tuple[str, ...] = ()
     workers: tuple[Row, ...] = ()
     api_address: Row | None = None
@@ -61,6 +62,7 @@ class Reading:
     settings: dict[str, bool] = field(default_factory=dict)
     skipped: dict[int, str] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
+    warnings: list[Problem] = field(default_factory=list)
     notes: dict[str, None] = field(default_factory=dict)  # an ordered set
     rows_by_line: dict[int, Row] = field(default_factory=dict)
     table_lines: set[int] = field(default_factory=set)  # the rows of a table with known columns, even if not taken

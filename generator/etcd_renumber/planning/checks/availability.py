@@ -9,7 +9,7 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import NO_WRITES
 from etcd_renumber.model.change import Cluster, Member, Problem
-from etcd_renumber.planning.checks.entries import location
+from etcd_renumber.planning.checks.entries import RECOVER, location
 from etcd_renumber.planning.host_network import host_network
 
 # The prefix length that is assumed if the facts do not show one.
@@ -58,7 +58,7 @@ def _routes_between_networks(cluster: Cluster) -> Iterator[Problem]:
             "members that have not moved. No step can check this before the first member is down",
             *location(mapping, "addresses"),
             "test it from another host in the new network. If the networks cannot be connected, the cluster will be "
-            "down for a while: change the addresses of all hosts at once, and use `method: bridge`",
+            f"down for a while: change the addresses of all hosts at once, then use {RECOVER} or `method: bridge`",
             "warning",
             code="replace-needs-routes",
         )

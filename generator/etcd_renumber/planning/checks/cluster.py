@@ -17,12 +17,13 @@ from etcd_renumber.planning.checks.api_address import members_with_the_api_addre
 from etcd_renumber.planning.checks.apiservers import apiserver_rules
 from etcd_renumber.planning.checks.availability import availability_rules
 from etcd_renumber.planning.checks.endpoint import endpoint_rules
+from etcd_renumber.planning.checks.entries import RECOVER
 from etcd_renumber.planning.checks.etcd import etcd_rules
 from etcd_renumber.planning.checks.hosts import host_rules
 from etcd_renumber.planning.checks.identities import identity_rules
 from etcd_renumber.planning.checks.networks import network_rules
 from etcd_renumber.planning.checks.pods import pod_rules
-from etcd_renumber.planning.checks.reconnect import reconnect_rules
+from etcd_renumber.planning.checks.reconnect import peer_certificate_rules, reconnect_rules
 from etcd_renumber.planning.checks.recovery import earlier_address_rules, recovery_key_rules, recovery_rules
 from etcd_renumber.planning.checks.restore import restore_rules
 from etcd_renumber.planning.checks.secrets import secret_rules
@@ -34,7 +35,7 @@ from etcd_renumber.planning.checks.workers import worker_rules
 HALF_DONE = {
     True: (
         "this is expected if a change is partly complete. Otherwise, check that these facts come from this host. If the "
-        "manifest was edited and etcd has had no leader since then, set `method: bridge`"
+        f"manifest was edited and etcd has had no leader since then, use {RECOVER}, or set `method: bridge`"
     ),
     False: (
         "this is expected if a change is partly complete, or if the manifest was edited while the old address was still "
@@ -60,6 +61,7 @@ def check(cluster: Cluster) -> list[Problem]:
         *network_rules(cluster),
         *identity_rules(cluster),
         *host_rules(cluster),
+        *peer_certificate_rules(cluster),
         *whole_cluster_rules(cluster),
         *_authorities(cluster),
     ]
@@ -188,14 +190,15 @@ def _all_have_moved(cluster: Cluster) -> Iterator[Problem]:
         fact = "the manifests of all members already use the new addresses"
         hint = (
             "this is expected if they were edited while the old addresses were still registered in etcd. This method "
-            "registers the new addresses. If etcd is healthy, `old` and `new` are swapped in the mapping"
+            "registers the new addresses. If `etcdctl member list` already shows them, check whether `old` and `new` "
+            "are swapped in the mapping"
         )
         yield Problem(fact, place, "members", hint, "note", code="all-manifests-already-edited")
         return
     fact = "every member already uses its new address: no etcd manifest contains an old address"
     hint = (
-        "if etcd is healthy on these addresses, either `old` and `new` are swapped in the mapping, or you only need "
-        "to finish a change that is already rendered. If the manifests were edited and etcd has had no leader since "
-        "then, the old addresses are still registered in etcd: set `method: bridge`"
+        f"if `etcdctl member list` fails or shows the old addresses, the repair is incomplete: use {RECOVER}, or set "
+        "`method: bridge`. Otherwise, either `old` and `new` are swapped in the mapping, or you only need to finish a "
+        "change that is already rendered"
     )
     yield Problem(fact, place, "members", hint, code="all-members-already-moved")

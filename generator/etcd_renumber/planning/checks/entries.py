@@ -9,6 +9,7 @@ from etcd_renumber.model.change import Address, Mapping, Member, Worker
 
 API_KEY = "api_address"
 MOST_NAMES = 5
+RECOVER = "`etcd-renumber recover`"
 
 
 @dataclass(frozen=True)

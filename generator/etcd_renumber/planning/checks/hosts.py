@@ -10,7 +10,7 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
 from etcd_renumber.model.change import Cluster, Member, Problem
-from etcd_renumber.planning.checks.entries import host_file, listed, location
+from etcd_renumber.planning.checks.entries import RECOVER, host_file, listed, location
 from etcd_renumber.planning.checks.hosts_file import api_names_for, hosts_entries
 from etcd_renumber.planning.checks.node_state import node_state_rules
 from etcd_renumber.planning.nodes import cluster_facts
@@ -205,7 +205,7 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
     unchanged = [member for member, about in hosts if any(own.ip == member.old for own, _ in about.addresses)]
     if down and method.needs_quorum:
         fact = f"the old address is no longer configured on {', '.join(down)}, but etcd there still uses it"
-        hint = "use `method: bridge`. Its first step makes the old addresses work again"
+        hint = f"use {RECOVER}. If only etcd members have moved, `method: bridge` works too"
         yield Problem(
             fact,
             cluster.mapping.places.get("method", ""),

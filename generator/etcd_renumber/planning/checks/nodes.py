@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.change import Problem
 from etcd_renumber.model.fact_lines import address_or_none
-from etcd_renumber.planning.checks.entries import host_file, listed, location
+from etcd_renumber.planning.checks.entries import RECOVER, host_file, listed, location
 from etcd_renumber.planning.checks.hosts import is_outdated
 from etcd_renumber.planning.checks.survey import Survey
 from etcd_renumber.planning.nodes import host_facts
@@ -126,9 +126,8 @@ def _addresses_on_hosts(survey: Survey) -> Iterator[Problem]:
     if moved := [node for node, about in lacking if about.interface_of(node.new)]:
         fact = f"the old address is no longer configured on {listed(node.name for node in moved)}"
         hint = (
-            "a move of the whole cluster needs the old addresses until the end, so add them again if you can. "
-            "Otherwise move the members with `method: bridge`, without the keys for a whole cluster. On a worker, "
-            "update --node-ip and /etc/hosts, then restart kubelet, kube-proxy and the network plugin's pod"
+            f"use {RECOVER}, which repairs members and workers that have already moved. A planned move of the whole "
+            "cluster needs the old addresses until the end"
         )
         yield Problem(fact, host_file(mapping, moved[0].name), moved[0].name, hint, code="old-address-already-removed")
     if wrong := [node for node, about in lacking if not about.interface_of(node.new)]:

@@ -6,14 +6,17 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
-from etcd_renumber.manifests.pod import PROGRAMS, main_of
+from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of
 from etcd_renumber.manifests.renumber import kept_in
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
 from etcd_renumber.model.change import Cluster, Facts, Member, Problem, Severity
+from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.planning.checks.entries import RECOVER
 from etcd_renumber.planning.checks.secrets import secret_rules
 
 API = "kube-apiserver"
+ETCD_PREFIX = "/registry"
 SERVING = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
 
 
@@ -24,6 +27,7 @@ def pod_rules(cluster: Cluster) -> Iterator[Problem]:
             yield from _certificate_of_the_api(cluster.facts[member.name])
             yield from _lists_of_others(cluster, member)
             yield from _ahead_of_etcd(cluster, member)
+            yield from _kubernetes_service(cluster, member)
     yield from _missing(cluster)
     yield from secret_rules(cluster)
     yield from _etcd_servers(cluster)
@@ -32,7 +36,7 @@ def pod_rules(cluster: Cluster) -> Iterator[Problem]:
 
 def _missing(cluster: Cluster) -> Iterator[Problem]:
     """Pods that some hosts have and others do not: a copy that broke off, or a host that is set up so."""
-    pods = {name: {_kind(*pod) for pod in f.manifests.items()} for name, f in cluster.facts.items() if f.manifests}
+    pods = {name: _pods_of(facts) for name, facts in cluster.facts.items() if facts.manifests}
     for host, own in pods.items():
         missing = sorted(set().union(*pods.values()) - own - {"etcd"})
         if missing:
@@ -46,6 +50,11 @@ def _missing(cluster: Cluster) -> Iterator[Problem]:
             yield Problem(
                 fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity, code="pod-missing-on-host"
             )
+
+
+def _pods_of(facts: Facts) -> set[str]:
+    """Return the kinds of a host's pods. A file such as a README has no container, and gets its own warning."""
+    return {_kind(file, text) for file, text in facts.manifests.items() if containers_of(text)}
 
 
 def _kind(file: str, text: str) -> str:
@@ -62,7 +71,7 @@ def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
     for file, text in facts.manifests.items():
         if main_of(text).program == API and program_flags(text).get("advertise-address") == str(member.new):
             fact = f"kube-apiserver on {member.name} already uses {member.new}, but etcd still uses {member.old}"
-            hint = "if the host has only its new address, etcd cannot start there: use `method: bridge`"
+            hint = f"if the host has only its new address, etcd cannot start there: use {RECOVER} or `method: bridge`"
             yield Problem(
                 fact,
                 str(facts.folder / "manifests" / file),
@@ -71,6 +80,36 @@ def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
                 "warning",
                 code="apiserver-moved-before-etcd",
             )
+
+
+def _kubernetes_service(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """Report flags with which the Service `kubernetes` would never lead to the member's new address alone."""
+    facts = cluster.facts[member.name]
+    for file, text in facts.manifests.items():
+        if main_of(text).program != API:
+            continue
+        flags, place = program_flags(text), str(facts.folder / "manifests" / file)
+        subject = f"kube-apiserver on {member.name} has"
+        advertised = address_or_none(flags.get("advertise-address", ""))
+        if advertised and not advertised.is_unspecified and advertised not in (member.old, member.new):
+            fact = f"{subject} --advertise-address={advertised}, which is not the member's old or new address"
+            hint = (
+                "the Service `kubernetes` leads to that address, so the check after the restart could never pass. Set "
+                "the flag to the member's current address for the change, and collect the facts again"
+            )
+            yield Problem(fact, place, "advertise-address", hint, code="advertise-address-not-member")
+        if flags.get("endpoint-reconciler-type") == "none":
+            fact = f"{subject} --endpoint-reconciler-type=none, so it does not update the Service `kubernetes`"
+            hint = (
+                "the check after the restart could never pass. Remove the flag for the change, and collect the facts "
+                "again"
+            )
+            yield Problem(fact, place, "endpoint-reconciler-type", hint, code="endpoint-reconciler-off")
+        prefix = flags.get("etcd-prefix", ETCD_PREFIX)
+        if prefix.strip("/") != ETCD_PREFIX.strip("/") and not METHODS[cluster.mapping.method].same_cluster:
+            fact = f"{subject} --etcd-prefix={prefix}, but a restore removes old API addresses only below {ETCD_PREFIX}"
+            hint = f"restore manually, and delete the keys of the old addresses below {prefix.rstrip('/')}/masterleases"
+            yield Problem(fact, place, "etcd-prefix", hint, code="etcd-prefix-unsupported")
 
 
 def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:

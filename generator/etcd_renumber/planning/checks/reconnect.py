@@ -1,10 +1,14 @@
-"""Whether the old addresses of a cluster can work again over the new ones: names and addresses alone say so."""
+"""Rules for reconnect.sh, which makes the old addresses of a cluster work over the new ones."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.change import Mapping, Problem
+from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.phases.reconnect import RECONNECT
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Cluster, Mapping, Problem
+from etcd_renumber.planning.checks.entries import RECOVER
 
 
 def reconnect_rules(mapping: Mapping) -> Iterator[Problem]:
@@ -29,7 +33,8 @@ def reconnect_rules(mapping: Mapping) -> Iterator[Problem]:
             yield Problem(
                 fact,
                 place,
-                hint="give this host another address first: two hosts cannot use the same address",
+                hint=f"use {RECOVER}, or give this host another address first. An old address cannot be redirected "
+                "while another host has it",
                 code="reconnect-address-reused",
             )
         for key in ("old", "new"):
@@ -48,3 +53,35 @@ def reconnect_rules(mapping: Mapping) -> Iterator[Problem]:
             hint="write `new:` for each host whose address has changed",
             code="nothing-to-change",
         )
+
+
+def peer_certificate_rules(cluster: Cluster) -> Iterator[Problem]:
+    """Report a peer certificate that lacks the registered address, to which peers and health checks connect."""
+    if RECONNECT not in METHODS[cluster.mapping.method].order:
+        return
+    # A host on which etcd is down has no member list.
+    lists = [facts.about.members for facts in cluster.facts.values() if facts.about]
+    registered = {name: url_of(url).address for members in lists for name, url in members}
+    for member in cluster.mapping.members:
+        facts = cluster.facts[member.name]
+        if not facts.about or not facts.etcd:
+            continue
+        known = registered.get(member.name)
+        address = known or member.old
+        for path, addresses in facts.about.certificates:
+            # The path of a file in etcd's container begins with /proc/PID/root.
+            if path.endswith(facts.etcd.peer_cert_file) and address not in addresses:
+                fact = f"{path} on {member.name} lacks {address}, "
+                fact += "under which the member is registered" if known else "which is probably still registered"
+                hint = (
+                    f"use {RECOVER}, which accepts such a certificate. With this method, no health check can pass "
+                    "until the certificate contains the registered address"
+                )
+                yield Problem(
+                    fact,
+                    str(facts.folder / "host.txt"),
+                    member.name,
+                    hint,
+                    "error" if known else "warning",
+                    code="peer-certificate-lacks-address",
+                )

@@ -9,7 +9,7 @@ from etcd_renumber.model.change import Cluster, Mapping, Problem
 from etcd_renumber.planning.checks.addons import addon_rules
 from etcd_renumber.planning.checks.api_address import api_address_rules
 from etcd_renumber.planning.checks.config_files import config_file_rules
-from etcd_renumber.planning.checks.entries import listed, location
+from etcd_renumber.planning.checks.entries import RECOVER, listed, location
 from etcd_renumber.planning.checks.host_network import host_network_rules
 from etcd_renumber.planning.checks.nodes import node_rules
 from etcd_renumber.planning.checks.survey import survey_of
@@ -64,8 +64,8 @@ def _unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
         yield Problem(
             f"{keys} cannot be used with `method: {mapping.method}`",
             *location(mapping, "method"),
-            "if the old addresses still work, use `method: rolling`. Otherwise remove these keys: this method moves "
-            "the members, and workers and the API's address must then be changed manually",
+            f"if the addresses have already changed, use {RECOVER}, which also repairs workers and the API's address. "
+            "If the old addresses still work, use `method: rolling`. To move only the members, remove these keys",
             code="whole-cluster-with-other-method",
         )
     if mapping.addresses != "both":
@@ -73,8 +73,7 @@ def _unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
             f"{keys} cannot be used with `addresses: {mapping.addresses}`",
             *location(mapping, "addresses"),
             "a move of the whole cluster needs both addresses on every node for a while, so use `addresses: both`. If "
-            "a host cannot have both, the cluster will be down: remove these keys, change all hosts at once, and use "
-            "`method: bridge`",
+            f"a host cannot have both, the cluster will be down: change all hosts at once, then use {RECOVER}",
             code="whole-cluster-with-replace",
         )
     if mapping.apiservers is not None:
