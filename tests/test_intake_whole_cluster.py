@@ -122,7 +122,7 @@ def test_a_worker_that_takes_the_old_address_of_a_member_is_a_warning() -> None:
     [("10.0.0.3", ["address-chain"]), ("10.0.0.1", ["address-swap"] * 2), ("10.0.0.2", ["duplicate-address"])],
 )
 def test_a_member_that_takes_the_old_address_of_another_is_refused(new: str, codes: list[str]) -> None:
-    problems = read_table(f"a 10.0.0.1 10.0.0.2\nb 10.0.0.2 {new}\n").problems
+    problems = read_table(f"name,old,new\na,10.0.0.1,10.0.0.2\nb,10.0.0.2,{new}\n").problems
     assert [problem.code for problem in problems] == codes
 
 

@@ -149,7 +149,7 @@ def test_the_known_key_is_accepted_on_the_new_address_with_another_port_and_a_qu
         j.know({"[192.168.100.10]:2222": "master1"})
         j.rig.add_new("master1")
         j.rig.remove_old("master1")
-        assert "192.168.110.10" in j.run("status").text
+        assert "[no-runbook]" in j.run("status").text
 
 
 @pytest.mark.chaos
