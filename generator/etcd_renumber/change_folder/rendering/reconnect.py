@@ -44,7 +44,8 @@ def reconnect_of(cluster: Cluster) -> dict[str, str]:
 
 def _etcd_configuration(cluster: Cluster) -> tuple[list[str], list[str]]:
     """Return the systemd services and the files that run etcd on any member."""
-    services, files = set(), set()
+    services: set[str] = set()
+    files: set[str] = set()
     for facts in cluster.facts.values():
         if facts.etcd and facts.etcd.unit:
             services.add(facts.etcd.unit.name.removesuffix(".service"))
