@@ -85,7 +85,6 @@ class AboutHost:
     lacks_node_ip: bool = False  # kubelet is known to have no --node-ip with an address
     kubelet_address: Address | None = None  # the address on which kubelet listens, if it is configured
     certificate_addresses: tuple[Address, ...] = ()  # the IP SANs of etcd and kube-apiserver
-    certificates: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # the same, by path
     cloud_provider: str = ""  # kubelet's --cloud-provider
     server_tls_bootstrap: bool = False
     cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
@@ -149,7 +148,9 @@ def about_host(text: str) -> AboutHost:
     files = tuple(_files(lines))
     in_use = {file.path for file in files}
     node_ips = tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified)
-    certificates = [(path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate")]
+    certificates = tuple(
+        (path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate") if names
+    )
     vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
     return AboutHost(
         collected=time_or_none(lines.value("collected")),
@@ -165,9 +166,7 @@ def about_host(text: str) -> AboutHost:
         servers=lines.pairs("server"),
         members=lines.pairs("member"),
         callers=tuple(address for fields in lines.all_fields("caller") for address, _ in addresses_in(fields[-1])),
-        certificates=tuple(
-            (path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate") if names
-        ),
+        certificates=certificates,
         virtual=lines.pairs("virtual"),
         interfaces=tuple(
             (own, fields[1]) for own, fields in addresses if len(fields) > 1 and INTERFACE_NAME.fullmatch(fields[1])
@@ -178,7 +177,6 @@ def about_host(text: str) -> AboutHost:
         lacks_node_ip=bool(lines.values("node-ip")) and not node_ips,
         kubelet_address=address_or_none(lines.value("kubelet-address")),
         certificate_addresses=tuple(dict.fromkeys(address for _, some in certificates for address in some)),
-        certificates=tuple(certificates),
         cloud_provider=lines.value("cloud-provider"),
         server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
         cni=lines.value("cni"),
