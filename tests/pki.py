@@ -11,6 +11,11 @@ keyUsage = critical, digitalSignature, keyEncipherment
 extendedKeyUsage = serverAuth, clientAuth
 authorityKeyIdentifier = keyid
 """
+KUBESPRAY = """extendedKeyUsage = clientAuth, serverAuth
+basicConstraints = CA:FALSE
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid, issuer
+"""
 RICH = """basicConstraints = critical, CA:FALSE
 subjectKeyIdentifier = hash
 authorityKeyIdentifier = keyid, issuer:always
@@ -42,6 +47,13 @@ def make_ca(folder: Path, name: str = "etcd-ca", kind: str = "EC") -> Path:
     key = make_key(folder / "ca.key", kind)
     openssl("req", "-x509", "-new", "-key", key, "-subj", f"/CN={name}", "-days", "3650", "-out", folder / "ca.crt")
     return folder / "ca.crt"
+
+
+def cross_sign(ca: Path, root: Path) -> None:
+    """Turn a self-signed CA certificate into an intermediate one of `root`, with the same key and name."""
+    signer = ("-CA", root, "-CAkey", root.with_suffix(".key"))
+    options = ("-set_serial", "2", "-days", "3000", "-extfile", "/dev/stdin")
+    ca.write_text(openssl("x509", "-in", ca, *signer, *options, stdin="authorityKeyIdentifier = keyid\n"))
 
 
 def make_leaf(

@@ -106,7 +106,7 @@ else printf 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\n\r\n
 
 
 def test_a_long_list_of_members_has_no_chunks(tmp_path: Path) -> None:
-    script = f"{LIBRARY}PEER_PORT=2380 PEER_TLS=(a b c)\nmembers_at 192.0.2.1"
+    script = f"{LIBRARY}PEER_PORT=2380 PEER_TLS=(/dev/null b c)\nmembers_at 192.0.2.1"
     assert bash(script, tmp_path, openssl=GO) == "1 https://192.0.2.1:2380 a\n"
 
 
@@ -159,7 +159,7 @@ def test_restore_asks_for_a_tool_that_can_before_anything_stops(
     etcdctl: str, etcdutl: str, can: bool, tmp_path: Path
 ) -> None:
     tools = {"etcdctl": etcdctl} | ({"etcdutl": etcdutl} if etcdutl else {})
-    script = f"{LIBRARY}VERB=plan STATE=/nonexistent ETCDCTL={tmp_path}/etcdctl\nrequire_restore_tool"
+    script = f"{LIBRARY}VERB=plan STATE={tmp_path}\nfind_etcdctl; require_restore_tool"
     said = bash(script, tmp_path, **tools)
     assert said == "" if can else "[etcdutl-missing]" in said
 

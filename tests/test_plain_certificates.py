@@ -5,12 +5,25 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
+from datetime import date
 from pathlib import Path
 
 import pytest
 
 from tests import lib_call
-from tests.pki import KUBEADM, NAMES, RICH, make_ca, make_leaf, openssl, text_of, x509
+from tests.pki import (
+    KUBEADM,
+    KUBESPRAY,
+    NAMES,
+    RICH,
+    RICH_NAMES,
+    cross_sign,
+    make_ca,
+    make_leaf,
+    openssl,
+    text_of,
+    x509,
+)
 
 OLD_KUBEADM = KUBEADM.replace("authorityKeyIdentifier = keyid\n", "authorityKeyIdentifier = none\n")  # up to 1.18
 MORE_NAMES = f"{NAMES}, IP:192.168.110.10"
@@ -66,12 +79,50 @@ def test_it_has_one_address_more_and_all_else_is_as_it_was(
     assert (again.returncode, again.stdout) == (0, "")
 
 
-def test_one_with_more_than_kubeadm_writes_is_left_to_its_owner(tmp_path: Path) -> None:
-    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), extensions=RICH)
+@pytest.mark.parametrize(
+    ("extensions", "names"),
+    [
+        (KUBESPRAY, NAMES),
+        (RICH + "authorityInfoAccess = OCSP;URI:http://ca.example/\n", f"critical, {RICH_NAMES}"),
+        ("extendedKeyUsage = clientAuth\nauthorityKeyIdentifier = none\n", NAMES),
+    ],
+    ids=["Kubespray", "company PKI", "minimal"],
+)
+def test_every_extension_is_copied(tmp_path: Path, extensions: str, names: str) -> None:
+    ca = make_ca(tmp_path / "pki/etcd")
+    cross_sign(ca, make_ca(tmp_path / "root", "root"))
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", ca, extensions=extensions, names=names)
+    before, old_names = without_names(peer), x509(peer, "-ext", "subjectAltName")
+    ran = add(tmp_path)
+    assert ran.returncode == 0, ran.stderr
+    assert without_names(peer) == before
+    assert x509(peer, "-ext", "subjectAltName") == f"{old_names.rstrip()}, IP Address:192.168.110.10\n"
+
+
+def test_another_ca_with_the_same_name_does_not_replace_the_issuer(tmp_path: Path, peer: Path) -> None:
+    make_ca(peer.parent)
     before = peer.read_bytes()
     ran = add(tmp_path)
     assert ran.returncode == 3 and "[certificate-not-signed]" in ran.stderr
     assert peer.read_bytes() == before
+
+
+def test_a_certificate_that_never_expires_needs_no_gnu_date(tmp_path: Path) -> None:
+    days = (date(9999, 12, 30) - date.today()).days
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), days=days)
+    end = x509(peer, "-enddate")
+    ran = call(tmp_path, 'date() { [[ $* != *" 9999 GMT"* ]] && command date "$@"; }\n' + PREPARE)
+    assert ran.returncode == 0, ran.stderr
+    assert x509(peer, "-enddate") == end
+
+
+@pytest.mark.parametrize(
+    ("printed", "expected"),
+    [("Jan  8 03:04:05 2030", "20300108030405Z"), ("Dec 31 23:59:59 9999", "99991231235959Z")],
+)
+def test_dates_of_openssl_are_converted(tmp_path: Path, printed: str, expected: str) -> None:
+    ran = call(tmp_path, f"openssl() {{ echo 'notAfter={printed} GMT'; }}; date_of file -enddate")
+    assert ran.stdout == f"{expected}\n"
 
 
 def test_where_the_ca_key_is_elsewhere_it_is_asked_for_and_taken(tmp_path: Path, peer: Path) -> None:

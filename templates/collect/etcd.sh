@@ -78,27 +78,44 @@ print_etcd_clients() {
 # Queries the peer port, because it replies even without quorum.
 print_etcd_members() {
   local dir=$1 ca=$2
-  local url response
+  local errors=$dir/../openssl-errors
+  local url certificate response
   local -a client
   # Example: "id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"master1"
   local member_pattern='.*"peerURLs":\["([^"]*)".*"name":"([^"]*)".*'
 
   url=$(etcd_flag "$dir" initial-advertise-peer-urls)
+  certificate=$(etcd_path "$dir" peer-cert-file)
+  # The CA may be an intermediate one, and the certificate's file may continue with a chain.
   client=(
-    openssl s_client -quiet -verify_return_error
+    openssl s_client -quiet -verify 9 -verify_return_error -partial_chain
     -connect "${url#https://}"
     -CAfile "$ca"
-    -cert "$(etcd_path "$dir" peer-cert-file)"
+    -cert "$certificate"
+    -cert_chain "$certificate"
     -key "$(etcd_path "$dir" peer-key-file)"
   )
+  # The administrator's exception from the crypto policy of this host.
+  if [[ -f /etc/etcd-renumber/openssl.cnf ]]; then
+    local -x OPENSSL_CONF=/etc/etcd-renumber/openssl.cnf
+  fi
   # s_client can fail after a complete response, so only an empty response counts as a failure.
-  # It also logs every successful handshake to stderr.
-  response=$(printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 5 "${client[@]}" 2>/dev/null) || true
+  response=$(printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 5 "${client[@]}" 2>"$errors") || true
   if [[ -z $response ]]; then
-    warn "Could not list the members: etcd did not respond on $url."
+    warn "Could not list the members on $url: $(openssl_error "$errors")"
     return 0
   fi
   tr '{' '\n' <<<"$response" |
     sed -nE "s/$member_pattern/member\t\2\t\1/p" |
     sort
+}
+
+# openssl_error FILE
+# Prints the first error among the messages of s_client, which also logs a successful handshake.
+openssl_error() {
+  local error
+
+  error=$(grep -i -m 1 error "$1") || true
+  error=${error:-no response}
+  printf '%s\n' "${error//[^[:print:]]/?}"
 }

@@ -26,6 +26,7 @@
 set -o errexit -o nounset -o pipefail
 umask 077
 export LC_ALL=C
+export KUBERC=off
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin
 
 # In all functions, DIR is the temporary directory that becomes the archive.

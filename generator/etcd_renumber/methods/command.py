@@ -48,7 +48,7 @@ PLACEHOLDERS = {
     "SIGNED": "crt|issued",
     "SCRIPT": r"s#[^#\t]*{old_in_sed}[^#\t]*#[^#\t]*{new}[^#\t]*#[gI]*(?:;s#[^#\t]*#[^#\t]*#I)?",
     "ETCDCTL": (
-        r"timeout\t[0-9]+\t(?:{state}|{tools}|/proc/[0-9]+/root[^\t]*|(?:/usr|/usr/local|/opt)?/s?bin)/etcdctl"
+        r"timeout\t[0-9]+\t(?:{tool_copies}|{tools}|/proc/[0-9]+/root[^\t]*|(?:/usr|/usr/local|/opt)?/s?bin)/etcdctl"
         r"\t--endpoints=[^\t]+\t--cacert={ca}\t--cert={cert}\t--key={key}"
     ),
     # The sed scripts that edit a kubeconfig's server, and that add kubelet's --node-ip or remove it again.

@@ -15,6 +15,8 @@ from etcd_renumber.planning.shape import shape_of
 from etcd_renumber.planning.topology import topology_of
 
 Host = Member | Worker
+# A host whose state directory is mounted with noexec keeps its copies of etcd's tools here.
+INSTALLED_TOOLS = "/usr/local/libexec/etcd-renumber"
 
 
 @dataclass(frozen=True)
@@ -84,6 +86,7 @@ def _member_values(change: Change, member: Member) -> Values:
         "data": shape.data,
         "wal": shape.wal or frozenset(),
         "aside": f"{shape.data}/.etcd-renumber-{change.digest}",
+        "tool_copies": frozenset([change.state_directory, f"{INSTALLED_TOOLS}/{change.digest}"]),
         "tools": change.cluster.mapping.tools or "/proc",
         "unit": facts.etcd.unit.name if facts.etcd and facts.etcd.unit else "",
         "cert": certificate,

@@ -22,10 +22,11 @@ PREPARE = Phase(
     description="Backs up the manifests and certificates, and adds {new} to the certificates. Nothing restarts.",
     rollback="`bash runbook.sh undo prepare`",
     commands=(
-        Command("cp FOLDER/etcdctl {state}/.etcdctl"),
-        Command("install FOLDER/etcdutl {state}/.etcdutl"),
+        Command("install -d -m 0700 {tool_copies}"),
+        Command("install FOLDER/TOOL {tool_copies}/.TOOL"),
+        Command("mv {tool_copies}/.TOOL {tool_copies}/TOOL"),
+        Command("cp FOLDER/etcdctl {state}/.etcdctl"),  # in folders of earlier releases
         Command("install FOLDER/etcdutl {state}/etcdutl"),  # in folders of release 0.3.0
-        Command("mv {state}/.TOOL {state}/TOOL"),
         *BACK_UP,
         Command("ETCDCTL snapshot save {state}/before.db"),
         *REISSUE_CERTIFICATES,

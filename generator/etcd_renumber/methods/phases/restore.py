@@ -65,7 +65,8 @@ RESTORE = Phase(
     commands=(
         Command("rm -rf {aside}/part"),
         Command("install -d -m 0700 {aside}"),
-        Command("{state}/TOOL snapshot restore SNAPSHOT --name={host} --data-dir={aside}/part FLAGS"),
+        Command("{tool_copies}/TOOL snapshot restore SNAPSHOT --name={host} --data-dir={aside}/part FLAGS"),
+        Command("{tools}/TOOL snapshot restore SNAPSHOT --name={host} --data-dir={aside}/part FLAGS"),
         Command("chown -R --reference={data} {aside}/part/member"),
         Command("mv -T {aside}/part/member {aside}/new-HEX"),
         *stage_and_install(*REWRITE_ADDRESS),
