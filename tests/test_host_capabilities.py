@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests import lib_call
+from tests.fake_host import FakeHost
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 TOOL = "#!/bin/sh\necho --data-dir\n"
@@ -150,3 +151,15 @@ def test_an_answer_from_a_wildcard_listener_does_not_prove_a_move(tmp_path: Path
         etcd_process_settings() {{ echo 'etcd {setting}=https://{address}:2380 --name=master1'; }}
         for address in $OLD $NEW; do if etcd_answers_on $address; then echo $address; fi; done"""
     assert lib_call.call(tmp_path, listening_on("*") + code).stdout.split() == [address]
+
+
+def test_kubectl_ignores_the_preferences_of_root(tmp_path: Path) -> None:
+    """A kuberc file can add options to every command."""
+    assert lib_call.call(tmp_path, "printenv KUBERC").stdout == "off\n"
+
+    host = FakeHost(tmp_path / "host")
+    host.write("/etc/kubernetes/manifests/kube-apiserver.yaml", "- --etcd-servers=https://192.0.2.1:2379\n")
+    host.write("/etc/kubernetes/admin.conf", "")
+    host.program("kubectl", "echo $KUBERC >/run/kuberc")
+    host.collect()
+    assert host.path("/run/kuberc").read_text() == "off\n"
