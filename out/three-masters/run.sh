@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=0b124a867843
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=4a301f9a8395
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 7ec254010adcd30dd8a5a32d6281a87c5e0d0bf6977a40cd969b6101ad3d710d /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 c1bb926ec276a08cae5c572a7eb02b6e1718961f454303b6650c68e48be3836c /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 001dcf59d990d065d1887150ff7e5af2bee5a8616ae77061e08b85b8183e4415 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 ca7f2ce9dbe2f61cffdd2ec310ac09c9476a42d147124ac57501ebb87353d9a2 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 ad48d7165392555d7ebdc0b9c24c62e18fe79e3ddea17cf482cd7ab83e4643f0 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 9f794b4b1609b054f068057843188e54662df18faebe84992448d1fe7529ee31 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -1857,9 +1857,11 @@ all_targets() {
 try_target() {
   local host=$1 target=$2
   local error=''
-  local alias socket output
+  local index alias socket output
+  local -a aliases=(${key_alias_of[$host]:+"${key_alias_of[$host]}"} '')
 
-  for alias in ${key_alias_of[$host]-} '' ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+  for ((index = 0; index < ${#aliases[@]}; index++)); do
+    alias=${aliases[index]}
     login_count=$((login_count + 1))
     socket=$WORK/$BASHPID-$login_count.ssh
     if identify "$host" "$socket" "$target" "$alias"; then
@@ -1872,9 +1874,41 @@ try_target() {
       break
     fi
     error=${error:-$output}
+    if [[ -z $alias ]]; then
+      mapfile -t -O "${#aliases[@]}" aliases < <(key_aliases "$host")
+    fi
   done
   add_connection_error "$host" "$target" "$error"
   return 1
+}
+
+# key_aliases HOST
+# Prints each name under which known_hosts may have the key of this host.
+key_aliases() {
+  local host=$1
+  local target
+
+  for target in ${SSH_TARGETS[$host]} "${OLD_ADDRESS[$host]}"; do
+    known_hosts_name "$target"
+    printf '%s\n' "${target##*@}"
+  done | awk 'NF && !seen[$0]++'
+}
+
+# known_hosts_name TARGET
+# ssh stores a key as [HOST]:PORT unless the port is 22, but looks an alias up without a port.
+# Prints nothing before OpenSSH 6.8, which cannot print its configuration.
+known_hosts_name() {
+  if [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
+    return 0
+  fi
+  ssh -G -- "$1" 2>/dev/null </dev/null | awk '
+    { setting[$1] = $2 }
+    END {
+      if ("hostkeyalias" in setting) print setting["hostkeyalias"]
+      else if (setting["port"] == 22) print setting["hostname"]
+      else if (NR) print "[" setting["hostname"] "]:" setting["port"]
+    }
+  ' || true
 }
 
 # identify HOST SOCKET TARGET KEY_ALIAS
@@ -1998,10 +2032,11 @@ run_over_ssh() {
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
     ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
-    ssh+=(-o ConnectTimeout=10 -o ServerAliveInterval=5)
+    # With "LogLevel QUIET" in the user's configuration, ssh would not print why it has failed.
+    ssh+=(-o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=5)
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
     if [[ -n $alias ]]; then
-      ssh+=(-o "HostKeyAlias=${alias##*@}")
+      ssh+=(-o "HostKeyAlias=$alias")
     fi
     if [[ -n $known_hosts_file ]]; then
       ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")

@@ -48,7 +48,8 @@ test_inbound_connections() {
   fi
 
   heading "Check that the other members can connect to $to, port $PEER_PORT"
-  if ! open_test_listener "$to"; then
+  # An etcd that listens on all addresses accepts these connections itself.
+  if ! has_wildcard_peer_listener && ! open_test_listener "$to"; then
     note 'WARNING: not checked, because openssl could not listen there. [not-checked]'
     return 0
   fi

@@ -285,7 +285,7 @@ start_static_pods() {
   elif kubelet_is_active; then
     return 0
   fi
-  run systemctl daemon-reload
+  reload_changed_services kubelet
   start_kubelet
 }
 

@@ -201,7 +201,7 @@ def next_steps(folder: Path, is_open: bool = False) -> str:
             f"next: {first}etcd-renumber collect {target}",
             "      (reads each host's manifests and a public certificate over ssh, but no keys)",
             f"then: etcd-renumber plan {target}",
-            f"if the cluster is down because its addresses have already changed, first run: etcd-renumber reconnect {target}",
+            "if the cluster is down because its addresses have already changed, run instead: etcd-renumber recover",
         ]
     )
 

@@ -110,7 +110,7 @@ def _old_subnet(member: FoundHost, to: Destination) -> Subnet:
     own = member.about.interface_of(member.address)
     if own is None:
         fact = f"{member.name} does not have its member's address {member.address}, so its old subnet is unknown"
-        hint = "if the addresses have already changed, run collect without --to, and use `method: bridge`"
+        hint = "if the addresses have already changed, run `etcd-renumber recover`"
         raise Refused(Problem(fact, member.target, member.name, hint, code="old-subnet-unknown"))
     old = own[0].network
     if old.version != to.subnet.version:

@@ -11,9 +11,9 @@ from etcd_renumber.model.assets import template
 from etcd_renumber.model.change import Cluster, Mapping
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.planning.checks.reconnect import reconnect_rules
+from etcd_renumber.planning.shape import MANIFESTS
 
 PORTS = (2379, 2380)
-MANIFESTS = "/etc/kubernetes/manifests"
 # The files of templates/reconnect/, in the order in which they appear in the script.
 PARTS = (
     "main.sh",

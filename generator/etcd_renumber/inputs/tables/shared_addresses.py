@@ -5,11 +5,12 @@ from __future__ import annotations
 from etcd_renumber.inputs.tables.reading import Reading, Row
 from etcd_renumber.model.change import Address, Problem
 
-REUSED = (
-    "if the addresses have already changed, use `etcd-renumber recover`: reconnect.sh cannot redirect an old address "
-    "that another host has. For a planned move, make two changes: first to addresses that no host uses, then to the "
-    "final addresses"
+TWO_CHANGES = "for a planned move, make two changes: first to addresses that no host uses, then to the final addresses"
+BETWEEN_MEMBERS = (
+    f"{TWO_CHANGES}. If the addresses have already changed, give this host an address that no member has had, "
+    "and run `etcd-renumber recover`"
 )
+WITH_A_WORKER = f"{TWO_CHANGES}. If the addresses have already changed, run `etcd-renumber recover`"
 
 
 def report_shared_addresses(reading: Reading) -> None:
@@ -34,7 +35,7 @@ def report_shared_addresses(reading: Reading) -> None:
         fact = f"the new address {row.new} of {row.name} is the old address of {former.name}"
         code = "address-swap" if former.new == row.old else "address-chain"
         if row in reading.rows and former in reading.rows:
-            reading.problems.append(Problem(fact, place, hint=REUSED, code=code))
+            reading.problems.append(Problem(fact, place, hint=BETWEEN_MEMBERS, code=code))
         else:
             # The members can still be reconnected, or moved without the workers.
-            reading.warnings.append(Problem(fact, place, hint=REUSED, severity="warning", code=code))
+            reading.warnings.append(Problem(fact, place, hint=WITH_A_WORKER, severity="warning", code=code))

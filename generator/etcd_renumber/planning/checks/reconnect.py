@@ -33,8 +33,8 @@ def reconnect_rules(mapping: Mapping) -> Iterator[Problem]:
             yield Problem(
                 fact,
                 place,
-                hint=f"use {RECOVER}, or give this host another address first. An old address cannot be redirected "
-                "while another host has it",
+                hint="give this host another address first. An old address cannot be redirected while another host "
+                "has it",
                 code="reconnect-address-reused",
             )
         for key in ("old", "new"):

@@ -3,6 +3,7 @@
 #
 # Use this script if the cluster is down because the IP addresses of its hosts have changed. Run
 # it on every host, including workers, one host at a time. The file is the same for all hosts.
+# This is a temporary repair. For a permanent one, use "etcd-renumber recover".
 #
 # The script changes no files, so run it again after a reboot. "on" makes these changes:
 #   - It adds routes and NAT rules that redirect each old address to the new one.
@@ -11,7 +12,9 @@
 #     "off" does not restore these two sysctls. They keep their values until the next reboot.
 #   - It kills kube-apiserver if this host has moved and its etcd is not running.
 #   - It restarts kubelet.
-#   - It starts the services etcd, k3s, rke2-server and k0scontroller if they are enabled.
+#   - It starts etcd's service, k3s, rke2-server and k0scontroller if they are enabled.
+#
+# K3s, RKE2 and k0s are not supported. Follow the vendor's procedure for them.
 #
 # Usage:  bash reconnect.sh [status]   Check the old addresses. Changes nothing.
 #         bash reconnect.sh on         Make the old addresses work.
@@ -40,6 +43,12 @@ readonly IPTABLES=iptables
 readonly CLIENT_PORT=2379
 readonly PEER_PORT=2380
 readonly API_PORT=6443
+readonly -a ETCD_SERVICES=(
+  etcd
+)
+readonly -a ETCD_FILES=(
+  /etc/kubernetes/manifests/etcd.yaml
+)
 # --- end values ---
 
 # runbook.sh detects that reconnect is on by these two values. The first is the name of the
@@ -80,12 +89,17 @@ main() {
 
   case $verb in
     status)
+      if [[ -z $name ]]; then
+        require_no_foreign_address ''
+      fi
       print_status "$old"
       print_port_states
+      report_obstacles "$old" "$new"
       ;;
     on)
       switch_on "$name" "$old" "$new"
       print_port_states
+      report_obstacles "$old" "$new"
       ;;
     off)
       switch_off "$old" "$new"
@@ -103,6 +117,7 @@ switch_on() {
   local others moves
 
   require_no_foreign_address "$name"
+  require_current_address_listed "$old" "$new"
   flush_neighbour_cache "$name"
   others=$(locate_other_members "$name")
   moves=$(moves_of "$others")
@@ -199,10 +214,23 @@ require_no_foreign_address() {
     read -r name old _ <<<"$entry"
     if [[ $name != "$own_name" ]] && has_address "$old"; then
       fail 3 address-conflict "This host has $old, which is the old address of $name." \
-        'Give this host a different address first.' \
+        'Use "etcd-renumber recover", or give this host a different address first.' \
         "If an incorrect MEMBERS list left it on lo: ip address del $old/$PREFIX_LENGTH dev lo"
     fi
   done
+}
+
+# require_current_address_listed OLD NEW
+# After a second change of address, the host has OLD only because an earlier "on" has added it.
+require_current_address_listed() {
+  local old=$1 new=$2
+
+  if [[ $old == "$new" ]] && has_address_marker "$old"; then
+    fail 3 address-changed-again \
+      "This host has $old from an earlier \"on\", but no longer has its new address." \
+      'Write its current address as NEW into MEMBERS, on every host. Then run "on" again.' \
+      'If it has its old address back, run: bash reconnect.sh off'
+  fi
 }
 
 # require_moved_member OLD NEW MOVES
@@ -289,10 +317,11 @@ find_local_member() {
     fi
   done
 
-  # A host that has only its old address has not moved.
+  # A host that has only its old address has not moved. A host without etcd is a worker that has
+  # received this address, for example from DHCP.
   for entry in "${MEMBERS[@]}"; do
     read -r name old _ <<<"$entry"
-    if has_address "$old"; then
+    if has_address "$old" && has_etcd; then
       printf '%s %s %s\n' "$name" "$old" "$old"
       return 0
     fi
@@ -442,6 +471,85 @@ compare_mac_addresses() {
   fi
 }
 
+# --- The etcd on this host ---
+
+has_etcd() {
+  [[ -d /var/lib/etcd/member || -n $(etcd_files) || -n $(pids_of etcd) ]]
+}
+
+# etcd_listens_on_old OLD NEW
+# Succeeds on a member, unless etcd's configuration contains NEW and does not contain OLD.
+etcd_listens_on_old() {
+  local old=$1 new=$2
+  local settings kind urls
+  # Examples: the ends of --listen-peer-urls=URL and of ETCD_INITIAL_ADVERTISE_PEER_URLS="URL"
+  local urls_pattern='[-_]peer[-_]urls[= ][^ ]+'
+
+  if [[ -z $old ]]; then
+    return 1
+  elif [[ $old == "$new" ]]; then
+    return 0
+  fi
+  settings=$(etcd_settings) || exit
+  # A path or a token can keep the old address, so the most specific setting decides.
+  for kind in listen advertise; do
+    urls=$(grep -oiE "$kind$urls_pattern" <<<"$settings") || true
+    if grep -qwF -e "$old" -e "$new" <<<"$urls"; then
+      settings=$urls
+      break
+    fi
+  done
+  grep -qwF "$old" <<<"$settings" || ! grep -qwF "$new" <<<"$settings"
+}
+
+# Prints etcd's configuration without its comment lines.
+etcd_settings() {
+  local file
+
+  while read -r file; do
+    query awk '!/^[ \t]*[#;]/' "$file"
+  done < <(etcd_files)
+}
+
+# Prints the files that configure etcd. ETCD_FILES is exact if this script was rendered from facts.
+etcd_files() {
+  local files
+
+  files=$(printf '%s\n' "${ETCD_FILES[@]}" | only_existing_files)
+  if [[ -z $files ]]; then
+    files=$(etcd_service_files | only_existing_files)
+  fi
+  lines_of "$files"
+}
+
+# Prints the unit files and environment files of etcd's service, or else the usual places.
+etcd_service_files() {
+  local service files
+  # Example: /etc/etcd/etcd.conf in "EnvironmentFiles=/etc/etcd/etcd.conf (ignore_errors=yes)"
+  local path_pattern='/[^ ]+'
+
+  files=$(
+    for service in "${ETCD_SERVICES[@]}"; do
+      systemctl show "$service" -p FragmentPath -p DropInPaths -p EnvironmentFiles 2>/dev/null
+    done | grep -oE "$path_pattern"
+  ) || true
+  if [[ -n $files ]]; then
+    printf '%s\n' "$files"
+  else
+    printf '%s\n' /etc/etcd.env /etc/default/etcd /etc/systemd/system/etcd.service
+  fi
+}
+
+only_existing_files() {
+  local file
+
+  while read -r file; do
+    if [[ -f $file ]]; then
+      printf '%s\n' "$file"
+    fi
+  done
+}
+
 # --- Probing ports ---
 
 readonly PROBE_SECONDS=2
@@ -461,6 +569,8 @@ probe_port() {
   # Bash returns status 1 for every failed connection. The name of the error, which LC_ALL=C
   # keeps constant, is the only way to distinguish ECONNREFUSED from an unreachable host.
   local econnrefused='Connection refused'
+  # A bash that was built without /dev/tcp, as on Flatcar, looks for a file of that name.
+  local enoent='No such file or directory'
   # shellcheck disable=SC2016 # The inner bash expands these variables.
   local probe='
     exec 3<>"/dev/tcp/$1/$2" || exit
@@ -475,6 +585,33 @@ probe_port() {
     connected*"$read_timed_out") echo waiting ;;
     connected*) echo open ;;
     *"$econnrefused"*) echo closed ;;
+    *"$enoent"*) probe_port_with_openssl "$address" "$port" ;;
+    *) echo silent ;;
+  esac
+}
+
+# probe_port_with_openssl ADDRESS PORT
+# Prints the same words as probe_port. Any reply to the TLS handshake counts, even a rejection.
+probe_port_with_openssl() {
+  local address=$1 port=$2
+  local output
+  local status=0 timed_out=124 not_installed=127
+
+  if [[ $address == *:* ]]; then
+    address=[$address]
+  fi
+  # -state prints "SSL_connect:" once the connection exists. Unlike "CONNECTED", it is unbuffered.
+  output=$(
+    timeout "$PROBE_SECONDS" openssl s_client -state -connect "$address:$port" </dev/null 2>&1
+  ) || status=$?
+  case $status:$output in
+    "$timed_out":*SSL_connect:*) echo waiting ;;
+    *SSL_connect:*) echo open ;;
+    *'Connection refused'*) echo closed ;;
+    "$not_installed":*)
+      warn not-checked "Could not probe $address: bash has no /dev/tcp, and openssl is missing."
+      echo silent
+      ;;
     *) echo silent ;;
   esac
 }
@@ -595,11 +732,20 @@ add_nat_rules() {
 
   ruleset=$(nft_ruleset "$old" "$new" "$moves") || exit
   # The check fails if nft is missing or the kernel does not support these rules.
-  if nft -c "$ruleset" 2>/dev/null; then
+  if ! must_use_iptables && nft -c "$ruleset" 2>/dev/null; then
     run nft "$ruleset"
   else
     add_iptables_rules "$old" "$new" "$moves"
   fi
+}
+
+# Before Linux 4.18, NAT rules in nftables disable those in iptables, which kube-proxy needs.
+must_use_iptables() {
+  local major minor
+
+  # Example: 3.10.0-1160.el7.x86_64
+  IFS='.-+' read -r major minor _ < <(uname -r)
+  ((major * 100 + minor < 418)) && is_installed "$IPTABLES"
 }
 
 remove_nat_rules() {
@@ -627,43 +773,6 @@ close_redirected_connections() {
       run_optional ss -Kt state established dst "$destination"
     fi
   done
-}
-
-# etcd_listens_on_old OLD NEW
-# Succeeds on a member, unless etcd's configuration contains NEW and does not contain OLD.
-etcd_listens_on_old() {
-  local old=$1 new=$2
-
-  if [[ -z $old ]]; then
-    return 1
-  fi
-  [[ $old == "$new" ]] || etcd_config_contains "$old" || ! etcd_config_contains "$new"
-}
-
-# etcd_config_contains ADDRESS
-etcd_config_contains() {
-  local address=$1
-  local file status
-  local -a files=(
-    /etc/kubernetes/manifests/etcd.yaml
-    /etc/etcd.env
-    /etc/default/etcd
-    /etc/systemd/system/etcd.service
-  )
-
-  for file in "${files[@]}"; do
-    if [[ ! -f $file ]]; then
-      continue
-    fi
-    status=0
-    grep -qwF "$address" "$file" || status=$?
-    if ((status == 0)); then
-      return 0
-    elif ((status > 1)); then
-      fail 1 query-failed "Could not read $file." 'Fix the error above and run this script again.'
-    fi
-  done
-  return 1
 }
 
 # peers_must_appear_old OLD NEW
@@ -865,6 +974,7 @@ has_address() {
 # --- Starting the control plane ---
 
 readonly WAIT_ATTEMPTS=25
+readonly -a UNSUPPORTED_SERVICES=(k3s rke2-server k0scontroller)
 
 # kill_apiserver_without_etcd OLD NEW
 # Without etcd, kube-apiserver accepts connections and never replies. kubelet would wait for that
@@ -906,7 +1016,7 @@ pids_of() {
 restart_services() {
   local service enabled active
 
-  for service in kubelet etcd k3s rke2-server k0scontroller; do
+  for service in kubelet "${ETCD_SERVICES[@]}" "${UNSUPPORTED_SERVICES[@]}"; do
     # These queries fail for a disabled or stopped service, but they still print its state.
     enabled=$(systemctl is-enabled "$service" 2>/dev/null) || true
     active=$(systemctl is-active "$service" 2>/dev/null) || true
@@ -953,6 +1063,110 @@ wait_for_port() {
     sleep 0.2
   done
   return 1
+}
+
+# --- Problems that redirecting addresses does not solve ---
+
+# report_obstacles OLD NEW
+report_obstacles() {
+  local old=$1 new=$2
+
+  report_unsupported_distribution
+  report_firewalld "$old" "$new"
+  report_expired_certificates
+}
+
+# Without a configured address, these take the new one, and etcd rejects them as before.
+report_unsupported_distribution() {
+  local service
+
+  for service in "${UNSUPPORTED_SERVICES[@]}"; do
+    if [[ $(systemctl is-enabled "$service" 2>/dev/null) == enabled ]]; then
+      warn unsupported-distribution "This host runs $service, which is not supported." \
+        "Run \"off\", and follow the vendor's procedure for changed IP addresses."
+    fi
+  done
+}
+
+# report_firewalld OLD NEW
+# firewalld decides on a connection with a translated destination before it consults any zone.
+report_firewalld() {
+  local old=$1 new=$2
+  local ports="$CLIENT_PORT and $PEER_PORT"
+
+  if [[ $old != "$new" && $(systemctl is-active firewalld 2>/dev/null) == active ]]; then
+    warn firewalld-bypassed \
+      "While reconnect is on, firewalld's zones do not apply to the ports $ports on $new." \
+      'Every source can connect to them, or none if firewalld.conf has StrictForwardPorts=yes.' \
+      'Allow these ports from the new addresses before you make those addresses permanent.'
+  fi
+}
+
+report_expired_certificates() {
+  local pki=/etc/kubernetes/pki kubelet_conf=/etc/kubernetes/kubelet.conf
+  local file
+  local authorities='' others='' of_kubelet=''
+
+  if ! is_installed openssl; then
+    warn not-checked 'Could not check the expiry dates of certificates: openssl is missing.'
+    return 0
+  fi
+  for file in "$pki"/*.crt "$pki"/etcd/*.crt; do
+    case $file in
+      */ca.crt | *-ca.crt) authorities+=$(name_if_expired "$file") ;;
+      *) others+=$(name_if_expired "$file") ;;
+    esac
+  done
+  for file in /etc/kubernetes/{admin,controller-manager,scheduler}.conf; do
+    others+=$(name_if_expired "$file")
+  done
+  of_kubelet=$(name_if_expired /var/lib/kubelet/pki/kubelet-client-current.pem)
+  of_kubelet=${of_kubelet:-$(name_if_expired "$kubelet_conf")}
+
+  if [[ -n $authorities ]]; then
+    warn ca-expired "These CA certificates have expired:$authorities" \
+      'Check the clock. Then follow "Manual Rotation of CA Certificates" on kubernetes.io.'
+  fi
+  if [[ -n $others ]]; then
+    warn certificate-expired "These certificates have expired:$others" \
+      'Check the clock. Then run: kubeadm certs renew all' \
+      'Afterwards, restart the static pods that are running, and run "on" again.'
+  fi
+  if [[ -n $of_kubelet ]]; then
+    warn kubelet-certificate-expired "kubelet's client certificate has expired:$of_kubelet" \
+      'Check the clock. Then run on a control plane node, with the Node name of this host:' \
+      'kubeadm kubeconfig user --org system:nodes --client-name system:node:NODE' \
+      "Save the output here as $kubelet_conf, and keep the line \"server:\" of the old file." \
+      'Then delete /var/lib/kubelet/pki/kubelet-client-*, and run "on" again.'
+  fi
+}
+
+# name_if_expired FILE
+# Prints " FILE (EXPIRY DATE)" for an expired certificate, or for a kubeconfig that contains one.
+name_if_expired() {
+  local file=$1
+  local result
+  # Example: notAfter=Jan  1 00:00:00 2020 GMT, and "Certificate will expire" on the next line
+  local expired_pattern='notAfter=([A-Za-z0-9: ]+).*will expire'
+
+  if [[ ! -f $file ]]; then
+    return 0
+  fi
+  result=$(certificate_in "$file" | openssl x509 -noout -enddate -checkend 0 2>&1) || true
+  if [[ $result =~ $expired_pattern ]]; then
+    printf ' %s (%s)' "$file" "${BASH_REMATCH[1]}"
+  fi
+}
+
+# certificate_in FILE
+certificate_in() {
+  local file=$1
+
+  if [[ $file == *.conf ]]; then
+    awk '$1 == "client-certificate-data:" { print $2 }' "$file" | base64 -d
+  else
+    cat "$file"
+  fi
 }
 
 # --- Running commands and reporting errors ---

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=190e55f0f17afad816bb561239523501e0bd33457b014f44d92b954c4810a394
+readonly LIBRARY_SHA256=2f9cc9d9311ac16214b532da058f87261a8fca3e4a39e399653b42ff69039f95
 if [[ $(sha256sum lib/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 0b124a867843
+this_change three-masters CHG-1042 4a301f9a8395
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
@@ -55,8 +55,10 @@ preflight() {
 
 require_ready() {
   require_programs
+  require_program_options
   require_reviewed_host
   require_etcdctl
+  require_tls_to_own_servers
   require_space_for_backups master1 master2 master3
   require_all_members_healthy
 }
@@ -109,6 +111,7 @@ move() {
   require_backup
   require_certificates_for 192.168.110.11
   require_address 192.168.110.11
+  require_lasting_tool etcdctl
   require_other_members_healthy
   require_other_api_servers_ready
   require_quorum_without_this_host
@@ -206,6 +209,7 @@ release() {
 # Step 20. Checks this manual step: Restart the network plugin's pod on master2 at once. Until then,
 # other nodes cannot reach its pods.
 check_network() {
+  require_node_ports_have_left 192.168.100.11
   require_network_plugin_has_left 192.168.100.11
   require_no_node_cut_off
 }

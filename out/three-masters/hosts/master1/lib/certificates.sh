@@ -1,11 +1,14 @@
 # shellcheck shell=bash
-# Reissues certificates with other IP addresses. The key, subject, usages and expiry date stay the
-# same. etcd and kube-apiserver read a new certificate without a restart.
+# Reissues certificates with other IP addresses. The key, subject, expiry date and all other
+# extensions stay the same. etcd and kube-apiserver read a new certificate without a restart.
 #
 # Each certificate has a directory STATE/reissue/NAME with these files:
 #   csr, cnf   the signing request, and the extensions to sign it with
 #   issued     the result, if the CA key is on this host
 #   crt        the result, if somebody has signed it elsewhere. This file is never overwritten.
+
+# The OIDs of three extensions.
+readonly SUBJECT_KEY=2.5.29.14 ALTERNATIVE_NAMES=2.5.29.17 AUTHORITY_KEY=2.5.29.35
 
 # For each certificate that could not be reissued, the reason.
 certificate_problems=''
@@ -63,9 +66,9 @@ stage_reissued_certificate() {
 install_staged_certificates() {
   if [[ -n $certificate_problems ]]; then
     problem certificate-not-signed "$certificate_problems"
-    hint 'If the CA key is not on this host, or another program created the certificate: have' \
-      'the file csr in that directory signed with the extensions of the current certificate and' \
-      'the subjectAltName in the file cnf. Save the result there as crt, and run this again.'
+    hint 'If the key of the issuing CA is not on this host, have the file csr in that directory' \
+      'signed with the extensions in the section [same] of the file cnf. Save the result there' \
+      'as crt, and run this again.'
     refuse 3
   fi
   install_staged_files
@@ -123,11 +126,17 @@ wait_for_served_certificate() {
 
 etcd_presents_ip() {
   local address=$1
+  local errors=''
+  local listener
 
-  if [[ -z $(members_at "$OLD" "$address") && -z $(members_at "$address") ]]; then
-    problem certificate-not-served "etcd on this host presents no certificate with $address"
-    return 1
-  fi
+  for listener in "$OLD" "$address"; do
+    if [[ -n $(members_at "$listener" "$address") ]]; then
+      return 0
+    fi
+    errors+=$(request_error)
+  done
+  problem certificate-not-served "etcd on this host presents no certificate with $address$errors"
+  return 1
 }
 
 # wait_for_certificates_without ADDRESS...
@@ -190,35 +199,104 @@ write_signing_files() {
     '[any]' \
     '[here]' "database=$directory/index" "serial=$directory/serial" "new_certs_dir=$directory" \
     default_md=sha256 policy=any x509_extensions=same \
-    '[same]' "$(extensions_like "$certificate")" "subjectAltName=$names" >"$directory/cnf"
+    '[same]' "$(extensions_like "$certificate" "$names")" >"$directory/cnf"
 }
 
-# extensions_like CERTIFICATE
+# extensions_like CERTIFICATE NAMES
+# Prints the certificate's extensions as an openssl configuration, with these alternative names.
+# They are copied byte for byte, so openssl need not know them.
 extensions_like() {
-  local text
+  local certificate=$1 names=$2
+  local extensions oid flag value name
 
-  text=$(openssl x509 -noout -text -in "$1")
-  echo keyUsage=critical,digitalSignature,keyEncipherment
-  if [[ $text == *'Client Authentication'* ]]; then
-    echo extendedKeyUsage=serverAuth,clientAuth
-  else
-    echo extendedKeyUsage=serverAuth
-  fi
-  if [[ $text == *'Basic Constraints'* ]]; then
-    echo basicConstraints=critical,CA:FALSE
-  fi
+  extensions=$(extensions_of "$certificate")
+  while read -r oid flag value name; do
+    flag=${flag#-}
+    case $oid in
+      '' | "$ALTERNATIVE_NAMES" | "$AUTHORITY_KEY") ;;
+      *) printf '# %s\n%s=%sDER:%s\n' "$name" "$oid" "${flag:+critical,}" "$value" ;;
+    esac
+  done <<<"$extensions"
 
-  # OpenSSL 3 adds key identifiers unless they are "none". Older versions do not know that word.
-  if [[ $text == *'Authority Key Identifier'* ]]; then
+  # This one is derived from the CA. If that has another key than the issuer, the result differs
+  # from the current certificate, and is not installed.
+  if [[ $(openssl x509 -noout -text -in "$certificate") == *' serial:'* ]]; then
+    echo authorityKeyIdentifier=keyid,issuer:always
+  elif [[ $extensions == *"$AUTHORITY_KEY "* ]]; then
     echo authorityKeyIdentifier=keyid
   elif has_openssl_3; then
+    # OpenSSL 3 adds key identifiers unless they are "none". Older versions do not know that word.
     echo authorityKeyIdentifier=none
   fi
-  if [[ $text == *'Subject Key Identifier'* ]]; then
-    echo subjectKeyIdentifier=hash
-  elif has_openssl_3; then
+  if [[ $extensions != *"$SUBJECT_KEY "* ]] && has_openssl_3; then
     echo subjectKeyIdentifier=none
   fi
+
+  if [[ $extensions == *"$ALTERNATIVE_NAMES critical "* ]]; then
+    names=critical,$names
+  fi
+  printf 'subjectAltName=%s\n' "$names"
+}
+
+# extensions_of CERTIFICATE
+# Prints a line of "OID critical|- VALUE_IN_HEX NAME" for each extension.
+extensions_of() {
+  local certificate=$1
+  # Matches a line of asn1parse: "  402:d=5  hl=2 l=   3 prim: OBJECT  :X509v3 Key Usage"
+  local field='^ *([0-9]+):d=5 +hl=([0-9]+) +l= *([0-9]+) prim: +([A-Z]+)[^:]*:?(.*)'
+  local bytes line content oid flag name
+
+  bytes=$(openssl x509 -outform DER -in "$certificate" | od -An -v -tx1 | tr -d ' \n')
+  while read -r line; do
+    [[ $line =~ $field ]] || continue
+    content=${bytes:2*(BASH_REMATCH[1] + BASH_REMATCH[2]):2*BASH_REMATCH[3]}
+    case ${BASH_REMATCH[4]} in
+      OBJECT)
+        name=${BASH_REMATCH[5]}
+        oid=$(numeric_oid "$name" "$content")
+        flag=-
+        ;;
+      BOOLEAN)
+        if [[ $content != 00 ]]; then
+          flag=critical
+        fi
+        ;;
+      OCTET) printf '%s %s %s %s\n' "$oid" "$flag" "$content" "$name" ;;
+    esac
+  done < <(
+    # The extensions are the field with the tag 3.
+    openssl x509 -outform DER -in "$certificate" | openssl asn1parse -inform DER |
+      sed -n '/d=2 .*cont \[ 3 \]/,/d=1 /p'
+  )
+}
+
+# numeric_oid NAME BYTES_IN_HEX
+# openssl prints the name of an OID that it knows, but a configuration needs the numbers.
+numeric_oid() {
+  local name=$1 bytes=$2
+  local oid='' number=0
+  local position byte first
+
+  if [[ $name != *[^0-9.]* ]]; then
+    printf '%s\n' "$name"
+    return
+  fi
+  # Each byte has 7 bits of a number. Its highest bit is set if the number continues.
+  for ((position = 0; position < ${#bytes}; position += 2)); do
+    byte=$((16#${bytes:position:2}))
+    number=$((number * 128 + byte % 128))
+    if ((byte >= 128)); then
+      continue
+    elif [[ -n $oid ]]; then
+      oid+=.$number
+    else
+      # The first two numbers X and Y are stored as 40 * X + Y.
+      first=$((number < 80 ? number / 40 : 2))
+      oid=$first.$((number - 40 * first))
+    fi
+    number=0
+  done
+  printf '%s\n' "$oid"
 }
 
 has_openssl_3() {
@@ -313,7 +391,7 @@ has_wanted_ips() {
 }
 
 # contains_ip CERTIFICATE ADDRESS
-# The exit status of -checkip is 0 for both answers.
+# Only the output counts: for a mismatch, the exit status depends on the version of OpenSSL.
 contains_ip() {
   [[ $(openssl x509 -noout -checkip "$2" -in "$1") == *' does match '* ]]
 }
@@ -325,7 +403,7 @@ names_in() {
 
   openssl x509 -noout -text -in "$certificate" |
     sed -n '/Subject Alternative Name/ { n; p; }' |
-    sed 's/ //g; s/IPAddress:/IP:/g; s/,/\n/g' |
+    sed 's/ //g; s/IPAddress:/IP:/g; s/RegisteredID:/RID:/g; s/,/\n/g' |
     sed -E "/^IP:($unwanted)\$/Id"
 }
 
@@ -345,9 +423,14 @@ public_key_of() {
 }
 
 # date_of CERTIFICATE -startdate|-enddate
+# Prints the date as 20300102030405Z. It is not given to date, because that of uutils rejects
+# "Dec 31 23:59:59 9999 GMT", the date of a certificate that never expires.
 date_of() {
-  local text
+  local months=JanFebMarAprMayJunJulAugSepOctNovDec
+  local text month day time year earlier_months
 
   text=$(openssl x509 -noout "$2" -in "$1")
-  date -u -d "${text#*=}" +%Y%m%d%H%M%SZ
+  read -r month day time year _ <<<"${text#*=}"
+  earlier_months=${months%"$month"*}
+  printf '%s%02d%02d%sZ\n' "$year" $((${#earlier_months} / 3 + 1)) "${day#0}" "${time//:/}"
 }

@@ -1,67 +1,12 @@
 # shellcheck shell=bash
-# etcd on this host, and its tools.
-
-ETCDCTL=''
-
-# Sets ETCDCTL. A kubeadm host has no etcdctl of its own, so it is taken from etcd's container.
-find_etcdctl() {
-  local pid program
-
-  ETCDCTL=$STATE/etcdctl
-  if [[ ! -x $ETCDCTL ]]; then
-    ETCDCTL=''
-    for pid in $(pids_of etcd); do
-      program=$(readlink "/proc/$pid/exe") || continue
-      ETCDCTL=/proc/$pid/root${program%/*}/etcdctl
-    done
-  fi
-  if [[ ! -x $ETCDCTL && -n $SYSTEMD_SERVICE ]]; then
-    ETCDCTL=$(type -P etcdctl) || true
-  fi
-  if [[ ! -x $ETCDCTL && -n $TOOLS_DIR ]]; then
-    ETCDCTL=$TOOLS_DIR/etcdctl
-  fi
-
-  # etcdctl 3.3 uses the v2 API by default. From 3.6 on, this variable causes a warning.
-  if [[ -x $ETCDCTL ]] && ! "$ETCDCTL" version >/dev/null 2>&1; then
-    export ETCDCTL_API=3
-  fi
-}
-
-require_etcdctl() {
-  if [[ -x $ETCDCTL ]]; then
-    return 0
-  fi
-  problem etcdctl-missing 'etcd is not running on this host, and there is no etcdctl'
-  if has_own_phase restore; then
-    hint "Start etcd: ip address add $OLD dev lo; systemctl restart kubelet. If its data is" \
-      'lost, see "Hosts on which etcd cannot run" in RUNBOOK.md.'
-  elif ! has_address "$OLD"; then
-    hint_to_reconnect "$HOST"
-  else
-    hint "Copy it from a host on which prepare has run: scp root@HOST:$STATE/etcdctl $STATE/"
-  fi
-  refuse 3
-}
-
-# Later phases need etcdctl while etcd's container is not running.
-save_etcdctl() {
-  if [[ -x $STATE/etcdctl ]]; then
-    return 0
-  fi
-  heading "Copy etcdctl to $STATE"
-  run cp "$ETCDCTL" "$STATE/.etcdctl"
-  # A power failure could leave an empty file, and an empty program exits with status 0.
-  run sync "$STATE/.etcdctl"
-  run mv "$STATE/.etcdctl" "$STATE/etcdctl"
-}
+# etcd on this host.
 
 # Prints the URL on which this host's etcd accepts clients.
 local_endpoint() {
   local listener
 
   if [[ $LISTENS_ON_LOOPBACK == no ]]; then
-    listener=$(ss -Hltn "sport = :$CLIENT_PORT" | awk '$4 !~ /^127|^.::1/ { print $4 }')
+    listener=$(listeners_on "$CLIENT_PORT" | awk '!/^127|^.::1/')
     printf 'https://%s\n' "${listener%%$'\n'*}"
   elif [[ $FAMILY == 6 ]]; then
     printf 'https://[::1]:%s\n' "$CLIENT_PORT"
@@ -183,7 +128,40 @@ field_value() {
 # etcd_answers_on ADDRESS
 # This queries the peer port. On 127.0.0.1, etcd answers whichever address it uses.
 etcd_answers_on() {
-  [[ -n $(members_at "$1") ]]
+  [[ -n $(members_at "$1") ]] && etcd_is_configured_for "$1"
+}
+
+# etcd_is_configured_for ADDRESS
+# An etcd that listens on all addresses answers on the new one before it has moved, and on the old
+# one afterwards. Only the settings of its process show which of them it uses.
+etcd_is_configured_for() {
+  local address=$1
+  # Matches --initial-advertise-peer-urls=https://192.0.2.1:2380, or the environment variable.
+  local setting='(-initial-advertise-peer-urls|ETCD_INITIAL_ADVERTISE_PEER_URLS)[= ]([^ ]+)'
+  local configured=$OLD
+  local url
+
+  if ! has_wildcard_peer_listener || [[ ! $(etcd_process_settings) =~ $setting ]]; then
+    return 0
+  fi
+  url=${BASH_REMATCH[2]}
+  if [[ $url == "$(peer_url "$NEW")" ]]; then
+    configured=$NEW
+  fi
+  [[ $address == "$configured" ]]
+}
+
+has_wildcard_peer_listener() {
+  has_wildcard "$(listeners_on "$PEER_PORT")"
+}
+
+# Prints the arguments and the environment of the running etcd, on one line.
+etcd_process_settings() {
+  local pid
+
+  for pid in $(pids_of etcd); do
+    cat "/proc/$pid/cmdline" "/proc/$pid/environ" 2>/dev/null || true
+  done | tr '\0' ' '
 }
 
 # etcd_runs_on ADDRESS
@@ -192,12 +170,16 @@ etcd_runs_on() {
   local address=$1
 
   if [[ $(members_at "$address")$'\n' != *" $HOST"$'\n'* ]] || ! has_address "$address"; then
-    problem etcd-not-answering "etcd on this host does not answer on $address"
+    problem etcd-not-answering "etcd on this host does not answer on $address$(request_error)"
     if [[ -n $SYSTEMD_SERVICE ]]; then
       hint "See its log: journalctl -u $SYSTEMD_SERVICE."
     else
       hint 'See its log: crictl ps -a; crictl logs ID.'
     fi
+    return 1
+  fi
+  if ! etcd_is_configured_for "$address"; then
+    problem etcd-not-answering "etcd on this host was not started with the address $address"
     return 1
   fi
   if [[ $HAS_KUBELET == yes ]]; then

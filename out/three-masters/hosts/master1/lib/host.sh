@@ -2,7 +2,8 @@
 # Checks that this host is the one that was reviewed, and its processes.
 
 readonly -a REQUIRED_PROGRAMS=(
-  awk cmp du find flock getent grep ip openssl pgrep sed ss sysctl systemctl timeout
+  awk base64 cmp comm diff du find findmnt flock getent grep install ip mktemp od openssl pgrep
+  sed ss sync sysctl systemctl timeout xargs
 )
 
 # Prints "SHA256  PATH" for each manifest, and each file of etcd's service, as it was reviewed.

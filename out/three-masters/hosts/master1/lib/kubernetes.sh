@@ -21,7 +21,7 @@ api_is_ready() {
   local address=$1
 
   if [[ $(api_get "$address" /readyz) != ok ]]; then
-    problem api-not-ready "kube-apiserver is not ready on $address, port $API_PORT"
+    problem api-not-ready "kube-apiserver is not ready on $address, port $API_PORT$(request_error)"
     hint 'See its log on that host: crictl ps -a; crictl logs ID.' \
       'Also check whether admin.conf has expired: kubeadm certs check-expiration.'
     return 1
@@ -122,7 +122,7 @@ kubernetes_service_has() {
   endpoints=$(api_get "$address" /api/v1/namespaces/default/endpoints/kubernetes)
   if [[ $endpoints != *"\"$address\""* || $endpoints == *"\"$former\""* ]]; then
     problem service-endpoints "the Service kubernetes does not lead to $address yet," \
-      "or still leads to $former"
+      "or still leads to $former$(request_error)"
     return 1
   fi
 }
@@ -135,7 +135,7 @@ leases_are_renewed() {
 
   renewals=$(lease_renewals "$address")
   if [[ $renewals != *kube-node-lease/* ]]; then
-    problem lease-not-renewed "the Lease of Node $(node_name) cannot be read"
+    problem lease-not-renewed "the Lease of Node $(node_name) cannot be read$(request_error)"
     return 1
   fi
   if [[ -z $lease_baseline ]]; then
@@ -258,7 +258,8 @@ node_has_left() {
   local node
 
   if ! node=$(api_get "$NEW" "/api/v1/nodes/$(node_name)"); then
-    problem not-checked "the Node $(node_name) cannot be read from the API server on $NEW"
+    problem not-checked \
+      "the Node $(node_name) cannot be read from the API server on $NEW$(request_error)"
     return 1
   fi
   if [[ $node == *"\"address\":\"$address\""* ]]; then

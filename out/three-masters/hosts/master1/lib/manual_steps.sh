@@ -244,7 +244,7 @@ require_configmaps_without() {
     if ((status == NOT_FOUND)); then
       continue
     elif ((status != 0)); then
-      problem not-checked "the ConfigMap $name cannot be read"
+      problem not-checked "the ConfigMap $name cannot be read$(request_error)"
       refuse 3
     elif has_server_setting_with "$json" "$@"; then
       problem configmap-not-updated "the ConfigMap $name still contains $*"
@@ -287,7 +287,8 @@ require_network_plugin_has_left() {
     return 0
   fi
   if ! node=$(api_get "$NEW" "/api/v1/nodes/$(node_name)"); then
-    problem not-checked "the Node $(node_name) cannot be read from the API server on $NEW"
+    problem not-checked \
+      "the Node $(node_name) cannot be read from the API server on $NEW$(request_error)"
     refuse 3
     return 0
   fi
@@ -355,7 +356,8 @@ all_nodes_are_connected() {
   local leases silent
 
   if ! leases=$(node_leases); then
-    problem not-checked 'the Leases of the Nodes cannot be read from the API server on this host'
+    problem not-checked \
+      "the Leases of the Nodes cannot be read from the API server on this host$(request_error)"
     return 1
   fi
   silent=$(older_than 20 <<<"$leases" | cut -d ' ' -f 1 | paste -sd ' ')
@@ -372,7 +374,8 @@ require_no_node_cut_off() {
   local waiting leases
 
   if ! waiting=$(leases_of_live_nodes); then
-    problem not-checked 'the Leases of the Nodes cannot be read from the API server on this host'
+    problem not-checked \
+      "the Leases of the Nodes cannot be read from the API server on this host$(request_error)"
     refuse 3
     return 0
   fi

@@ -48,7 +48,8 @@ test_inbound_connections() {
   fi
 
   heading "Check that the other members can connect to $to, port $PEER_PORT"
-  if ! open_test_listener "$to"; then
+  # An etcd that listens on all addresses accepts these connections itself.
+  if ! has_wildcard_peer_listener && ! open_test_listener "$to"; then
     note 'WARNING: not checked, because openssl could not listen there. [not-checked]'
     return 0
   fi
@@ -196,7 +197,8 @@ start_control_plane() {
   if is_reconnected; then
     run bash "$HERE/reconnect.sh" again
   fi
-  run systemctl daemon-reload
+  # shellcheck disable=SC2046 # One service per word.
+  reload_changed_services $(services_of_this_host)
 
   if [[ -n $SYSTEMD_SERVICE ]]; then
     # This fails if systemd has unloaded the service, and is then not needed.
@@ -208,6 +210,16 @@ start_control_plane() {
     run systemctl start kubelet
   fi
   outage=''
+}
+
+# Prints the systemd services that `move` stops and starts.
+services_of_this_host() {
+  if [[ -n $SYSTEMD_SERVICE ]]; then
+    printf '%s\n' "$SYSTEMD_SERVICE"
+  fi
+  if [[ $HAS_KUBELET == yes ]]; then
+    echo kubelet
+  fi
 }
 
 # pause_for_address_change FROM TO

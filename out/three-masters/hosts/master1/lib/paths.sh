@@ -118,7 +118,7 @@ api_answers_at() {
 
   if [[ $(api_exchange kubelet_credential "$@" GET /readyz) != *$'\r\n\r\nok' ]]; then
     problem api-not-ready "the API does not answer on $address, port $port," \
-      "with a certificate for $name"
+      "with a certificate for $name$(request_error)"
     hint 'Check that the earlier steps are complete on all nodes, and the firewalls.' \
       'kube-apiserver can take a minute to present a new certificate.'
     return 1

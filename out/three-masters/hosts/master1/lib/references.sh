@@ -161,7 +161,7 @@ search_configmaps() {
     case $? in
       0) report_matches "$pattern" "ConfigMap $name" "$json" ;;
       "$NOT_FOUND") ;;
-      *) finding unchecked "kubeadm's ConfigMaps" "$name cannot be read" ;;
+      *) finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)" ;;
     esac
   done
 }

@@ -36,13 +36,7 @@ is_restored() {
 
 # From etcd 3.6 on, only etcdutl can restore. Older releases may have only etcdctl.
 restore_tool() {
-  if [[ -x $STATE/etcdutl ]]; then
-    printf '%s\n' "$STATE/etcdutl"
-  elif [[ -x ${ETCDCTL%ctl}utl ]]; then
-    printf '%s\n' "${ETCDCTL%ctl}utl"
-  else
-    printf '%s\n' "$ETCDCTL"
-  fi
+  find_tool etcdutl || printf '%s\n' "$ETCDCTL"
 }
 
 # restore_tool_has_option OPTION
@@ -51,19 +45,37 @@ restore_tool_has_option() {
 }
 
 require_restore_tool() {
+  local directory
+
+  directory=$(tool_directory)
   if ! restore_tool_has_option --data-dir; then
-    problem etcdutl-missing "etcdutl is missing, and $ETCDCTL cannot restore a snapshot"
-    hint "Copy etcdutl from the image of etcd 3.6.5 or later to $STATE." \
+    problem etcdutl-missing "this host has no etcdutl that can run$(unusable_tools etcdutl)," \
+      'and no etcdctl that can restore a snapshot'
+    hint "Copy etcdutl from the image of etcd 3.6.5 or later to ${directory:-$TOOLS_DIR}." \
       'See "Hosts on which etcd cannot run" in RUNBOOK.md.'
     refuse 3
+  elif [[ -z $directory && $(restore_tool) == /proc/* ]]; then
+    refuse_for_noexec etcdutl
   fi
 }
 
+# After etcd has stopped, the tool must still read its database and restore it.
+require_lasting_restore_tools() {
+  local tool
+
+  require_lasting_tool etcdctl
+  tool=$(restore_tool)
+  if [[ $tool == */etcdutl ]]; then
+    require_lasting_tool etcdutl
+  fi
+  require_restore_tool
+}
+
 save_etcdutl() {
-  if [[ -x ${ETCDCTL%ctl}utl && ! -x $STATE/etcdutl ]]; then
-    run install "${ETCDCTL%ctl}utl" "$STATE/.etcdutl"
-    run sync "$STATE/.etcdutl"
-    run mv "$STATE/.etcdutl" "$STATE/etcdutl"
+  local tool
+
+  if tool=$(find_tool etcdutl); then
+    save_tool "$tool"
   fi
 }
 
@@ -71,6 +83,12 @@ save_etcdutl() {
 # Prints nothing if the file is missing or cannot be read as a database.
 revision_of() {
   "$(restore_tool)" snapshot status "$1" -w fields 2>/dev/null | field_value Revision || true
+}
+
+# database_error DATABASE
+# Prints the reason why revision_of has printed nothing.
+database_error() {
+  "$(restore_tool)" snapshot status "$1" 2>&1 | tail -n 1 || true
 }
 
 # ------------------------------------------------------------------------------------------ checks
@@ -194,7 +212,8 @@ restored_etcd_runs_on() {
   local address=$1
 
   if [[ $(members_at "$address") != *"$(peer_url "$address")"* ]]; then
-    problem etcd-not-answering "the restored etcd on this host does not answer on $address"
+    problem etcd-not-answering \
+      "the restored etcd on this host does not answer on $address$(request_error)"
     hint 'See its log: crictl ps -a; crictl logs ID.'
     return 1
   fi
@@ -266,7 +285,7 @@ start_static_pods() {
   elif kubelet_is_active; then
     return 0
   fi
-  run systemctl daemon-reload
+  reload_changed_services kubelet
   start_kubelet
 }
 
@@ -287,7 +306,10 @@ print_database_line() {
     return 0
   fi
   if [[ -e $database ]]; then
-    note "WARNING: $database exists, but its revision cannot be read. [not-checked]"
+    # "none" must never mean that the tool is at fault.
+    require_restore_tool
+    note "WARNING: $database exists, but its revision cannot be read:" \
+      "$(database_error "$database") [not-checked]"
   fi
   print_line "snapshot $HOST none"
 }
@@ -327,6 +349,7 @@ unpack_snapshot() {
   # This also applies to data that an earlier attempt has unpacked. If that attempt was rolled
   # back and the old cluster has run since, the same snapshot now lacks writes.
   file=$(snapshot_file)
+  require_restore_tool
   require_snapshot_file "$file"
   if [[ -e $aside/new-$snapshot_id ]]; then
     return 0
@@ -386,7 +409,8 @@ require_snapshot_file() {
   offered=$(revision_of "$file")
   current=$(revision_of "$DATA_DIR/member/snap/db")
   if [[ -z $offered ]]; then
-    problem snapshot-unreadable "$file cannot be read as an etcd database"
+    problem snapshot-unreadable "$file cannot be read as an etcd database:" \
+      "$(database_error "$file")"
     hint 'Use another snapshot.'
     refuse 4
   elif [[ $snapshot_may_be_older == no ]] && ((offered < ${current:-0})); then

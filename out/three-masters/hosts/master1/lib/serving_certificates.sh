@@ -62,9 +62,9 @@ approve_waiting_kubelets() {
   read_certificate_requests || return 1
   while read -r from to; do
     if [[ -n $to ]] && ! kubelet_certificate_fits "$from" "$to"; then
+      lacking+=" $to$(request_error)"
       approve_requests_for "$to"
       still_waiting+="$from $to"$'\n'
-      lacking+=" $to"
     fi
   done <<<"$waiting_kubelets"
   waiting_kubelets=$still_waiting
@@ -81,11 +81,17 @@ approve_waiting_kubelets() {
 # A self-signed certificate contains no address, so it needs no change.
 kubelet_certificate_fits() {
   local from=$1 to=$2
-  local served text
+  local server served text
+  local status=0
 
-  served=$(timeout -k 1 5 openssl s_client -connect "$(url_host "$to"):$KUBELET_PORT" \
-    </dev/null 2>/dev/null 9>&-) || true
-  text=$(openssl x509 -noout -text <<<"$served" 2>/dev/null) || return 1
+  server=$(url_host "$to"):$KUBELET_PORT
+  served=$(timeout -k 1 5 openssl s_client -connect "$server" </dev/null 2>"$request_log" 9>&-) ||
+    status=$?
+  if ! text=$(openssl x509 -noout -text <<<"$served" 2>/dev/null); then
+    record_openssl_error "$server" "$status"
+    return 1
+  fi
+  record_request_error ''
   mentions "$text" "$to" || ! mentions "$text" "$from"
 }
 

@@ -107,7 +107,7 @@ require_kube_proxy_configmap_updated() {
 restart_kubelet() {
   note_ready_pods
   heading 'Restart kubelet. Pods keep running.'
-  run systemctl daemon-reload
+  reload_changed_services kubelet
   run systemctl restart kubelet
   wait_for 90 'kubelet has switched' kubelet_has_switched "$@"
 }

@@ -36,3 +36,6 @@ for library_file in "$HERE"/lib/*.sh; do
     source "$library_file"
   fi
 done
+
+use_openssl_configuration /etc/etcd-renumber/openssl.cnf
+open_request_log

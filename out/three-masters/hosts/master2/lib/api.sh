@@ -16,10 +16,10 @@ admin_api() {
 }
 
 # any_api_server CREDENTIAL_FUNCTION METHOD PATH [JSON]
-# Prints the body of a successful response. Otherwise it prints the status line to stderr and fails.
+# Prints the body of a successful response. Otherwise it prints the errors to stderr and fails.
 any_api_server() {
   local credential=$1 method=$2 path=$3
-  local status_line='no API server has answered'
+  local errors=''
   local address response
 
   for address in $(api_server_addresses); do
@@ -31,13 +31,15 @@ any_api_server() {
         ;;
       # What is already gone need not be deleted.
       *:*' 20'[0-2]' '* | DELETE:*' 404 '*) return 0 ;;
-      *:*' 4'[0-9][0-9]' '*)
-        status_line=${response%%$'\r\n'*}
-        break
-        ;;
     esac
+    errors+=$(request_error)
+    # The other API servers would refuse this request too.
+    if [[ $response == HTTP/1.?' 4'* ]]; then
+      break
+    fi
   done
-  printf '%s %s: %s\n' "$method" "$path" "$status_line" >&2
+  record_request_error "$method $path has failed$errors"
+  printf '%s\n' "$method $path has failed$errors" >&2
   return 1
 }
 
@@ -63,27 +65,26 @@ api_server_addresses() {
 # Prints the whole response, or nothing if there is none. The certificate must be valid for NAME.
 api_exchange() {
   local credential=$1 name=$2 address=$3 port=$4 method=$5 path=$6 json=${7-}
-  local request='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
-  request+='Content-Length: %d\r\n\r\n%s'
-  local verify=-verify_hostname
+  local format='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
+  format+='Content-Length: %d\r\n\r\n%s'
   local seconds=5
+  local request response
 
-  if is_address "$name"; then
-    verify=-verify_ip
-  fi
   # A list of all nodes or pods can be long.
   if [[ $credential == admin_credential ]]; then
     seconds=30
   fi
   # shellcheck disable=SC2059 # The format is the constant above.
-  timeout -k 1 "$seconds" openssl s_client -quiet -connect "$(url_host "$address"):$port" \
-    -verify_return_error "$verify" "$name" -CAfile "$API_CA" \
-    -cert <("$credential" client-certificate) -key <("$credential" client-key) \
-    < <(printf "$request" "$method" "$path" "${#json}" "$json") 2>/dev/null 9>&- || true
-}
+  printf -v request "$format" "$method" "$path" "${#json}" "$json"
+  response=$(
+    tls_exchange "$seconds" "$name" "$address" "$port" \
+      <("$credential" client-certificate) <("$credential" client-key) "$API_CA" "$request"
+  ) || return 0
 
-is_address() {
-  [[ $1 == *:* || $1 != *[^0-9.]* ]]
+  if [[ $response != HTTP/1.?' 2'* ]]; then
+    record_request_error "$(url_host "$address"):$port: $(describe_response "$response")"
+  fi
+  printf '%s\n' "$response"
 }
 
 # api_table API_FUNCTION PATH FIELD...
@@ -160,7 +161,7 @@ own_pods() {
 }
 
 api_has_failed() {
-  problem not-checked "$1 cannot be read from any API server"
+  problem not-checked "$1 cannot be read from any API server$(request_error)"
   hint "Check that this host reaches port $API_PORT of the control plane nodes."
 }
 

@@ -67,13 +67,13 @@ stage_kubelet_files() {
   done
 }
 
-# Prints kubelet's unit file, its drop-ins, their environment files and the file of --config.
+# Prints kubelet's unit file, its drop-ins, their environment files, and the files of --config and
+# --config-dir. It does not use the running kubelet, which an interrupted run may have stopped.
 kubelet_files() {
+  local directory
   local -a files
 
-  mapfile -t files < <(
-    systemctl show kubelet -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
-  )
+  mapfile -t files < <(unit_files_of kubelet)
   if ((${#files[@]} == 0)); then
     return 0
   fi
@@ -82,8 +82,49 @@ kubelet_files() {
   )
   {
     printf '%s\n' "${files[@]}"
-    grep -ohsE -- "--config[= ][^ \"']+" "${files[@]}" | sed 's/^--config.//' || true
+    flag_values_in config "${files[@]}"
+    for directory in $(flag_values_in config-dir "${files[@]}"); do
+      kubelet_drop_ins "$directory"
+    done
   } | sort -u
+}
+
+# unit_files_of SERVICE
+# Prints the service's unit file and its drop-ins.
+unit_files_of() {
+  systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
+}
+
+# flag_values_in NAME FILE...
+flag_values_in() {
+  local name=$1
+
+  grep -ohsE -- "--${name}[= ][^ \"']+" "${@:2}" | sed "s/^--$name.//" || true
+}
+
+# kubelet_drop_ins DIRECTORY
+# Prints the files that kubelet reads from its --config-dir. A later file overrides an earlier one.
+kubelet_drop_ins() {
+  if [[ -d $1 ]]; then
+    find -L "$1" -type f -name '*.conf' | sort
+  fi
+}
+
+# reload_changed_services SERVICE...
+# A reload can take GPUs away from running containers, and an environment file does not need one.
+# systemd compares only file times, so a unit file with this host's address always counts.
+reload_changed_services() {
+  local service
+  local -a files
+
+  for service in "$@"; do
+    mapfile -t files < <(unit_files_of "$service")
+    if [[ $(systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
+      grep -qswF -e "$OLD" -e "$NEW" /dev/null ${files[@]+"${files[@]}"}; then
+      run systemctl daemon-reload
+      return 0
+    fi
+  done
 }
 
 # kubelet_flag NAME
@@ -117,16 +158,22 @@ require_node_ip_flag() {
 
 # Prints the directory from which kubelet reads its static pods.
 static_pod_directory() {
-  local config directory
+  local config directory configured
+  local latest=''
+  local -a drop_ins
   # Matches: staticPodPath: "/etc/kubernetes/manifests"
   local setting="^staticPodPath: *[\"']?([^\"' ]+).*"
 
   directory=$(kubelet_flag pod-manifest-path)
   config=$(kubelet_flag config)
-  config=${config:-/var/lib/kubelet/config.yaml}
-  if [[ -z $directory && -r $config ]]; then
-    directory=$(sed -nE "s/$setting/\\1/p" "$config")
-  fi
+  mapfile -t drop_ins < <(kubelet_drop_ins "$(kubelet_flag config-dir)")
+  for config in "${config:-/var/lib/kubelet/config.yaml}" ${drop_ins[@]+"${drop_ins[@]}"}; do
+    if [[ -r $config ]]; then
+      configured=$(sed -nE "s/$setting/\\1/p" "$config")
+      latest=${configured:-$latest}
+    fi
+  done
+  directory=${directory:-$latest}
   readlink -m "${directory:-$MANIFESTS}"
 }
 

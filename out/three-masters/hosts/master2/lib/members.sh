@@ -39,15 +39,20 @@ parse_member_list() {
 # Sets member_list from the first member that answers. Members that answered before come first,
 # because an etcd that has just started still lists the addresses that it knew earlier.
 read_member_list() {
-  local address
+  local address error
+  local errors=''
 
   for address in $healthy_peers $(own_addresses) $(addresses_of_other_members); do
     member_list=$(members_at "$address")
     if [[ -n $member_list ]]; then
       return 0
     fi
+    error=$(request_error)
+    if [[ $errors != *"$error"* ]]; then
+      errors+=$error
+    fi
   done
-  problem no-member-answers "no etcd member answers on port $PEER_PORT"
+  problem no-member-answers "no etcd member answers on port $PEER_PORT$errors"
   return 1
 }
 
@@ -175,7 +180,7 @@ member_is_healthy() {
   address=$(registered_address "$name")
   its_list=$(members_at "$address")
   if [[ -z $its_list ]]; then
-    problem member-unreachable "$name does not answer on $address, port $PEER_PORT"
+    problem member-unreachable "$name does not answer on $address, port $PEER_PORT$(request_error)"
     return 1
   fi
   if [[ $its_list != "$member_list" ]]; then
@@ -192,15 +197,15 @@ member_is_healthy() {
 # member_is_connected NAME
 member_is_connected() {
   local name=$1
-  local own listener inbound
+  local own listeners inbound
 
   own=$(registered_address "$HOST")
-  if ! listener=$(ss -Hltn "sport = :$PEER_PORT and src $(url_host "${own:-$OLD}")"); then
+  if ! listeners=$(listeners_on "$PEER_PORT"); then
     ss_has_failed
     return 1
   fi
   # In the middle of a move, etcd does not listen on its registered address, so nobody can connect.
-  if [[ -z $listener ]]; then
+  if ! accepts_peers_on "${own:-$OLD}" "$listeners"; then
     return 0
   fi
 
@@ -208,6 +213,17 @@ member_is_connected() {
   if [[ -z $inbound ]]; then
     problem member-not-connected "$name has no connection to etcd on this host"
     return 1
+  fi
+}
+
+# accepts_peers_on ADDRESS LISTENERS
+accepts_peers_on() {
+  local address=$1 listeners=$2
+
+  if has_wildcard "$listeners"; then
+    has_address "$address"
+  else
+    [[ $'\n'$listeners == *$'\n'"$(url_host "$address"):"* ]]
   fi
 }
 
@@ -379,7 +395,8 @@ register_peer_address() {
 
   id=$(member_id "$HOST")
   if [[ -z $id ]]; then
-    problem no-member-answers "the member ID of $HOST could not be read from any member"
+    problem no-member-answers "the member ID of $HOST could not be read from any member:" \
+      "${member_list:-$problem_text}"
     refuse 1
     return 0
   fi

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Addresses, connections and HTTPS requests.
+# Addresses and connections.
 
 # url_host ADDRESS
 # Prints the address as URLs and ss need it: in brackets if it is an IPv6 address.
@@ -139,19 +139,39 @@ keep_secondary_address() {
 # ------------------------------------------------------------------------------------ connections
 
 # connections [FILTER]
-# Prints established TCP connections as "RECV-Q SEND-Q LOCAL PEER", with IPv4 in its usual form.
+# Prints established TCP connections as "RECV-Q SEND-Q LOCAL PEER".
 connections() {
-  ss -Htn state established "$@" | without_ipv4_mapping
+  ss -Htn state established "$@" | with_usual_addresses
 }
 
 # connections_with_processes [FILTER]
 connections_with_processes() {
-  ss -Htnp state established "$@" | without_ipv4_mapping
+  ss -Htnp state established "$@" | with_usual_addresses
 }
 
-# A socket that listens on all addresses shows 192.0.2.1 as [::ffff:192.0.2.1].
-without_ipv4_mapping() {
-  sed -E 's/\[::ffff:([0-9.]+)\]/\1/g'
+# listeners_on PORT
+# Prints ADDRESS:PORT for each socket that listens on this TCP port.
+listeners_on() {
+  ss -Hltn "sport = :$1" | with_usual_addresses | awk '{ print $4 }'
+}
+
+# Reads the output of ss, and prints its addresses as url_host does.
+with_usual_addresses() {
+  # Matches " fd00::1:2380". Before iproute2 4.13, ss prints no brackets.
+  local bare_ipv6='([[:space:]])([0-9a-f]*:[0-9a-f:.]*):([0-9]+)'
+  # Matches [::ffff:192.0.2.1], as a socket that listens on all addresses shows 192.0.2.1.
+  local mapped_ipv4='\[::ffff:([0-9.]+)\]'
+
+  sed -E "s/$bare_ipv6/\\1[\\2]:\\3/g; s/$mapped_ipv4/\\1/g"
+}
+
+# has_wildcard LISTENERS
+# Succeeds if one of these lines of listeners_on stands for all addresses of the host.
+has_wildcard() {
+  # Matches *:2380, 0.0.0.0:2380 and [::]:2380 at the start of a line.
+  local wildcard=$'\n''([*]|0[.]0[.]0[.]0|\[::\]):'
+
+  [[ $'\n'$1 =~ $wildcard ]]
 }
 
 # A failed query must never be taken for "no connections".
@@ -170,8 +190,7 @@ port_state() {
   local address=$1 port=$2
   local error
 
-  # shellcheck disable=SC2016 # The inner bash expands these.
-  if error=$(timeout 1 bash -c 'exec 3<>"/dev/tcp/$1/$2"' probe "$address" "$port" 2>&1); then
+  if error=$(connect_to "$address" "$port" 2>&1); then
     echo open
   elif [[ $error == *refused* ]]; then
     echo refused
@@ -182,46 +201,31 @@ port_state() {
   fi
 }
 
+# connect_to ADDRESS PORT
+# Opens a TCP connection and closes it. If that fails, it prints the system's error to stderr.
+connect_to() {
+  local address=$1 port=$2
+  local output
+
+  # shellcheck disable=SC2016 # The inner bash expands these.
+  if output=$(timeout 1 bash -c 'exec 3<>"/dev/tcp/$1/$2"' probe "$address" "$port" 2>&1); then
+    return 0
+  fi
+  # Flatcar's bash is built without /dev/tcp. openssl needs more processor time, so it comes second.
+  if [[ $output == *'No such file or directory'* ]]; then
+    output=$(timeout 2 openssl s_client -state -connect "$(url_host "$address"):$port" \
+      </dev/null 2>&1 >/dev/null) || true
+    # The handshake begins once the connection is open, whatever protocol the server uses.
+    if [[ $output == *SSL_connect:* ]]; then
+      return 0
+    fi
+  fi
+  printf '%s\n' "$output" >&2
+  return 1
+}
+
 # resolve NAME
 # Prints the addresses of a host name in the cluster's IP version. An address resolves to itself.
 resolve() {
   getent "ahostsv$FAMILY" "$1" | awk '{ print $1 }' | sort -u || true
-}
-
-# ------------------------------------------------------------------------------------------ HTTPS
-
-# https_request ADDRESS PORT PATH CERTIFICATE KEY CA [EXPECTED_IP]
-# Prints the whole response to a GET request, or nothing if there is none. The certificate of the
-# server must contain EXPECTED_IP, which is ADDRESS by default.
-#
-# This uses openssl because not every host has curl. HTTP/1.0 avoids chunked responses. The
-# request announces a body that never comes: etcd then closes at once instead of after 5 s.
-https_request() {
-  local address=$1 port=$2 path=$3 certificate=$4 key=$5 ca=$6
-  local expected_ip=${7:-$1}
-  local request='GET %s HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n'
-
-  # No pipeline here: bash 4.2 would close a certificate or key that was passed as <(...).
-  # shellcheck disable=SC2059 # The format is the constant above.
-  timeout -k 1 3 openssl s_client -quiet -connect "$(url_host "$address"):$port" \
-    -verify_return_error -verify_ip "$expected_ip" -CAfile "$ca" \
-    -cert "$certificate" -key "$key" \
-    < <(printf "$request" "$path") 2>/dev/null 9>&- || true
-}
-
-# The status of https_get for an object that does not exist.
-readonly NOT_FOUND=4
-
-# https_get ADDRESS PORT PATH CERTIFICATE KEY CA [EXPECTED_IP]
-# Prints the body of a successful response. Otherwise it fails, with NOT_FOUND for HTTP status 404.
-https_get() {
-  local response headers
-
-  response=$(https_request "$@")
-  headers=${response%%$'\r\n\r\n'*}
-  case $headers in
-    *HTTP/1.?' 200 '*) printf '%s\n' "${response:${#headers}+4}" ;;
-    *HTTP/1.?' 404 '*) return "$NOT_FOUND" ;;
-    *) return 1 ;;
-  esac
 }

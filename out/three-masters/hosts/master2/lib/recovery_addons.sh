@@ -30,18 +30,13 @@ node_has_own_address() {
 
 # On a node that was never cut off, a restart would only disturb its pods.
 addons_must_restart() {
-  local address
-
   case $(remembered addons-restarted no) in
     yes) return 1 ;;
     partly) return 0 ;;
   esac
-  if [[ $(remembered restarted no) != no ]]; then
+  if [[ $(remembered restarted no) != no ]] || ! plugin_has_left_former_addresses; then
     return 0
   fi
-  for address in $(former_addresses "$HOST"); do
-    network_plugin_is_off "$address" || return 0
-  done
   [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]] && ! client_has_switched kube-proxy new
 }
 
@@ -136,5 +131,21 @@ wait_for_restarted_pods() {
 
   for label in ${restarted_labels[@]+"${restarted_labels[@]}"}; do
     wait_for_own_pods "$label"
+  done
+}
+
+# A plugin's pod can be ready before it has published the node's address.
+wait_for_tunnel_address() {
+  wait_for 120 'the network plugin uses no former address' plugin_has_left_former_addresses
+}
+
+plugin_has_left_former_addresses() {
+  local address
+
+  for address in $(former_addresses "$HOST"); do
+    if ! network_plugin_is_off "$address"; then
+      hint "See the log of the plugin's pod on this node. If that pod has not restarted, delete it."
+      return 1
+    fi
   done
 }

@@ -84,7 +84,9 @@ member_row() {
 show_members() {
   local leader_id name rows answering
 
-  read_member_list
+  if ! read_member_list; then
+    show_warning
+  fi
   leader_id=$(query_etcd "$(local_endpoint)" endpoint status -w fields 2>/dev/null |
     field_value Leader)
 
@@ -114,7 +116,7 @@ show_member() {
   local name=$1 leader_id=$2
   local old=${OLD_ADDRESS[$name]} new=${NEW_ADDRESS[$name]}
   local registered='?' answers=no connected=- leader='?' certificate='?'
-  local address with_old with_new
+  local address with_old with_new error
 
   address=$(registered_address "$name")
   case $address in
@@ -124,7 +126,9 @@ show_member() {
   esac
 
   # A member answers these queries only if its certificate contains the expected address.
+  open_request_log
   with_old=$(members_at "$address" "$old")
+  error=$(request_error)
   with_new=$(members_at "$address" "$new")
   case ${with_old:+old}${with_new:+new} in
     oldnew) certificate=both ;;
@@ -145,6 +149,9 @@ show_member() {
   fi
   member_row "$name" "$registered" "$answers" "$connected" "$leader" "$certificate" "$address"
 
+  if [[ $answers == no ]]; then
+    note "$name cannot be queried$error [member-unreachable]"
+  fi
   if [[ $answers == yes && ${with_old:-$with_new} != "$member_list" ]]; then
     note "$name has a different member list: it was cut off, or has just started." \
       '[member-list-differs]'
@@ -190,6 +197,8 @@ show_this_host() {
   show_blocking_problems
   if [[ $OLD != "$NEW" ]]; then
     show_address_warnings
+    show_dependent_services
+    show_firewalld_warning
   fi
 }
 
@@ -265,6 +274,32 @@ show_address_warnings() {
   fi
 }
 
+# systemd stops these together with the service that they depend on, and does not start them again.
+show_dependent_services() {
+  local service dependents
+
+  for service in $(services_of_this_host); do
+    dependents=$(
+      systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
+        tr '= ' '\n' | awk '/[.]service$/ && $0 != "kubelet.service"' | sort -u | paste -sd ' '
+    )
+    if [[ -n $dependents ]]; then
+      problem dependent-services "stopping $service also stops other services." \
+        "After this host's steps, run: systemctl start $dependents"
+      show_warning
+    fi
+  done
+}
+
+# firewalld accepts every connection with a translated destination before it consults a zone.
+show_firewalld_warning() {
+  if [[ $(systemctl is-active firewalld 2>/dev/null) == active ]] && is_reconnected; then
+    problem firewalld-bypassed "no check can test firewalld's zones while reconnect.sh is on." \
+      "Before this host moves, allow the ports $CLIENT_PORT and $PEER_PORT from the new addresses"
+    show_warning
+  fi
+}
+
 show_new_addresses() {
   local name port
 
@@ -313,5 +348,5 @@ keeps_old_addresses_in_v3_store() {
   # Matches "etcdctl version: 3.5.6", but not 3.5.0 or 3.5.20.
   local affected=' 3[.]5[.]([1-9]|1[0-9])([^0-9]|$)'
 
-  [[ $("$STATE/etcdctl" version 2>/dev/null) =~ $affected ]]
+  [[ $("$(find_tool etcdctl)" version 2>/dev/null) =~ $affected ]]
 }

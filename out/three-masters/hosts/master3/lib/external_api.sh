@@ -162,29 +162,36 @@ require_members_reachable() {
 member_is_reachable() {
   local name=$1 where=$2
   local old=${OLD_ADDRESS[$name]} new=${NEW_ADDRESS[$name]}
+  local errors=''
 
   case $where in
     either)
+      etcd_answers_api_server "$old" && return
+      errors=$(request_error)
+      etcd_answers_api_server "$new" && return
       problem member-unreachable "etcd on $name answers this host neither on $old nor on $new"
       hint 'Check the firewalls, and the client certificate of kube-apiserver.'
-      etcd_answers_api_server "$old" || etcd_answers_api_server "$new"
       ;;
     prepared)
+      etcd_answers_api_server "$old" "$new" && return
+      errors=$(request_error)
+      etcd_answers_api_server "$new" && return
       problem member-unreachable "etcd on $name presents no certificate with $new to this host"
       hint "First run on $name: bash runbook.sh apply prepare"
-      etcd_answers_api_server "$old" "$new" || etcd_answers_api_server "$new"
       ;;
     new)
+      etcd_answers_api_server "$new" && return
       problem member-unreachable "etcd on $name does not answer this host on $new"
       hint "Complete the steps of $name first."
-      etcd_answers_api_server "$new"
       ;;
     old)
+      etcd_answers_api_server "$old" && return
       problem member-unreachable "etcd on $name does not answer this host on $old"
       hint "First run on $name: bash runbook.sh undo move"
-      etcd_answers_api_server "$old"
       ;;
   esac
+  problem_text+=$errors$(request_error)
+  return 1
 }
 
 # etcd_answers_api_server ADDRESS [EXPECTED_IP]

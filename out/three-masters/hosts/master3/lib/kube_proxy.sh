@@ -46,6 +46,38 @@ kube_proxy_is_replaced() {
   return 1
 }
 
+# require_node_ports_have_left ADDRESS
+# In nftables mode, kube-proxy serves NodePorts only on the address that the Node had when
+# kube-proxy started. Once that address is removed, the set of such addresses becomes empty.
+require_node_ports_have_left() {
+  local address=$1
+  local tables addresses
+
+  if ! tables=$(kube_proxy_tables); then
+    note "WARNING: NodePorts were not checked, because $tables [not-checked]"
+    return 0
+  fi
+  # The set does not exist in the other modes, or if NodePorts are served on all addresses.
+  addresses=$(
+    awk -v family="ip${FAMILY#4}" '
+      $1 == "table" { in_family = ($2 == family) }
+      $1 == "set" && $2 == "nodeport-ips" { in_set = in_family }
+      in_set { print }
+      $1 == "}" { in_set = 0 }
+    ' <<<"$tables"
+  )
+  if [[ -z $addresses ]] || mentions "$addresses" "$NEW"; then
+    return 0
+  fi
+  if [[ $addresses != *elements* ]] || mentions "$addresses" "$address"; then
+    problem node-ports-not-moved "kube-proxy does not serve NodePorts on $NEW"
+    hint 'Run: kubectl -n kube-system delete pod -l k8s-app=kube-proxy' \
+      "--field-selector spec.nodeName=$(node_name). If its nodePortAddresses exclude $NEW on" \
+      'purpose, run the same command with --confirm.'
+    refuse_unless_confirmed
+  fi
+}
+
 # --------------------------------------------- a fault of kube-proxy 1.33 to 1.35 in nftables mode
 #
 # When a pod stops being ready, kube-proxy empties the chain that leads to it, and deletes that
@@ -54,37 +86,76 @@ kube_proxy_is_replaced() {
 
 # Called just before kube-proxy restarts. The kernel refuses to delete a chain that is in use.
 delete_unused_endpoint_chains() {
-  local pid family chain
+  local pid tables family chain
 
   read -r pid _ <<<"$(pids_of kube-proxy)"
+  if ! tables=$(kube_proxy_tables); then
+    note "WARNING: not checked, because $tables [not-checked]"
+    return 0
+  fi
   while read -r family chain; do
     run_and_ignore_failure nsenter --target "$pid" --mount \
       nft delete chain "$family" kube-proxy "$chain"
-  done < <(kube_proxy_tables | empty_endpoint_chains unused)
+  done < <(empty_endpoint_chains unused <<<"$tables")
 }
 
 # Prints a fault for each empty chain that is in use. See health.sh for the format.
 endpoint_chain_faults() {
-  local chain
+  local tables chain
 
+  if ! tables=$(kube_proxy_tables); then
+    echo "kube-proxy-rules $tables"
+    return 0
+  fi
   while read -r _ chain; do
     echo "chain:$chain kube-proxy has an empty nftables chain for ${chain#endpoint-*-}:" \
       'delete one pod of that Service, so that kube-proxy writes its rules again'
-  done < <(kube_proxy_tables | empty_endpoint_chains used)
+  done < <(empty_endpoint_chains used <<<"$tables")
 }
 
-# Prints nothing in the other modes. The host need not have nft, because kube-proxy's image has it.
+# Prints kube-proxy's nftables tables, or nothing in the other modes. If the query fails, it prints
+# the reason on one line instead, and fails.
 kube_proxy_tables() {
-  local pid family
+  local pid names family table
+  local tables='' status=0 not_found=127
 
   read -r pid _ <<<"$(pids_of kube-proxy)"
   if [[ -z $pid ]]; then
     return 0
   fi
+  names=$(nft_of_process "$pid" list tables) || status=$?
+  # The images of older releases have no nft, and no such mode.
+  if ((status == not_found)) && command -v nsenter >/dev/null; then
+    return 0
+  elif ((status != 0)); then
+    describe_nft_failure "$status" "$names"
+    return 1
+  fi
+
   for family in ip ip6; do
-    timeout 60 nsenter --target "$pid" --mount nft list table "$family" kube-proxy \
-      2>/dev/null 9>&- || true
+    if grep -qFx "table $family kube-proxy" <<<"$names"; then
+      table=$(nft_of_process "$pid" list table "$family" kube-proxy) || status=$?
+      if ((status != 0)); then
+        describe_nft_failure "$status" "$table"
+        return 1
+      fi
+      tables+=$table$'\n'
+    fi
   done
+  printf '%s' "$tables"
+}
+
+# nft_of_process PID ARGUMENT...
+# The host need not have nft, because kube-proxy's image has it.
+nft_of_process() {
+  timeout 60 nsenter --target "$1" --mount nft "${@:2}" 2>&1 9>&-
+}
+
+# describe_nft_failure STATUS OUTPUT
+describe_nft_failure() {
+  local status=$1 first_line=${2%%$'\n'*}
+
+  echo "kube-proxy's nftables rules cannot be read (status $status): ${first_line:-no message}"
 }
 
 # empty_endpoint_chains used|unused

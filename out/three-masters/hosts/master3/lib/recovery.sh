@@ -117,7 +117,7 @@ stop_controllers() {
 
 restart_kubelet_service() {
   heading 'Restart kubelet. Pods keep running.'
-  run systemctl daemon-reload
+  reload_changed_services kubelet
   run systemctl restart kubelet
 }
 

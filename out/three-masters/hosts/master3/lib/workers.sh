@@ -91,7 +91,8 @@ api_answers_kubelet() {
   local address=$1
 
   if [[ $(kubelet_api_get "$address" /readyz) != ok ]]; then
-    problem api-not-ready "kube-apiserver does not answer this worker on $address, port $API_PORT"
+    problem api-not-ready \
+      "kube-apiserver does not answer this worker on $address, port $API_PORT$(request_error)"
     hint "Complete the steps of ${MEMBER_OF[$HOST]} first, and check the firewalls."
     return 1
   fi
@@ -138,7 +139,7 @@ worker_renews_lease() {
   kubelet_is_connected "$@" || return 1
   time=$(kubelet_api_get "$address" "$LEASES/kube-node-lease/leases/$HOST" | renew_time)
   if [[ -z $time ]]; then
-    problem lease-not-renewed "the Lease of Node $HOST cannot be read"
+    problem lease-not-renewed "the Lease of Node $HOST cannot be read$(request_error)"
     return 1
   fi
   lease_baseline=${lease_baseline:-$time}
