@@ -206,6 +206,22 @@ delete_former_api_server_leases() {
   done
 }
 
+# The restarted controllers would wait 15 s for the Leases of their predecessors to expire. This is
+# safe only with one control plane node, because no other candidate can be the leader.
+delete_leader_leases() {
+  local key
+
+  if [[ $(remembered restarted no) == no ]] || is_remembered leader-leases-deleted; then
+    return 0
+  fi
+  for key in /registry/leases/kube-system/kube-{controller-manager,scheduler}; do
+    if [[ -n $(revision_of_key "$key") ]]; then
+      try_etcdctl 5 "$(local_endpoint)" del "$key"
+    fi
+  done
+  remember leader-leases-deleted yes
+}
+
 wait_for_registered_members() {
   wait_for 60 'every member is registered on its new address, and answers there' members_are_back
 }

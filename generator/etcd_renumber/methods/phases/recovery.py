@@ -144,6 +144,10 @@ REGISTER = Phase(
         Command("ETCDCTL snapshot save {state}/before.db"),
         Command("ETCDCTL member update HEX --peer-urls=https://{at_member}:{peer_port}"),
         Command("ETCDCTL del /registry/masterleases/ADDRESS"),
+        *(
+            Command(f"ETCDCTL del /registry/leases/kube-system/{name}", when=lambda topology: topology.single_api_server)
+            for name in ("kube-controller-manager", "kube-scheduler")
+        ),
     ),
     undo_commands=(Command("ETCDCTL member update HEX --peer-urls=https://BACKEND"),),
     when=lambda topology: topology.moves_api,
