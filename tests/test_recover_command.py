@@ -4,23 +4,26 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import subprocess
 from dataclasses import dataclass, field, replace
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.cli import recover, recover_questions
+from etcd_renumber.cli import recover, recover_questions, recover_text
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files
 from etcd_renumber.model.errors import Refused
 from etcd_renumber.model.hashes import fingerprint
 from etcd_renumber.recovery import survey
 from etcd_renumber.recovery.folders import Recovery
+from etcd_renumber.recovery.hosts import Missing, Survey
 from tests import moved_cluster
 from tests.checked_example import EXAMPLE
-from tests.cluster_facts import NODES, moved
+from tests.cluster_facts import NODES, VIP, moved
 from tests.moved_cluster import WITH_VIP, MovedCluster, recovered
 
 OLD, NEW = NODES["master1"], moved(NODES["master1"])
@@ -37,6 +40,7 @@ class World:
     without_ssh: tuple[str, ...] = ()
     statuses: list[int] = field(default_factory=list)
     runs: list[tuple[list[str], str]] = field(default_factory=list)
+    commands: list[list[str]] = field(default_factory=list)
     output: str = ""
 
     def collect(self, target: str) -> Files:
@@ -46,9 +50,10 @@ class World:
             raise Refused(moved_cluster.unreachable(target))
         return self.states[0].at(target)
 
-    def apply(self, recovery: Recovery, found: object, first: int, last: int) -> int:
+    def apply(self, recovery: Recovery, found: Survey, first: int, last: int, *options: str) -> int:
         hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
         self.runs.append((hosts, "repair" if first == 1 else "check"))
+        self.commands.append([*recover._run_sh(recovery, found), *options])
         status = self.statuses.pop(0) if self.statuses else 0
         log = recovery.folder / "evidence" / recovery.digest / "run.jsonl"
         log.parent.mkdir(parents=True, exist_ok=True)
@@ -111,6 +116,8 @@ def test_the_workers_are_found_once_the_api_is_back(world: World) -> None:
     everybody = ["master1", "worker1", "worker2"]
     assert world.recover("--yes") == 0
     assert world.runs == [(["master1"], "repair"), (everybody, "repair"), (["master1"], "check"), (everybody, "check")]
+    # Only the last recovery knows whether a worker has an old address of the control plane.
+    assert ["--allow-reference" in command for command in world.commands] == [False, False, True, False]
 
 
 def test_the_other_members_are_found_in_etcds_data(world: World) -> None:
@@ -239,3 +246,120 @@ def test_only_this_clusters_entry_in_the_users_kubeconfig_changes(world: World) 
     (backup,) = path.parent.glob("config.before-*")
     assert backup.read_bytes().decode() == before
     assert {file.stat().st_mode & 0o777 for file in path.parent.iterdir()} == {0o640}
+
+
+THREE = ("master1", "master2", "master3")
+
+
+def mapping_text(world: World) -> str:
+    return (world.folders[-1].parents[1] / "mapping.yaml").read_text()
+
+
+def test_a_clone_does_not_take_the_nodes_of_its_running_original(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    world.states = [MovedCluster(THREE, present={name: NODES[name] for name in THREE[1:]})]
+    assert world.recover(MASTER, "--render-only") == 0
+
+    original = MovedCluster(THREE, present=dict(NODES))
+    monkeypatch.setattr(
+        survey, "collect_at_new_address", lambda to: original.at(to) if to.endswith(OLD) else world.collect(to)
+    )
+    assert world.recover(MASTER, "--render-only") == {"node-on-two-hosts"}
+
+
+def test_a_wrong_host_does_not_select_this_machines_cluster(world: World) -> None:
+    (world.directory / "kubelet.conf").touch()
+    world.states = [recovered()]
+    assert world.recover("--yes", "--host=admin@192.0.2.99") == {"ssh-failed"}
+
+
+def test_the_vip_follows_the_chosen_addresses_and_then_another_option(world: World) -> None:
+    second = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE)}
+    world.states, world.statuses = [replace(WITH_VIP, more=second)], [3, 3]
+    words = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE)]
+    assert world.recover(*words) == 1
+    assert f"new: {moved(VIP)}" in mapping_text(world)
+    assert world.recover(*words, "--api-address=192.168.110.77") == 1
+    assert "new: 192.168.110.77" in mapping_text(world) and len(world.runs) == 2
+
+
+def test_a_recovery_is_continued_without_a_worker_that_has_died(world: World) -> None:
+    world.states, world.statuses = [MovedCluster()], [1, 1, 1]
+    assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == 1
+    assert world.recover("--yes", MASTER) == 1
+    world.without_ssh = (moved(NODES["worker1"]),)
+    assert world.recover("--yes", MASTER) == 1
+    assert [command[-2:] == ["--without", "worker1"] for command in world.commands] == [False, False, True]
+
+
+def test_a_recovery_is_continued_under_sudo(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
+    assert world.recover("--yes") == 1
+    owner = os.geteuid() or 1234
+    os.chown(world.folders[0].parents[1], owner, -1)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setenv("SUDO_UID", str(owner))
+    assert (world.recover("--yes"), len(world.folders)) == (0, 1)
+
+
+def test_a_routed_vip_that_works_stays(world: World) -> None:
+    world.states = [recovered(THREE, vip="192.168.200.77")]
+    assert (world.recover(MASTER), world.folders) == (0, [])
+
+
+def test_a_public_endpoint_is_not_the_new_vip(world: World) -> None:
+    public = {"master1": ("server | /etc/kubernetes/public.conf | https://203.0.113.7:6443",)}
+    world.states = [replace(WITH_VIP, more=public)]
+    assert world.recover(MASTER, "--render-only") == 0
+    assert f"new: {moved(VIP)}" in mapping_text(world)
+
+
+def test_a_public_address_of_a_member_is_not_a_former_one(world: World) -> None:
+    def edit(node: str, path: str, text: str) -> str:
+        text = text.replace("IP Address:127.0.0.1", "IP Address:127.0.0.1, IP Address:203.0.113.7")
+        return text.replace(f"{NEW} master1", "203.0.113.7 master1")
+
+    world.states = [recovered(edit=edit)]
+    assert (world.recover(MASTER), world.folders) == (0, [])
+
+
+def test_members_that_are_not_named_like_their_nodes_count_once(world: World) -> None:
+    def edit(node: str, path: str, text: str) -> str:
+        for name in THREE:
+            text = text.replace(f"member\t{name}", f"member\tetcd-{name}").replace(f"name={name}", f"name=etcd-{name}")
+        return text
+
+    world.states = [recovered(THREE, edit=edit)]
+    assert [host.name for host in survey.survey([f"admin@{NEW}"])[0].hosts] == [f"etcd-{name}" for name in THREE]
+    world.without_ssh = tuple(moved(NODES[name]) for name in THREE[1:])
+    assert world.recover(MASTER) == 0
+
+
+def test_a_kubelet_is_not_moved_into_etcds_network(world: World) -> None:
+    lines = ("configured-node-ip | 10.0.0.5", "address | 10.0.0.9/24 | eth1 | stays")
+    world.states = [recovered(("master1",), more={"master1": lines})]
+    assert world.recover(MASTER) == {"kubelet-in-other-network"}
+
+
+def test_an_expired_worker_does_not_hold_up_the_other_one(world: World) -> None:
+    expired = {"worker2": ("expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT",)}
+    later = [workers_cut_off("worker1", "worker2"), workers_cut_off("worker2")]
+    world.states = [MovedCluster(), *(replace(state, more=expired) for state in later)]
+    assert world.recover("--yes") == 1
+    assert world.runs == [(["master1"], "repair"), (["master1", "worker1"], "repair")]
+    assert "[kubelet-certificate-expired]" in world.output and "[node-not-recovered]" not in world.output
+
+
+def test_a_connected_node_that_is_not_ready_is_not_healthy(world: World) -> None:
+    address = moved(NODES["worker2"])
+    world.states = [recovered(edit=lambda node, path, text: text.replace(f"{address}\tTrue", f"{address}\tFalse"))]
+    world.without_ssh = (address,)
+    assert world.recover(MASTER) == 1 and "[node-not-ready]" in world.output
+
+
+def test_the_console_commands_replace_each_address_once() -> None:
+    """The control plane node has the worker's old address."""
+    worker = ip_address(NODES["worker1"])
+    _, command, _ = recover_text.worker_commands(Missing("worker1", worker, False), {ip_address(OLD): worker}, worker)
+    script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'
+    ran = subprocess.run(["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True)
+    assert ran.stdout == f"{worker}\n10.9.9.9\n"

@@ -90,3 +90,27 @@ def test_only_a_host_network_daemonset_counts_as_the_plugin(tmp_path: Path) -> N
     pods = "true DaemonSet flannel flannel - -\n- DaemonSet cilium - - -\ntrue ReplicaSet canal - - -\n"
     labels = "app=flannel k8s-app=flannel k8s-app=cilium k8s-app=canal"
     assert output(tmp_path, f"first_matching_labels {labels} <FILE", pods) == "k8s-app=flannel\n"
+
+
+def test_a_server_is_not_stale_if_no_address_has_departed(tmp_path: Path) -> None:
+    assert output(tmp_path, "has_server_setting_with 'server: https://k8s-api:6443' || echo no") == "no\n"
+
+
+def test_a_vip_that_was_a_workers_address_stays(tmp_path: Path) -> None:
+    code = "api_address 192.168.100.5 192.168.100.21; repaired_config keepalived - FILE"
+    assert output(tmp_path, code, "192.168.100.21/24\n") == "192.168.100.21/24\n"
+
+
+@pytest.mark.parametrize(("pods", "answer"), [("new Running", "yes"), ("new Pending", "no"), ("old Running", "no")])
+def test_a_restarted_pod_need_not_be_ready(tmp_path: Path, pods: str, answer: str) -> None:
+    fakes = f"own_pods() {{ echo {pods}; }}; node_name() {{ echo master1; }}; deleted_pods=' old '"
+    assert output(tmp_path, f"{fakes}; new_pod_is_running k8s-app=calico-node && echo yes || echo no") == f"{answer}\n"
+
+
+@pytest.mark.parametrize(("answers", "checked"), [("true", ""), ("false", "checked\n")])
+def test_the_clusters_own_api_may_hold_the_new_vip(tmp_path: Path, answers: str, checked: str) -> None:
+    fakes = (
+        f"api_answers_at() {{ {answers}; }}; kubeconfig_endpoints() {{ echo api 8443; }}; manages_vip() {{ true; }}; "
+        "require_address_unused() { echo checked; }; completed_before=' '"
+    )
+    assert output(tmp_path, f"{fakes}; require_unused_vip 192.168.110.5") == checked

@@ -126,12 +126,40 @@ first_matching_labels() {
   '
 }
 
+# Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
+# the final checks wait for readiness.
 wait_for_restarted_pods() {
   local label
 
   for label in ${restarted_labels[@]+"${restarted_labels[@]}"}; do
-    wait_for_own_pods "$label"
+    wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
   done
+}
+
+# new_pod_is_running LABEL
+new_pod_is_running() {
+  local label=$1
+  local pods uid phase
+
+  if ! pods=$(own_pods "$label" metadata.uid status.phase); then
+    api_has_failed 'the pods of this node'
+    return 1
+  fi
+  while read -r uid phase; do
+    if [[ $phase == Running && $deleted_pods != *" $uid "* ]]; then
+      return 0
+    fi
+  done <<<"$pods"
+  problem pod-not-ready "no new pod with the label $label is running on this node"
+  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
+  return 1
+}
+
+# kube-proxy counts as ready without the API, and its stale rules may still work.
+wait_for_own_kube_proxy() {
+  if [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]]; then
+    wait_for_kube_proxy
+  fi
 }
 
 # A plugin's pod can be ready before it has published the node's address.

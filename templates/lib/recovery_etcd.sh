@@ -131,6 +131,11 @@ wait_for_quorum() {
 # etcdctl is in etcd's container, which may not have been running when this run began.
 own_etcd_has_quorum() {
   find_etcdctl
+  if [[ -z $ETCDCTL ]]; then
+    problem etcdctl-missing "this host has no etcdctl that can run$(unusable_tools etcdctl)"
+    hint "If etcd is running, install etcdctl as $(tool_directory)/etcdctl, and allow it to run."
+    return 1
+  fi
   healthy_endpoints=$(local_endpoint)
   if ! has_quorum_and_no_alarm; then
     hint 'Check that the other members are up, and that the firewalls allow port' \

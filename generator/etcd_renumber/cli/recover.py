@@ -33,7 +33,7 @@ from etcd_renumber.recovery import kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, unfinished_recoveries, write_input
-from etcd_renumber.recovery.hosts import Survey
+from etcd_renumber.recovery.hosts import Missing, Survey
 from etcd_renumber.recovery.survey import survey
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
@@ -97,7 +97,11 @@ def _address(text: str, option: str) -> Address:
 
 @dataclass
 class Session:
-    """One run of the command. `applied` are the recoveries whose final checks have not run yet."""
+    """One run of the command.
+
+    `applied` are the recoveries whose final checks have not run yet. `blocked` has the reasons why a worker that was
+    found after the first repair cannot be recovered.
+    """
 
     targets: list[str]
     questions: Questions
@@ -106,11 +110,12 @@ class Session:
     out: Path
     render_only: bool
     applied: list[Recovery] = field(default_factory=list)
+    blocked: dict[str, list[Problem]] = field(default_factory=dict)
     reported: set[Problem] = field(default_factory=set)
 
     def run(self) -> None:
         """Repair the cluster until it uses no former address, then check it. Exits with status 1 if it does not work."""
-        found = self._survey()
+        found = self._survey(is_first=True)
         if not self.render_only and self._resume(found):
             found = self._survey()
         for count in range(MOST_RECOVERIES + 1):
@@ -130,25 +135,47 @@ class Session:
             found = self._survey()
         self._conclude(found, diagnosis)
 
-    def _survey(self) -> Survey:
+    def _survey(self, is_first: bool = False) -> Survey:
         """Collect the facts, and ask for the nodes that are not found. Raises Refused."""
         while True:
             with status("collecting facts"):
-                found, unreached = survey(self.targets)
+                found, unreached = survey(self.targets, self.questions.chosen)
+            # Otherwise a typing error in --host would make the command work on this machine's cluster.
+            reached = {host.target for host in found.hosts} & set(self.targets)
+            if is_first and unreached and reached <= {THIS_MACHINE}:
+                raise Refused(*unreached)
+            is_first = False
             self._warn(replace(problem, severity="warning") for problem in unreached)
-            if problems := list(obstacles.of_hosts(found)):
-                raise Refused(*problems)
+            found = self._without_blocked_workers(found)
             self.targets = [host.target for host in found.hosts]
-            lost = [node for node in found.missing if not node.is_connected and node.name not in self.gone]
-            if not (named := self.questions.targets(found, lost)):
+            if not (named := self.questions.targets(found, self._lost(found))):
                 return found
             self.targets += named
 
+    def _without_blocked_workers(self, found: Survey) -> Survey:
+        """Raise Refused for causes other than an address. After a repair, one worker must not hold up the others."""
+        problems = {host: list(obstacles.of_host(host)) for host in found.hosts}
+        every = [problem for some in problems.values() for problem in some]
+        if every and (not self.applied or any(problems[member] for member in found.members)):
+            raise Refused(*every)
+        self.blocked |= {host.name: some for host, some in problems.items() if some}
+        return replace(found, hosts=tuple(host for host in found.hosts if not problems[host]))
+
+    def _lost(self, found: Survey) -> list[Missing]:
+        """Return the nodes that are cut off for an unknown reason."""
+        return [
+            node for node in found.missing if not node.is_connected and node.name not in (*self.gone, *self.blocked)
+        ]
+
     def _resume(self, found: Survey) -> bool:
         """Repeat the steps of unfinished recoveries. A reboot may have undone some, and the others change nothing."""
-        unfinished = unfinished_recoveries(self.out, found)
+        unfinished = unfinished_recoveries(self.out, found, self.api_address)
+        # While the API is down, only the folders know the workers.
+        if more := [one.targets[name] for one in unfinished for name in _absent(one, found)]:
+            self.targets += more
+            found = self._survey()
         for recovery in unfinished:
-            say(f"{recovery.folder} is unfinished.")
+            say(f"{recovery.folder} is unfinished. To abandon it, move it to another directory.")
             self._confirm("Continue it?")
             exit_status = self._repair(recovery, found)
             if exit_status == NOT_AS_REVIEWED:
@@ -177,14 +204,20 @@ class Session:
 
     def _repair(self, recovery: Recovery, found: Survey) -> int:
         self.applied.append(recovery)
-        return _apply(recovery, found, 1, recovery.first_check - 1)
+        exit_status = _apply(recovery, found, 1, recovery.first_check - 1)
+        if exit_status == 0:
+            self._update_kubeconfig(found, recovery.api_moves)
+        return exit_status
 
     def _conclude(self, found: Survey, diagnosis: Diagnosis) -> None:
         """Report the nodes that are still cut off, or run the final checks."""
         moves = self._api_moves(found, diagnosis)
         self._update_kubeconfig(found, moves)
-        if lost := [node for node in found.missing if not node.is_connected and node.name not in self.gone]:
-            complain([recover_text.unreached(node) for node in lost])
+        lost = self._lost(found)
+        if lost or self.blocked:
+            if not self.applied:
+                say("No changed address was found on the nodes that were reached.")
+            complain([*(one for some in self.blocked.values() for one in some), *map(recover_text.unreached, lost)])
             for node in (node for node in lost if not node.is_member):
                 commands = recover_text.worker_commands(node, moves, diagnosis.nodes[0].address)
                 say(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
@@ -192,7 +225,9 @@ class Session:
             raise typer.Exit(1)
 
         for recovery in self.applied:
-            self._require_success(_apply(recovery, found, recovery.first_check, recovery.last_step))
+            # A worker that an earlier recovery does not know may have a member's old address. The last one checks that.
+            options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
+            self._require_success(_apply(recovery, found, recovery.first_check, recovery.last_step, *options))
         # These facts are from before the final checks, which have waited for the Nodes.
         faults = [p for p in obstacles.other_faults(found) if not self.applied or p.code not in obstacles.TRANSIENT]
         if faults:
@@ -202,7 +237,10 @@ class Session:
             hint = "add --host for each to check them, and that reconnect.sh is off there"
             self._warn([Problem(fact, hint=hint, severity="warning", code="node-not-checked")])
         if not self.applied:
-            say("The cluster is healthy: every Node is Ready, reconnect.sh is off, and no old address is in use.")
+            where = " on the nodes that were checked" if names else ""
+            say(
+                f"The cluster is healthy. Every Node is Ready, reconnect.sh is off, and no old address is in use{where}."
+            )
             return
         say("\nThe cluster is recovered.")
         for recovery in self.applied:
@@ -212,8 +250,8 @@ class Session:
         """Return the present address for each one at which the API used to be."""
         members = [node for node in diagnosis.nodes if node.host.is_member]
         moves = {old: node.address for node in members for old in possible_former_addresses(found, node.host)}
-        for mapping in (recovery.mapping for recovery in self.applied):
-            moves |= mapping.moves() | ({api.old: api.new} if (api := mapping.api_address) else {})
+        for recovery in self.applied:
+            moves |= recovery.api_moves
         return moves
 
     def _update_kubeconfig(self, found: Survey, moves: dict[Address, Address]) -> None:
@@ -254,18 +292,25 @@ class Session:
         raise typer.Exit(1)
 
 
+def _absent(recovery: Recovery, found: Survey) -> list[str]:
+    """Return the nodes of this recovery that are not reached any more."""
+    reached = {host.name for host in found.hosts}
+    return [name for name in recovery.targets if name not in reached]
+
+
 def _run_sh(recovery: Recovery, found: Survey) -> list[str]:
     """Return the command that runs the steps."""
-    names = [member.name for member in recovery.mapping.members] + [worker.name for worker in recovery.mapping.workers]
     words = ["bash", str(recovery.folder / "run.sh"), "apply", "--known-hosts", str(recovery.known_hosts)]
     for host in found.hosts:
-        if host.target == THIS_MACHINE and host.name in names:
+        if host.target == THIS_MACHINE and host.name in recovery.targets:
             words += ["--local", host.name]
+    for name in _absent(recovery, found):
+        words += ["--without", name]
     return words
 
 
-def _apply(recovery: Recovery, found: Survey, first: int, last: int) -> int:
+def _apply(recovery: Recovery, found: Survey, first: int, last: int, *more: str) -> int:
     """Run these steps, and return the exit status of run.sh."""
     sys.stdout.flush()
-    options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS)]
+    options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS), *more]
     return subprocess.run([*_run_sh(recovery, found), *options], check=False).returncode

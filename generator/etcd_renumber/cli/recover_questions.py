@@ -6,11 +6,11 @@ import os
 import subprocess
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 
 import typer
 
 from etcd_renumber.cli.output import say
-from etcd_renumber.inputs.collect import THIS_MACHINE
 from etcd_renumber.inputs.discovery import as_same_user
 from etcd_renumber.model.change import Address, Problem
 from etcd_renumber.model.errors import Refused
@@ -26,7 +26,7 @@ class Questions:
     def __init__(self, assume_yes: bool, addresses: Sequence[Address]) -> None:
         self.assume_yes = assume_yes
         self._can_ask = has_terminal() and not assume_yes
-        self._chosen = list(addresses)
+        self.chosen = list(addresses)
         self._asked_for: set[str] = set()
 
     def agrees(self, question: str) -> bool:
@@ -35,10 +35,10 @@ class Questions:
 
     def addresses(self, survey: Survey) -> dict[str, Address]:
         """Return the address of each node from now on. Raises Refused for all that cannot be decided."""
+        survey = replace(survey, chosen=frozenset(self.chosen))
         found, problems = {}, []
         for host in survey.hosts:
             choices = candidates(survey, host)
-            choices = [address for address in choices if address in self._chosen] or choices
             if len(choices) == 1:
                 found[host.name] = choices[0]
             elif choices and self._can_ask:
@@ -62,12 +62,11 @@ class Questions:
         while (address := address_or_none(typer.prompt("On which one do the other nodes reach it?"))) not in choices:
             say("Type one of the addresses above.")
         assert address is not None
-        self._chosen.append(address)
+        self.chosen.append(address)
         return address
 
     def targets(self, survey: Survey, missing: Sequence[Missing]) -> list[str]:
         """Return the SSH targets that the user gives for these nodes."""
-        login = next((host.target for host in survey.hosts if host.target != THIS_MACHINE), "")
         targets = []
         for node in missing if self._can_ask else ():
             if node.name in self._asked_for:
@@ -79,7 +78,7 @@ class Questions:
             ):
                 say("Type an address such as admin@192.0.2.10.")
             if answer:
-                targets.append(answer if "@" in answer else as_same_user(login, answer))
+                targets.append(answer if "@" in answer else as_same_user(survey.login, answer))
         return targets
 
 

@@ -12,7 +12,8 @@ from etcd_renumber.model.change import Address, Change, Problem
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import Missing, Survey
 
-KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet"
+# The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
+KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/[ds]*/kubelet"
 
 
 def findings(survey: Survey, diagnosis: Diagnosis) -> str:
@@ -46,7 +47,7 @@ def unreached(node: Missing) -> Problem:
     """Return the error for a node that is still cut off."""
     was = f" (last known address: {node.address})" if node.address else ""
     fact = f"{node.name}{was} was not reached, and is not connected to the cluster"
-    hint = "run this command again with --host USER@ADDRESS for that node"
+    hint = "if it is switched off, start it. Otherwise run this command again with --host USER@ADDRESS for that node"
     if node.is_member:
         hint += ". If it is permanently lost, remove it with `etcdctl member remove` and `kubectl delete node`"
     else:
@@ -61,6 +62,7 @@ def worker_commands(node: Missing, moves: Mapping[Address, Address], api: Addres
         yield f"new=$(ip -o route get {api} | sed 's/.* src //; s/ .*//')"
         pairs[node.address] = "$new"
     if pairs:
-        script = "; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in pairs.items())
+        # "t" ends the script after a replacement, because a new address may be another node's old one.
+        script = "; t; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in pairs.items())
         yield f'sudo sed -i.old "{script}" {KUBELET_FILES}'
     yield "sudo reboot"

@@ -5,14 +5,23 @@ from __future__ import annotations
 from ipaddress import ip_network
 
 from etcd_renumber.model.change import Address
+from etcd_renumber.model.mapping_types import Subnet
 from etcd_renumber.recovery.hosts import Host, Survey
 
 # An address is taken to be from the same site as another if they share a prefix of this length.
 SITE_PREFIX = {4: 16, 6: 48}
+PRIVATE_NETWORKS = tuple(
+    ip_network(text) for text in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")
+)
 
 
 def candidates(survey: Survey, host: Host) -> list[Address]:
     """Return the addresses of which one is the node's address from now on. If there are several, the user chooses."""
+    possible = _possible_addresses(survey, host)
+    return [address for address in possible if address in survey.chosen] or possible
+
+
+def _possible_addresses(survey: Survey, host: Host) -> list[Address]:
     interfaces = survey.interfaces_of(host)
     own = [interface.ip for interface, _ in interfaces]
     in_use = [host.peer_address] if host.is_member else [*node_ips(survey, host), *api_addresses(survey, host)][:1]
@@ -55,14 +64,22 @@ def possible_former_addresses(survey: Survey, member: Host) -> list[Address]:
             of_others.update(certified_addresses(other))
     of_others.update(one for name, some in survey.registered.items() if name != member.name for one in some)
     certified = [one for one in certified_addresses(member) if one not in of_others]
+    # A public address in the certificate of a private member is that of a NAT, and may still work.
+    if member.peer_address and _is_private(member.peer_address):
+        certified = [one for one in certified if _is_private(one)]
     own = {interface.ip for interface, _ in survey.interfaces_of(member)}
     found = (one for one in (*known, *certified) if one and one.version == survey.version and _is_routable(one))
     return [one for one in dict.fromkeys(found) if one not in own]
 
 
+def member_subnets(survey: Survey) -> list[Subnet]:
+    """Return the subnets in which the members are now."""
+    return [own.network for member in survey.members for own, _ in survey.interfaces_of(member)]
+
+
 def same_host_part(survey: Survey, address: Address) -> Address | None:
     """If the members have left the subnet of this address, return the same host part in their new subnet."""
-    subnets = [own.network for member in survey.members for own, _ in survey.interfaces_of(member)]
+    subnets = member_subnets(survey)
     if any(address in subnet for subnet in subnets):
         return None
     for member in survey.members:
@@ -77,6 +94,10 @@ def same_host_part(survey: Survey, address: Address) -> Address | None:
 def is_same_site(one: Address, other: Address) -> bool:
     """Return whether two addresses are close to each other. The prefix length of a subnet that is gone is unknown."""
     return one in ip_network((other, SITE_PREFIX[other.version]), strict=False)
+
+
+def _is_private(address: Address) -> bool:
+    return any(address in network for network in PRIVATE_NETWORKS)
 
 
 def _is_routable(address: Address) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcd_renumber.model.change import Address, ApiAddress
 from etcd_renumber.recovery import references
@@ -48,6 +48,7 @@ class Diagnosis:
 
 def diagnose(survey: Survey, addresses: Mapping[str, Address], api_address: Address | None) -> Diagnosis:
     """Return the findings. `addresses` has each node's present address. `api_address` is that of --api-address."""
+    survey = replace(survey, chosen=frozenset(addresses.values()))
     evidence = _Evidence(survey, addresses)
     nodes = []
     for host in survey.hosts:

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from etcd_renumber.model.change import Address, ApiAddress, Problem
 from etcd_renumber.model.errors import Refused
-from etcd_renumber.recovery.addresses import same_host_part
+from etcd_renumber.recovery.addresses import member_subnets, same_host_part
 from etcd_renumber.recovery.hosts import Survey
 from etcd_renumber.recovery.references import server_references, working_servers
 
@@ -23,11 +23,10 @@ def api_address_move(survey: Survey, of_nodes: Collection[Address], given: Addre
         return _to_given_address(endpoints, given)
     working = working_servers(survey)
     for old in endpoints:
-        # A host can still reach a VIP that it holds itself.
-        if (old in working and old not in survey.vips) or not (shifted := same_host_part(survey, old)):
+        if old in working or not (shifted := same_host_part(survey, old)):
             continue
         # Somebody, or an earlier recovery, may already have chosen the new address.
-        chosen = [one for one in endpoints if one != old and not same_host_part(survey, one)]
+        chosen = [one for one in endpoints if one != old and _could_be_new_address(survey, one)]
         if len(chosen) == 1:
             return ApiAddress(old, chosen[0])
         if old in survey.vips and _is_free(survey, shifted):
@@ -36,6 +35,13 @@ def api_address_move(survey: Survey, of_nodes: Collection[Address], given: Addre
         hint = f"add {OPTION} with its new address. If it still works, add {OPTION} {old}"
         raise Refused(Problem(fact, hint=hint, code="api-address-unknown"))
     return None
+
+
+def _could_be_new_address(survey: Survey, address: Address) -> bool:
+    """Any other endpoint, such as a public one, is a further way to the API."""
+    if any(address in subnet for subnet in member_subnets(survey)):
+        return True
+    return address in survey.vips and not same_host_part(survey, address)
 
 
 def _endpoints(survey: Survey, of_nodes: Collection[Address]) -> list[Address]:

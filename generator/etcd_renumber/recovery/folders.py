@@ -16,7 +16,7 @@ from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, ma
 from etcd_renumber.inputs.scaffold import begin
 from etcd_renumber.methods.phases.recovery import FINISH
 from etcd_renumber.methods.recover import RECOVER
-from etcd_renumber.model.change import Mapping
+from etcd_renumber.model.change import Address, Mapping
 from etcd_renumber.model.errors import refusing
 from etcd_renumber.model.hashes import fingerprint, sha256
 from etcd_renumber.model.mapping import from_json_data
@@ -42,6 +42,17 @@ class Recovery:
     def known_hosts(self) -> Path:
         """The file with the hosts' keys, beside the mapping."""
         return self.folder.parents[1] / KNOWN_HOSTS
+
+    @property
+    def targets(self) -> dict[str, str]:
+        """The SSH target of each node."""
+        return {node.name: node.ssh or str(node.new) for node in (*self.mapping.members, *self.mapping.workers)}
+
+    @property
+    def api_moves(self) -> dict[Address, Address]:
+        """The present address for each one at which the API used to be."""
+        api = self.mapping.api_address
+        return self.mapping.moves() | ({api.old: api.new} if api else {})
 
 
 def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
@@ -94,7 +105,7 @@ def read_recovery(folder: Path) -> Recovery:
     return Recovery(folder, sha256(text)[:12], mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
 
 
-def unfinished_recoveries(parent: Path, survey: Survey) -> list[Recovery]:
+def unfinished_recoveries(parent: Path, survey: Survey, api_address: Address | None) -> list[Recovery]:
     """Return the recoveries of this cluster that have begun since the last one that ended, the oldest first."""
     ca = fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
     found: list[Recovery] = []
@@ -102,13 +113,19 @@ def unfinished_recoveries(parent: Path, survey: Survey) -> list[Recovery]:
         with suppress(OSError, ValueError, LookupError, TypeError):
             recovery = read_recovery(folder)
             # In a shared directory, somebody else could have put a run.sh there.
-            if recovery.ca_fingerprint != ca or folder.parents[1].stat().st_uid not in (0, os.geteuid()):
+            if recovery.ca_fingerprint != ca or folder.parents[1].stat().st_uid not in _trusted_users():
                 continue
             if _has_ended(recovery):
                 break
-            if _still_fits(recovery, survey):
+            if _still_fits(recovery, survey, api_address):
                 found.insert(0, recovery)
     return found
+
+
+def _trusted_users() -> set[int]:
+    """Return root, this user, and the user who has called sudo."""
+    caller = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
+    return {0, os.geteuid(), int(caller) if caller.isdecimal() else 0}
 
 
 def _has_ended(recovery: Recovery) -> bool:
@@ -123,11 +140,17 @@ def _has_ended(recovery: Recovery) -> bool:
     return False
 
 
-def _still_fits(recovery: Recovery, survey: Survey) -> bool:
-    """Return whether no address has changed again, and no further member has been found."""
+def _still_fits(recovery: Recovery, survey: Survey, api_address: Address | None) -> bool:
+    """Return whether no address has changed again or is chosen differently, and no further member has been found."""
     mapping = recovery.mapping
+    if api_address and (not mapping.api_address or mapping.api_address.new != api_address):
+        return False
     planned = {member.name: member.new for member in mapping.members}
     if any(member.name not in planned for member in survey.members):
         return False
     planned |= {worker.name: worker.new for worker in mapping.workers if worker.new}
-    return all(host.about.interface_of(planned[host.name]) for host in survey.hosts if host.name in planned)
+    for host in (host for host in survey.hosts if host.name in planned):
+        chosen = [address for address in survey.chosen if host.about.interface_of(address)]
+        if not host.about.interface_of(planned[host.name]) or (chosen and planned[host.name] not in chosen):
+            return False
+    return True

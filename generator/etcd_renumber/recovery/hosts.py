@@ -70,14 +70,23 @@ class Missing:
 
 @dataclass(frozen=True)
 class Survey:
-    """The hosts of one cluster. There is at least one member, and the members come first."""
+    """The hosts of one cluster. There is at least one member, and the members come first.
+
+    `chosen` are the addresses that the user has chosen for nodes with several.
+    """
 
     hosts: tuple[Host, ...]
+    chosen: frozenset[Address] = frozenset()
 
     @cached_property
     def members(self) -> tuple[Host, ...]:
         """The hosts with an etcd member."""
         return tuple(host for host in self.hosts if host.is_member)
+
+    @property
+    def login(self) -> str:
+        """The SSH target whose user also logs in on further nodes, or "" for the default user."""
+        return next((host.target for host in self.hosts if host.target != THIS_MACHINE), "")
 
     @cached_property
     def api(self) -> AboutCluster:
@@ -110,16 +119,20 @@ class Survey:
     def missing(self) -> tuple[Missing, ...]:
         """The members and the Nodes that are not among the hosts."""
         names = {name for host in self.hosts for name in (host.name, host.about.node_name)}
-        found = {
-            name: Missing(name, next(iter(addresses), None), True, self.is_connected(name))
-            for name, addresses in self.registered.items()
-            if name and name not in names
-        }
-        for node in self.api.nodes or ():
-            if node.name not in names and node.name not in found:
-                address = next((one for one in node.addresses if one.version == self.version), None)
-                found[node.name] = Missing(node.name, address, False, self.is_connected(node.name))
-        return tuple(found.values())
+        nodes = {node.name: node for node in self.api.nodes or () if node.name not in names}
+        found = []
+        for name, addresses in self.registered.items():
+            if not name or name in names:
+                continue
+            # KubeKey and Kubespray do not name a member like its Node.
+            at_address = (node.name for node in nodes.values() if set(node.addresses) & set(addresses))
+            node_name = name if name in nodes else next(at_address, name)
+            nodes.pop(node_name, None)
+            found.append(Missing(name, next(iter(addresses), None), True, self.is_connected(node_name)))
+        for node in nodes.values():
+            address = next((one for one in node.addresses if one.version == self.version), None)
+            found.append(Missing(node.name, address, False, self.is_connected(node.name)))
+        return tuple(found)
 
     def is_connected(self, node_name: str) -> bool:
         """Return whether this Node's kubelet is known to reach the API."""

@@ -10,18 +10,19 @@ from etcd_renumber.model.change import Problem
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.planning.checks.entries import listed
 from etcd_renumber.planning.checks.node_state import node_state_rules
+from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
-from etcd_renumber.recovery.hosts import Survey
+from etcd_renumber.recovery.hosts import Host, Survey
 from etcd_renumber.recovery.references import hosts_file_references
+from etcd_renumber.recovery.survey import hosts_at
 
 # The codes of faults that pass by themselves after a restart.
 TRANSIENT = ("api-not-ready", "node-not-ready")
 
 
-def of_hosts(survey: Survey) -> Iterator[Problem]:
+def of_host(host: Host) -> Iterator[Problem]:
     """Yield the causes that no address change explains. A cluster can be down for these alone."""
-    for host in survey.hosts:
-        yield from node_state_rules(host.name, host.about, host.place)
+    yield from node_state_rules(host.name, host.about, host.place)
 
 
 def before_recovery(survey: Survey, diagnosis: Diagnosis, gone: Collection[str]) -> Iterator[Problem]:
@@ -34,6 +35,8 @@ def before_recovery(survey: Survey, diagnosis: Diagnosis, gone: Collection[str])
             "data is lost, only `method: restore` can help"
         )
         yield Problem(fact, hint=hint, code="no-majority")
+    yield from _running_originals(survey, diagnosis)
+    yield from _kubelets_in_other_networks(survey, diagnosis)
     yield from _names_in_dns(survey, diagnosis)
     for node in diagnosis.nodes:
         for file in node.host.about.files:
@@ -42,6 +45,41 @@ def before_recovery(survey: Survey, diagnosis: Diagnosis, gone: Collection[str])
                 fact = f"{file.path} on {node.host.name} has an old address, which may come back at the next boot"
                 hint = f"write {node.address} into that file. A recovery does not change the network configuration"
                 yield Problem(fact, node.host.place, "", hint, "warning", code="old-address-in-network-config")
+
+
+def _running_originals(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
+    """If a member is a clone, the nodes that have kept their addresses belong to the original's cluster."""
+    unmoved = [
+        node.host.name
+        for node in diagnosis.nodes
+        if not node.stale and not (node.host.is_member and possible_former_addresses(survey, node.host))
+    ]
+    if not unmoved:
+        return
+    formers = [address for node in diagnosis.nodes if node.host.is_member for address in node.former]
+    if api := diagnosis.api_address:
+        formers.append(api.old)
+    present = {node.host.about.node_name: node for node in diagnosis.nodes}
+    for original in hosts_at(survey, formers):
+        clone = present.get(original.about.node_name)
+        if clone and not original.about.interface_of(clone.address):
+            fact = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
+            hint = (
+                f"a recovery would take {listed(unmoved)} away from the original's cluster. Switch the original off, "
+                "or give the copy a network from which it cannot reach that cluster"
+            )
+            yield Problem(fact, hint=hint, code="node-on-two-hosts")
+
+
+def _kubelets_in_other_networks(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
+    """A recovery gives each node one address, so it would move such a kubelet into etcd's network."""
+    for node in (node for node in diagnosis.nodes if node.host.peer_address == node.address):
+        others = [own for own, _ in survey.interfaces_of(node.host) if node.address not in own.network]
+        for former in set(node_ips(survey, node.host)).intersection(node.former):
+            for own in (own for own in others if former in own.network):
+                fact = f"kubelet on {node.host.name} has the old address {former}, in another network than etcd"
+                hint = f"set its --node-ip to {own.ip} and restart it. Then run this command again"
+                yield Problem(fact, node.host.place, hint=hint, code="kubelet-in-other-network")
 
 
 def _names_in_dns(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
@@ -73,7 +111,9 @@ def other_faults(survey: Survey) -> Iterator[Problem]:
         yield Problem(fact, hint=hint, code="api-not-ready")
         return
     ready = {node.name for node in survey.api.nodes if node.is_ready and survey.is_connected(node.name)}
-    if names := [host.name for host in survey.hosts if host.about.node_name not in ready]:
+    connected = (node.name for node in survey.api.nodes if survey.is_connected(node.name))
+    expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts), *connected))
+    if names := [name for name in expected if name not in ready]:
         fact = f"no changed address was found, but these Nodes are not Ready: {listed(names)}"
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
         yield Problem(fact, hint=hint, code="node-not-ready")

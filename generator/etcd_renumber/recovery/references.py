@@ -64,4 +64,6 @@ def working_servers(survey: Survey) -> set[Address]:
         for file, server in host.about.servers
         if file.endswith("/kubelet.conf")
         for address in addresses_of_server(host, server)
+        # A host can still reach a VIP that it holds itself.
+        if not host.about.interface_of(address)
     }

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from dataclasses import replace
 
 from etcd_renumber.inputs.collect import CONNECTIONS, THIS_MACHINE, collect_at_new_address
 from etcd_renumber.inputs.discovery import as_same_user
@@ -23,16 +23,25 @@ VENDOR_PROCEDURES = {
 NAME_A_MEMBER = "run this command on a control plane node, or name one with --host USER@NEW-ADDRESS"
 
 
-def survey(targets: Sequence[str]) -> tuple[Survey, list[Problem]]:
+def survey(targets: Sequence[str], chosen: Iterable[Address] = ()) -> tuple[Survey, list[Problem]]:
     """Return the cluster of these hosts, and the problems of those that were not reached. Raises Refused."""
     hosts, unreached = _collect(targets)
-    found = _cluster_of(hosts, unreached)
+    found = replace(_cluster_of(hosts, unreached), chosen=frozenset(chosen))
     # A member that is found in the first round may be the first to reach the API, which lists the workers.
     tried: set[str] = set()
     while wanted := [one for one in found.missing if one.name not in tried]:
         tried |= {one.name for one in wanted}
-        found = _in_order([*found.hosts, *_search(found, wanted)])
+        # A host can be found twice: as a member, and as a Node of another name.
+        by_node = {host.about.node_name: host for host in (*_search(found, wanted), *found.hosts)}
+        found = replace(found, hosts=_in_order(list(by_node.values())).hosts)
     return found, unreached
+
+
+def hosts_at(found: Survey, addresses: Iterable[Address]) -> list[Host]:
+    """Return the nodes of this cluster that answer at these addresses."""
+    with ThreadPoolExecutor(CONNECTIONS) as pool:
+        answers = [pool.submit(_node_at, found, address) for address in addresses]
+    return [host for answer in answers if (host := answer.result())]
 
 
 def _collect(targets: Sequence[str]) -> tuple[list[Host], list[Problem]]:
@@ -104,15 +113,21 @@ def _search(found: Survey, wanted: Sequence[Missing]) -> list[Host]:
 
 
 def _find(found: Survey, wanted: Missing) -> Host | None:
-    login = next((host.target for host in found.hosts if host.target != THIS_MACHINE), "")
     for place in _likely_places(found, wanted):
-        target = as_same_user(login, place)
-        with suppress(Refused):
-            host = Host(target, collect_at_new_address(target))
-            is_wanted = wanted.name in (host.name, host.about.node_name) and not any(_unsupported(host))
-            if is_wanted and host.about.state.cluster_ca == found.members[0].about.state.cluster_ca:
-                return host
+        host = _node_at(found, place)
+        if host and wanted.name in (host.name, host.about.node_name):
+            return host
     return None
+
+
+def _node_at(found: Survey, place: Address | str) -> Host | None:
+    target = as_same_user(found.login, place)
+    try:
+        host = Host(target, collect_at_new_address(target))
+    except Refused:
+        return None
+    has_same_ca = host.about.state.cluster_ca == found.members[0].about.state.cluster_ca
+    return host if has_same_ca and not any(_unsupported(host)) else None
 
 
 def _likely_places(found: Survey, wanted: Missing) -> list[Address | str]:

@@ -70,7 +70,7 @@ COPY_ETCD_DATA = (
     Command("rm -rf {state}/etcd-data.part"),
     Command("cp -aH --sparse=always {data}/member {state}/etcd-data.part"),
     Command("cp -aH --sparse=always {wal} {state}/etcd-data.part/wal"),
-    Command("sync {state}/etcd-data.part/snap/db"),
+    Command("sync FILES"),
     Command("mv {state}/etcd-data.part {state}/etcd-data"),
 )
 ADD_REDIRECTS = tuple(
@@ -145,7 +145,9 @@ REGISTER = Phase(
         Command("ETCDCTL member update HEX --peer-urls=https://{at_member}:{peer_port}"),
         Command("ETCDCTL del /registry/masterleases/ADDRESS"),
         *(
-            Command(f"ETCDCTL del /registry/leases/kube-system/{name}", when=lambda topology: topology.single_api_server)
+            Command(
+                f"ETCDCTL del /registry/leases/kube-system/{name}", when=lambda topology: topology.single_api_server
+            )
             for name in ("kube-controller-manager", "kube-scheduler")
         ),
     ),

@@ -16,7 +16,7 @@ from etcd_renumber.planning.checks.survey import Survey
 
 def config_file_rules(survey: Survey) -> Iterator[Problem]:
     """Yield one problem of each kind, for all nodes that have it."""
-    yield from _hosts_file_rewritten(survey) if survey.mapping.hosts_file else _hosts_file_unchanged(survey)
+    yield from hosts_file_rewritten(survey) if survey.mapping.hosts_file else _hosts_file_unchanged(survey)
     yield from _files_out_of_reach(survey)
     yield from _manifests(survey)
 
@@ -47,7 +47,8 @@ def _hosts_file_unchanged(survey: Survey) -> Iterator[Problem]:
         yield Problem(fact, *place, hint, "warning", code="hosts-file-not-updated")
 
 
-def _hosts_file_rewritten(survey: Survey) -> Iterator[Problem]:
+def hosts_file_rewritten(survey: Survey) -> Iterator[Problem]:
+    """Warn if the next boot would undo the edit of /etc/hosts."""
     if names := [node.name for node, about in survey.hosts if about.cloud_init_hosts and node.files_of("hosts")]:
         fact = f"cloud-init writes /etc/hosts on {listed(names)} at every boot, which can restore the old addresses"
         hint = "set `manage_etc_hosts: false` for cloud-init, or update its template in /etc/cloud/templates"

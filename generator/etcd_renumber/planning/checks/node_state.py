@@ -37,7 +37,10 @@ def _expired_certificates(name: str, about: AboutHost, place: str) -> Iterator[P
         return
     if renewable:
         fact = f"certificates on {name} expired on {dates[renewable[0]]}: {listed(renewable)}"
-        hint = "on that host, run `sudo kubeadm certs renew all`. It needs no API. Then run this command again"
+        hint = (
+            "on that host, run `sudo kubeadm certs renew all`. It needs no API. If your ~/.kube/config is a copy of "
+            "admin.conf, copy that again. Then run this command again"
+        )
         yield Problem(fact, place, name, hint, code="certificate-expired")
     if KUBELET_CONF in dates:
         fact = f"kubelet's certificate on {name} expired on {dates[KUBELET_CONF]}"

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from etcd_renumber.model.change import Cluster, Mapping, Member, Problem, Worker
+from etcd_renumber.planning.checks.config_files import hosts_file_rewritten
 from etcd_renumber.planning.checks.entries import Entry, entries_of, host_file, listed, location
 from etcd_renumber.planning.checks.node_state import node_state_rules
+from etcd_renumber.planning.checks.survey import survey_of
 from etcd_renumber.planning.nodes import host_facts
 from etcd_renumber.planning.shape import api_flags
 
@@ -76,6 +78,8 @@ def recovery_rules(cluster: Cluster) -> Iterator[Problem]:
             fact = f"{entry.new} on {entry.name} is a DHCP lease, so it can change again"
             hint = "reserve the address on the DHCP server, or configure it statically"
             yield Problem(fact, place, entry.name, hint, "warning", code="address-from-dhcp")
+    if mapping.hosts_file:
+        yield from hosts_file_rewritten(survey_of(cluster))
 
 
 def _reused_addresses(mapping: Mapping) -> Iterator[Problem]:
