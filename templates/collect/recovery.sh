@@ -150,10 +150,11 @@ print_stored_members() {
     not_checked stored-members "Could not search $database."
     return 0
   fi
+  # A member that was removed and has joined again has the same name and address under two IDs.
   awk -F '"' '
     { id = substr($0, 1, 12) }
     NF == 1 { removed[id] = 1 }
-    NF > 1 { id_of["stored-member\t" $10 "\t" $6] = id }
-    END { for (line in id_of) if (!(id_of[line] in removed)) print line }
-  ' <<<"$entries" | sort
+    NF > 1 { id_of[$0] = id; fact_of[$0] = "stored-member\t" $10 "\t" $6 }
+    END { for (entry in id_of) if (!(id_of[entry] in removed)) print fact_of[entry] }
+  ' <<<"$entries" | sort -u
 }
