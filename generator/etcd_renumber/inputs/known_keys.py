@@ -12,10 +12,12 @@ ALIAS = "etcd-renumber-known-host"
 
 
 def key_alias(target: str) -> list[str]:
-    """Return the options of ssh that look for the host key under the address of this target."""
-    host, port = target.rpartition("@")[2], _settings(target).get("port", "22")
+    """Return the options of ssh that look for the host key under the name that known_hosts has for this target."""
+    settings = _settings(target)
+    host, port = settings.get("hostname", target.rpartition("@")[2]), settings.get("port", "22")
     # ssh adds a port to the name of a host, but not to an alias.
-    return [f"-oHostKeyAlias={host}" if port == "22" else f"-oHostKeyAlias=[{host}]:{port}"]
+    name = host if port == "22" else f"[{host}]:{port}"
+    return [f"-oHostKeyAlias={settings.get('hostkeyalias', name)}"]
 
 
 @contextmanager
@@ -24,7 +26,7 @@ def any_known_key(target: str) -> Iterator[list[str]]:
     with tempfile.NamedTemporaryFile("w", encoding="utf-8", prefix="known_hosts-") as file:
         file.writelines(_under_alias(_known_lines(target)))
         file.flush()
-        yield [f"-oHostKeyAlias={ALIAS}", f"-oUserKnownHostsFile={file.name}", "-oUpdateHostKeys=no"]
+        yield [f"-oHostKeyAlias={ALIAS}", f'-oUserKnownHostsFile="{file.name}"', "-oUpdateHostKeys=no"]
 
 
 def _known_lines(target: str) -> Iterator[str]:
