@@ -84,7 +84,7 @@ ADD_REDIRECTS = tuple(
         Command("nft add table NFT_FAMILY NAT_NAME"),
         Command("nft add chain NFT_FAMILY NAT_NAME output OUTPUT_HOOK"),
         Command(
-            "nft add rule NFT_FAMILY NAT_NAME output NFT_FAMILY daddr ADDRESS tcp dport {peer_port} dnat to {member}"
+            "nft insert rule NFT_FAMILY NAT_NAME output NFT_FAMILY daddr ADDRESS tcp dport {peer_port} dnat to {member}"
         ),
     )
 )
