@@ -159,6 +159,16 @@ known_hosts_name() {
   ' || true
 }
 
+# global_known_hosts TARGET
+# Prints the files of ssh's GlobalKnownHostsFile, or its default before OpenSSH 6.8.
+global_known_hosts() {
+  ssh -G -- "$1" 2>/dev/null </dev/null | awk '
+    BEGIN { files = "/etc/ssh/ssh_known_hosts" }
+    sub(/^globalknownhostsfile /, "") { files = $0 }
+    END { if (files != "none") print files }
+  ' || true
+}
+
 # identify HOST SOCKET TARGET KEY_ALIAS
 # If the right host answers, this becomes its connection.
 identify() {
@@ -287,7 +297,7 @@ run_over_ssh() {
       ssh+=(-o "HostKeyAlias=$alias")
     fi
     if [[ -n $known_hosts_file ]]; then
-      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")
+      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" $(global_known_hosts "$target")")
     fi
     ssh+=(--)
   fi
