@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=4a301f9a8395
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=70c447e12dcf
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 ca7f2ce9dbe2f61cffdd2ec310ac09c9476a42d147124ac57501ebb87353d9a2 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 ad48d7165392555d7ebdc0b9c24c62e18fe79e3ddea17cf482cd7ab83e4643f0 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 9f794b4b1609b054f068057843188e54662df18faebe84992448d1fe7529ee31 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 d6cee245272128c4cf8ae6b460d2c819751c347086f3f854ea55a7f18fe17691 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 3cb82c6b7606a9e29ca5a0c621a18a89e905bcda56dc1b4c1f352636b9d4b3d9 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 9698439581f4ec3c91b9fb81dd38d150249ab963df6ba537ac3c5f77337702e4 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -1911,6 +1911,16 @@ known_hosts_name() {
   ' || true
 }
 
+# global_known_hosts TARGET
+# Prints the files of ssh's GlobalKnownHostsFile, or its default before OpenSSH 6.8.
+global_known_hosts() {
+  ssh -G -- "$1" 2>/dev/null </dev/null | awk '
+    BEGIN { files = "/etc/ssh/ssh_known_hosts" }
+    sub(/^globalknownhostsfile /, "") { files = $0 }
+    END { if (files != "none") print files }
+  ' || true
+}
+
 # identify HOST SOCKET TARGET KEY_ALIAS
 # If the right host answers, this becomes its connection.
 identify() {
@@ -2039,7 +2049,7 @@ run_over_ssh() {
       ssh+=(-o "HostKeyAlias=$alias")
     fi
     if [[ -n $known_hosts_file ]]; then
-      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" /etc/ssh/ssh_known_hosts")
+      ssh+=(-o "GlobalKnownHostsFile=\"$known_hosts_file\" $(global_known_hosts "$target")")
     fi
     ssh+=(--)
   fi

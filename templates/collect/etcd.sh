@@ -15,7 +15,9 @@ print_etcd_facts() {
   optional print_certificate "$(etcd_path "$dir" peer-cert-file)"
   optional print_certificate "$(process_flag kube-apiserver tls-cert-file)"
   optional print_etcd_clients "$dir"
-  optional print_etcd_members "$dir" "$ca"
+  if [[ -n $(pid_of etcd) ]]; then
+    optional print_etcd_members "$dir" "$ca"
+  fi
 }
 
 # Runs the binary of the running etcd, which may exist only inside a container.
@@ -83,6 +85,8 @@ print_etcd_members() {
   local -a client
   # Example: "id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"master1"
   local member_pattern='.*"peerURLs":\["([^"]*)".*"name":"([^"]*)".*'
+  # The request announces a body that never comes: etcd then closes at once instead of after 5 s.
+  local request=$'GET /members HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n'
 
   url=$(etcd_flag "$dir" initial-advertise-peer-urls)
   certificate=$(etcd_path "$dir" peer-cert-file)
@@ -100,7 +104,7 @@ print_etcd_members() {
     local -x OPENSSL_CONF=/etc/etcd-renumber/openssl.cnf
   fi
   # s_client can fail after a complete response, so only an empty response counts as a failure.
-  response=$(printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 5 "${client[@]}" 2>"$errors") || true
+  response=$(printf '%s' "$request" | timeout 5 "${client[@]}" 2>"$errors") || true
   if [[ -z $response ]]; then
     warn "Could not list the members on $url: $(openssl_error "$errors")"
     return 0

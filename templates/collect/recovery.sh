@@ -78,26 +78,27 @@ print_expired_certificates() {
   for file in /etc/kubernetes/pki/{ca,apiserver,apiserver-etcd-client}.crt \
     /etc/kubernetes/pki/etcd/{ca,server,peer}.crt; do
     if [[ -f $file ]]; then
-      print_if_expired "$file" <"$file"
+      print_if_expired "$file" "$(<"$file")"
     fi
   done
   for file in /etc/kubernetes/{admin,controller-manager,scheduler,kubelet}.conf; do
     if [[ -f $file ]]; then
-      print_if_expired "$file" < <(client_certificate_in "$file")
+      print_if_expired "$file" "$(client_certificate_in "$file")"
     fi
   done
 }
 
-# print_if_expired FILE
-# Reads the certificate from stdin. Text that is no certificate has no date, and is skipped.
+# print_if_expired FILE CERTIFICATE
+# Text that is no certificate has no date, and is skipped.
 print_if_expired() {
+  local file=$1 certificate=$2
   local output
   # Example: notAfter=Jan  2 03:04:05 2030 GMT
   local date_pattern='notAfter=([A-Za-z0-9: ]+)'
 
-  output=$(openssl x509 -noout -enddate -checkend 0 2>/dev/null) || true
+  output=$(openssl x509 -noout -enddate -checkend 0 <<<"$certificate" 2>/dev/null) || true
   if [[ $output == *'will expire'* && $output =~ $date_pattern ]]; then
-    print_fact expired "$1" "${BASH_REMATCH[1]}"
+    print_fact expired "$file" "${BASH_REMATCH[1]}"
   fi
 }
 

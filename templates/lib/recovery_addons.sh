@@ -3,9 +3,6 @@
 #
 # The API was down when the runbook was rendered, so the plugin is found by its pod's label.
 
-# The labels of the pods that this run has deleted.
-restarted_labels=()
-
 wait_for_node_address() {
   wait_for 180 "the Node has this host's address" node_has_own_address
 }
@@ -94,6 +91,9 @@ restore_tunnel_annotations() {
 
 # restart_daemonset_pods LABEL...
 # Deletes each host-network pod of a DaemonSet on this node that has one of these labels.
+#
+# Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
+# the final checks wait for readiness.
 restart_daemonset_pods() {
   local pods label
 
@@ -105,7 +105,7 @@ restart_daemonset_pods() {
   fi
   for label in $(first_matching_labels "$@" <<<"$pods"); do
     delete_own_pods "$label"
-    restarted_labels+=("$label")
+    wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
   done
 }
 
@@ -124,16 +124,6 @@ first_matching_labels() {
       }
     }
   '
-}
-
-# Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
-# the final checks wait for readiness.
-wait_for_restarted_pods() {
-  local label
-
-  for label in ${restarted_labels[@]+"${restarted_labels[@]}"}; do
-    wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
-  done
 }
 
 # new_pod_is_running LABEL

@@ -8,7 +8,7 @@ from etcd_renumber.change_folder.rendering.bash import Code
 from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Address, Change, Member, Worker
 from etcd_renumber.model.nodes import Node
-from etcd_renumber.planning.addons import KUBE_PROXY, PLUGINS
+from etcd_renumber.planning.addons import PLUGINS
 from etcd_renumber.planning.node_ports import node_ports_of
 from etcd_renumber.planning.vip import new_vip_of
 
@@ -57,7 +57,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
-        "addon_labels": [KUBE_PROXY, *PLUGINS],
+        "plugin_labels": list(PLUGINS),
     }
 
 

@@ -262,6 +262,8 @@ has_server_setting_with() {
   # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
   local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
 
+  # Without an address, the pattern would match any server.
+  (($# > 1)) || return 1
   grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
 }
 

@@ -41,12 +41,23 @@ add_port_redirect() {
   fi
 
   family=$(nft_family)
-  if [[ $(nft list table "$family" "$name" 2>/dev/null) != *"daddr $from "* ]]; then
+  if [[ $(nft_redirect_target "$name" "$from") != "$to" ]]; then
     run nft add table "$family" "$name"
     run nft add chain "$family" "$name" output '{ type nat hook output priority -110; }'
-    run nft add rule "$family" "$name" output "$family" daddr "$from" tcp dport "$port" \
+    # The rule must come before any that an unfinished recovery has left.
+    run nft insert rule "$family" "$name" output "$family" daddr "$from" tcp dport "$port" \
       dnat to "$to"
   fi
+}
+
+# nft_redirect_target NAME FROM
+# Prints the address to which the first rule for FROM redirects, or nothing.
+nft_redirect_target() {
+  local name=$1 from=$2
+
+  # Each rule is such as: ip daddr 192.0.2.1 tcp dport 2380 dnat to 192.0.2.2
+  nft list table "$(nft_family)" "$name" 2>/dev/null |
+    awk -v from="$from" '$2 == "daddr" && $3 == from && !count++ { print $NF }'
 }
 
 # delete_nat_rules NAME

@@ -3,9 +3,6 @@
 #
 # The API was down when the runbook was rendered, so the plugin is found by its pod's label.
 
-# The labels of the pods that this run has deleted.
-restarted_labels=()
-
 wait_for_node_address() {
   wait_for 180 "the Node has this host's address" node_has_own_address
 }
@@ -94,6 +91,9 @@ restore_tunnel_annotations() {
 
 # restart_daemonset_pods LABEL...
 # Deletes each host-network pod of a DaemonSet on this node that has one of these labels.
+#
+# Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
+# the final checks wait for readiness.
 restart_daemonset_pods() {
   local pods label
 
@@ -105,7 +105,7 @@ restart_daemonset_pods() {
   fi
   for label in $(first_matching_labels "$@" <<<"$pods"); do
     delete_own_pods "$label"
-    restarted_labels+=("$label")
+    wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
   done
 }
 
@@ -126,12 +126,30 @@ first_matching_labels() {
   '
 }
 
-wait_for_restarted_pods() {
-  local label
+# new_pod_is_running LABEL
+new_pod_is_running() {
+  local label=$1
+  local pods uid phase
 
-  for label in ${restarted_labels[@]+"${restarted_labels[@]}"}; do
-    wait_for_own_pods "$label"
-  done
+  if ! pods=$(own_pods "$label" metadata.uid status.phase); then
+    api_has_failed 'the pods of this node'
+    return 1
+  fi
+  while read -r uid phase; do
+    if [[ $phase == Running && $deleted_pods != *" $uid "* ]]; then
+      return 0
+    fi
+  done <<<"$pods"
+  problem pod-not-ready "no new pod with the label $label is running on this node"
+  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
+  return 1
+}
+
+# kube-proxy counts as ready without the API, and its stale rules may still work.
+wait_for_own_kube_proxy() {
+  if [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]]; then
+    wait_for_kube_proxy
+  fi
 }
 
 # A plugin's pod can be ready before it has published the node's address.

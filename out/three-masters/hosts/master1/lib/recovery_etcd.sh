@@ -131,6 +131,11 @@ wait_for_quorum() {
 # etcdctl is in etcd's container, which may not have been running when this run began.
 own_etcd_has_quorum() {
   find_etcdctl
+  if [[ -z $ETCDCTL ]]; then
+    problem etcdctl-missing "this host has no etcdctl that can run$(unusable_tools etcdctl)"
+    hint "If etcd is running, install etcdctl as $(tool_directory)/etcdctl, and allow it to run."
+    return 1
+  fi
   healthy_endpoints=$(local_endpoint)
   if ! has_quorum_and_no_alarm; then
     hint 'Check that the other members are up, and that the firewalls allow port' \
@@ -204,6 +209,22 @@ delete_former_api_server_leases() {
       try_etcdctl 5 "$(local_endpoint)" del "$key"
     fi
   done
+}
+
+# The restarted controllers would wait 15 s for the Leases of their predecessors to expire. This is
+# safe only with one control plane node, because no other candidate can be the leader.
+delete_leader_leases() {
+  local key
+
+  if [[ $(remembered restarted no) == no ]] || is_remembered leader-leases-deleted; then
+    return 0
+  fi
+  for key in /registry/leases/kube-system/kube-{controller-manager,scheduler}; do
+    if [[ -n $(revision_of_key "$key") ]]; then
+      try_etcdctl 5 "$(local_endpoint)" del "$key"
+    fi
+  done
+  remember leader-leases-deleted yes
 }
 
 wait_for_registered_members() {

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The files that a recovery repairs. The original of each is kept in STATE/config/ for the undo.
 
-# ------------------------------------------------------------------- kubeconfigs and kubelet's files
+# ----------------------------------------------------------------- kubeconfigs and kubelet's files
 
 # stage_former_servers KUBECONFIG...
 stage_former_servers() {
@@ -34,7 +34,7 @@ install_staged_files_and_keep_originals() {
   install_staged_files
 }
 
-# ------------------------------------------------------------- /etc/hosts, load balancers and the VIP
+# ----------------------------------------------------------- /etc/hosts, load balancers and the VIP
 
 # repair_config_files VIP_PREFIX
 # None of these files needs a restart of kubelet. The prefix "-" keeps that of the old VIP.
@@ -42,7 +42,12 @@ repair_config_files() {
   local prefix=$1
   local kind file
 
+  # cloud-init can put the original /etc/hosts back at a boot.
   if [[ $(remembered config-files reviewed) == repaired ]]; then
+    if cmp -s /etc/hosts "$STATE/config/etc/hosts"; then
+      stage_config /etc/hosts repaired_hosts_file
+      install_staged_configs
+    fi
     return 0
   fi
   finish_interrupted_overwrite
@@ -101,18 +106,19 @@ start_failed_service() {
   remember reloads "$pending_reloads"
 }
 
-# Prints "FORMER NEW" for text that does not name its node. There, an address that a member has or
-# had is taken for that member's. If an address appears twice, the later line counts.
+# Prints "FORMER NEW" for text that does not name its node. There, an address that a member or the
+# API has or had is taken for theirs. If an address appears twice, the later line counts.
 unnamed_pairs() {
   local former new name
+  local -a of_servers=("$NEW_API_ADDRESS")
 
+  for name in "${MEMBERS[@]}"; do
+    of_servers+=("${NEW_ADDRESS[$name]}")
+  done
   while read -r former new; do
-    for name in "${MEMBERS[@]}"; do
-      if [[ $former == "${NEW_ADDRESS[$name]}" ]]; then
-        continue 2
-      fi
-    done
-    printf '%s %s\n' "$former" "$new"
+    if ! contains_word "$former" "${of_servers[@]}"; then
+      printf '%s %s\n' "$former" "$new"
+    fi
   done < <(former_pairs ${WORKERS[@]+"${WORKERS[@]}"})
   api_pairs
 }

@@ -130,6 +130,10 @@ show_member() {
   with_old=$(members_at "$address" "$old")
   error=$(request_error)
   with_new=$(members_at "$address" "$new")
+  # The certificate of a member that has moved need not contain the old address.
+  if [[ $registered == new ]]; then
+    error=$(request_error)
+  fi
   case ${with_old:+old}${with_new:+new} in
     oldnew) certificate=both ;;
     old) certificate=old ;;

@@ -62,19 +62,41 @@ departed_addresses() {
 
 # ----------------------------------------------------------------------------------- preconditions
 
-# The copy of etcd's data includes its write-ahead log.
+# The copy of etcd's data includes its write-ahead log, and replaces an incomplete copy.
 require_space_for_etcd_data() {
+  local size incomplete
+
   if [[ ! -d $STATE/etcd-data ]]; then
-    require_free_space "$STATE" $((100 + $(size_in_mib "$DATA_DIR/member" "$WAL_DIR")))
+    size=$(size_in_mib "$DATA_DIR/member" "$WAL_DIR")
+    incomplete=$(size_in_mib "$STATE/etcd-data.part")
+    require_free_space "$STATE" $((100 + size - incomplete))
+  fi
+}
+
+# A file that a killed run was overwriting is incomplete. repair and switch finish it.
+require_known_or_interrupted_configs() {
+  if ! is_remembered overwriting; then
+    require_known_configs
   fi
 }
 
 # require_unused_vip ADDRESS
-# Once the recovery has begun, another node may hold the VIP.
+# Once this recovery or an earlier one has begun, another node may hold the VIP.
 require_unused_vip() {
-  if [[ $completed_before == ' ' ]] && manages_vip; then
-    require_address_unused "$1"
+  local address=$1
+
+  if [[ $completed_before == ' ' ]] && manages_vip && ! own_api_answers_at "$address"; then
+    require_address_unused "$address"
   fi
+}
+
+# own_api_answers_at ADDRESS
+own_api_answers_at() {
+  local address=$1
+  local port
+
+  port=$(kubeconfig_endpoints | awk 'END { print $2 }')
+  api_answers_at "$address" "$address" "$port"
 }
 
 # ---------------------------------------------------------------------------------------- restarts
@@ -134,7 +156,7 @@ copy_etcd_data() {
   if [[ $WAL_DIR != "$DATA_DIR/member/wal" ]]; then
     run cp -aH --sparse=always "$WAL_DIR" "$copy.part/wal"
   fi
-  run sync "$copy.part/snap/db"
+  run sync "$copy.part"/{snap,wal}/*
   run mv "$copy.part" "$copy"
 }
 
