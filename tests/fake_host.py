@@ -12,8 +12,8 @@ from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.model.about_host import AboutHost, about_host
 
 TOOLS = (
-    "awk bash cat cut date df du find grep install mkdir mktemp paste readlink rm sed sha256sum sleep sort tar "
-    "timeout tr wc"
+    "awk base64 bash cat cut date df du find grep install mkdir mktemp paste readlink rm sed sha256sum sleep sort "
+    "tail tar timeout tr wc"
 )
 # The start of a path on the host. Example: /etc in "source /etc/network/interfaces.d/*"
 HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:etc|run|proc|var)\b)")
@@ -37,7 +37,7 @@ class FakeHost:
         self.program("pgrep", "cat /run/pids/${*: -1} 2>/dev/null")
         self.program("openssl", "[[ $1 == s_client ]] && cat /run/members.json")
         self.program("ss", "true")
-        self.program("ip", "case $* in *address*) cat /run/addresses ;; -4*) cat /run/routes ;; esac")
+        self.program("ip", "case $* in *'proto 148') ;; *address*) cat /run/addresses ;; -4*) cat /run/routes ;; esac")
         self.write("/run/addresses", f"2: eth0    inet {address}/24 scope global eth0\\  valid_lft forever\n")
         self.write(
             "/run/routes",

@@ -36,9 +36,6 @@ esac"""
 
 def with_programs(host: FakeHost) -> FakeHost:
     """Add the programs that these facts need. openssl reads real certificates, but connects to nothing."""
-    for tool in ("base64", "tail"):
-        (host.bin / tool).unlink(missing_ok=True)
-        (host.bin / tool).symlink_to(shutil.which(tool) or tool)
     host.program("openssl", f'[[ $1 == x509 ]] && exec {shutil.which("openssl")} "$@"')
     host.program("ip", IP)
     host.write("/run/reconnect-4", "")

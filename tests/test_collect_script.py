@@ -11,6 +11,7 @@ import pytest
 
 from etcd_renumber.model.about_cluster import AboutCluster, ApiNode, DaemonSet, KubeProxy, PodOnNode
 from etcd_renumber.model.about_host import AboutHost, about_host
+from etcd_renumber.model.node_state import NodeState
 from tests import cluster_facts
 from tests.cluster_facts import HAPROXY, KEEPALIVED, MEMBERS, NETPLAN, NODES, VIP, WORKERS, facts
 from tests.fake_host import FakeHost
@@ -43,6 +44,8 @@ ANSWERS = {
     ),
     "kube-proxy": f'mode: ""\nnodePortAddresses: null\noomScoreAdj: null\n\n    server: https://{VIP}:8443\n',
     "kubeadm-config": f"clusterName: kubernetes\ncontrolPlaneEndpoint: {VIP}:8443\n",
+    "cluster-info": f"    server: https://{VIP}:8443\n",
+    "leases": "",
     "pods": facts("lab/probe-1 | worker1 |  | probe | status.podIP | "),
 }
 
@@ -68,8 +71,12 @@ def lines_by_file(about: AboutHost) -> dict[tuple[str, str], tuple[str, ...]]:
 
 
 def comparable(about: AboutHost) -> AboutHost:
+    """Leave out what varies, and the facts for a recovery, which tests/moved_cluster.py models."""
+    cluster = replace(about.cluster, cluster_info_server=None, connected_nodes=None)
     files = sorted((replace(file, sha256="") for file in about.files), key=lambda file: file.path)
-    return replace(about, collected=None, files=tuple(files), has_ca_key=True, free=0)
+    return replace(
+        about, collected=None, files=tuple(files), has_ca_key=True, free=0, cluster=cluster, state=NodeState()
+    )
 
 
 def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> None:
@@ -90,6 +97,7 @@ def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> Non
     host.start("haproxy", "haproxy", "-Ws", "-f", HAPROXY, "-p", "/run/haproxy.pid")
     host.start("keepalived", "keepalived", "--dont-fork")
     host.start("kube-proxy", "kube-proxy")
+    host.start("etcd", "etcd")
     about = host.about()
     assert comparable(about) == comparable(about_host(cluster_facts.host_text("master2")))
     assert all(file.sha256 == sha256(host.path(file.path).read_bytes()).hexdigest() for file in about.files)
@@ -279,6 +287,7 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
         "kube-proxy": f"mode: nftables\nnodePortAddresses:\n- 10.0.0.0/8\n- primary\nx:\n- 11.0.0.0/8\n"
         f"    server: https://a:{SECRET}@api:6443/{SECRET}\n",
         "kubeadm-config": "",
+        "cluster-info": f"    server: https://a:{SECRET}@api:6443/{SECRET}\n",
         "pods": facts(
             "a/agent | w1 |  |  | metadata.name status.hostIP | ",
             "a/sidecar | w1 |  |  |  | status.hostIPs",
@@ -297,6 +306,8 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
         (DaemonSet("a/canal", "k8s-app=canal", ("node:v3", "flannel:v0.24.4"), arguments, settings),),
         KubeProxy("nftables", ("10.0.0.0/8", "primary"), "https://api:6443"),
         "",
+        "https://api:6443",
+        frozenset(),
         (PodOnNode("a/agent", "w1"), PodOnNode("a/sidecar", "w1"), PodOnNode("a/mon", "w2")),
         (PodOnNode("a/mon", "w2"),),
         (PodOnNode("a/ovn", "m1"),),

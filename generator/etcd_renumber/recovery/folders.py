@@ -46,7 +46,10 @@ class Recovery:
     @property
     def targets(self) -> dict[str, str]:
         """The SSH target of each node."""
-        return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in (*self.mapping.members, *self.mapping.workers)}
+        return {
+            node.name: node.ssh[0] if node.ssh else str(node.new)
+            for node in (*self.mapping.members, *self.mapping.workers)
+        }
 
     @property
     def api_moves(self) -> dict[Address, Address]:
