@@ -72,7 +72,7 @@ def reconnect(rig: Counting) -> None:
 
 
 def restore(rig: Counting) -> None:
-    """As in docs/restore.md: each killed etcd runs once more, with its old address on loopback, to complete its database."""
+    """As in docs/guides/restore.md: each killed etcd runs once more, with its old address on loopback, to complete its database."""
     for member in rig.made.members:
         rig.must(member.name, "ip", "address", "add", f"{member.old}/32", "dev", "lo")
         rig.must(member.name, "systemctl", "restart", "kubelet")

@@ -162,7 +162,7 @@ def test_an_old_address_that_stays_comes_with_a_note_on_the_plugins_interface() 
 
 def test_the_mappings_of_the_guide_are_accepted(tmp_path: Path) -> None:
     path = write_cluster(tmp_path)
-    mappings = re.findall(r"(?m)^    cluster: .*\n(?:    .*\n)+", (ROOT / "docs/move-a-cluster.md").read_text())
+    mappings = re.findall(r"(?m)^    cluster: .*\n(?:    .*\n)+", (ROOT / "docs/guides/move-a-cluster.md").read_text())
     assert len(mappings) == 2
     for text in mappings:
         path.write_text(textwrap.dedent(text))

@@ -17,16 +17,16 @@ def test_plan_says_how_long_a_bridge_is_down(size: int, majority: int) -> None:
 @pytest.mark.parametrize(
     ("page", "words"),
     [
-        ("reconnect", "x509: certificate is valid for"),
-        ("reconnect", "bind: cannot assign requested address"),
-        ("reconnect", "has already been bootstrapped"),
-        ("reconnect", "publish error"),
-        ("reconnect", "connection refused"),
-        ("reconnect", "rejected connection"),
-        ("reconnect", "bad certificate"),
-        ("reconnect", "The connection to the server"),
-        ("rolling", "serverTLSBootstrap"),
-        ("rolling", "50 s from Kubernetes 1.32"),
+        ("guides/reconnect", "x509: certificate is valid for"),
+        ("guides/reconnect", "bind: cannot assign requested address"),
+        ("guides/reconnect", "has already been bootstrapped"),
+        ("guides/reconnect", "publish error"),
+        ("guides/reconnect", "connection refused"),
+        ("guides/reconnect", "rejected connection"),
+        ("guides/reconnect", "bad certificate"),
+        ("guides/reconnect", "The connection to the server"),
+        ("reference/rolling", "serverTLSBootstrap"),
+        ("reference/rolling", "50 s from Kubernetes 1.32"),
     ],
 )
 def test_what_people_search_for_is_on_a_page(page: str, words: str) -> None:

@@ -210,6 +210,6 @@ def test_make_demo_installs_the_tool_alone(tmp_path: Path) -> None:
 
 
 def test_nothing_sends_people_to_an_index_or_an_address_that_does_not_have_it() -> None:
-    paths = [path for where in ("*.md", "docs/*.md", "generator/**/*.py") for path in ROOT.glob(where)]
+    paths = [path for where in ("*.md", "docs/**/*.md", "generator/**/*.py") for path in ROOT.glob(where)]
     nowhere = re.compile(r"install '?etcd-renumber|git clone …")
     assert [path.name for path in paths if nowhere.search(path.read_text())] == []

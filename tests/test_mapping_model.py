@@ -266,8 +266,8 @@ def test_text_from_a_host_cannot_add_a_key_to_a_written_mapping(tmp_path: Path) 
 
 
 def test_the_committed_schema_is_current() -> None:
-    committed = (ROOT / "docs" / SCHEMA_FILE).read_text(encoding="utf-8")
-    assert committed == schema_text(), f"run: etcd-renumber schema > docs/{SCHEMA_FILE}"
+    committed = (ROOT / "docs/reference" / SCHEMA_FILE).read_text(encoding="utf-8")
+    assert committed == schema_text(), f"run: etcd-renumber schema > docs/reference/{SCHEMA_FILE}"
 
 
 def test_the_schema_accepts_a_good_mapping_and_marks_mistakes() -> None:
@@ -289,7 +289,9 @@ def test_init_puts_the_schema_where_its_mapping_refers_to_it(tmp_path: Path) -> 
 
 
 def test_the_manual_describes_every_key_and_no_other() -> None:
-    table = (ROOT / "docs" / "input.md").read_text(encoding="utf-8").partition("| Key |")[2].partition("\n\n")[0]
+    table = (
+        (ROOT / "docs/reference/mapping.md").read_text(encoding="utf-8").partition("| Key |")[2].partition("\n\n")[0]
+    )
     described = {key for row in table.splitlines()[2:] for key in re.findall(r"`([\w.]+)`", row.split("|")[1])}
     declared = {
         f"{name}.{inner}".rstrip(".") for name, key in keys_of(Mapping).items() for inner in keys_of(key.kind) or [""]

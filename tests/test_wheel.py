@@ -60,7 +60,7 @@ def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
     (archive,) = dist.glob("*.tar.gz")
     with tarfile.open(archive) as file:
         names = {name.partition("/")[2] for name in file.getnames()}
-    assert {"CONTRIBUTING.md", *(f"docs/{path.name}" for path in (ROOT / "docs").glob("*.md"))} <= names
+    assert {"CONTRIBUTING.md", *(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md"))} <= names
 
 
 def test_built_again_by_somebody_else_it_has_the_same_bytes(dist: Path, tmp_path: Path) -> None:

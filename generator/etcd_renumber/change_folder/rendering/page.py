@@ -23,7 +23,7 @@ from etcd_renumber.model.hashes import sha256
 from etcd_renumber.planning.ranges import ranges_left
 from etcd_renumber.planning.shape import shape_of
 
-# Seconds on a slow machine; see docs/figures.md.
+# Seconds on a slow machine; see docs/reference/benchmarks.md.
 DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
 
 # The shortest prefix that an address must share with an old address to count as being in its network.
