@@ -176,8 +176,6 @@ def test_many_errors_of_one_kind_are_counted_and_hide_no_other(tmp_path: Path) -
 
 
 def test_the_manual_states_every_limit() -> None:
-    section = (
-        (ROOT / "docs/reference/mapping.md").read_text(encoding="utf-8").partition("## Limits")[2].partition("\n## ")[0]
-    )
+    section = (ROOT / "docs/reference/limitations.md").read_text(encoding="utf-8").partition("## Size of the input")[2]
     numbers = {name: value for name, value in vars(limits).items() if name.isupper() and isinstance(value, int)}
     assert numbers and [name for name, value in numbers.items() if f" {value:,} " not in section] == []

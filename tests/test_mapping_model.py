@@ -289,10 +289,11 @@ def test_init_puts_the_schema_where_its_mapping_refers_to_it(tmp_path: Path) -> 
 
 
 def test_the_manual_describes_every_key_and_no_other() -> None:
-    table = (
-        (ROOT / "docs/reference/mapping.md").read_text(encoding="utf-8").partition("| Key |")[2].partition("\n\n")[0]
+    keys = (
+        (ROOT / "docs/reference/mapping.md").read_text(encoding="utf-8").partition("## Keys")[2].partition("\n## ")[0]
     )
-    described = {key for row in table.splitlines()[2:] for key in re.findall(r"`([\w.]+)`", row.split("|")[1])}
+    rows = re.findall(r"(?m)^\| `.*", keys)
+    described = {key for row in rows for key in re.findall(r"`([\w.]+)`", row.split("|")[1])}
     declared = {
         f"{name}.{inner}".rstrip(".") for name, key in keys_of(Mapping).items() for inner in keys_of(key.kind) or [""]
     }

@@ -1,4 +1,4 @@
-"""The limits on the size, the nesting and the number of entries of all input. docs/reference/mapping.md lists them.
+"""The limits on the size, the nesting and the number of entries of all input. docs/reference/limitations.md lists them.
 
 Kubernetes supports 5,000 nodes in a cluster. Each limit is well above what such a cluster needs.
 """
