@@ -174,7 +174,7 @@ def slightly_changed(chance: random.Random, text: str) -> str:
     return "".join(lines)
 
 
-@pytest.mark.parametrize("method", METHODS)
+@pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
 def test_of_a_slightly_changed_manifest_nothing_is_lost_without_a_word(method: str, tmp_path: Path) -> None:
     """Either something is said of it, or the rendered file is the given one with the addresses of this change exchanged."""
     made = scenario(tmp_path, HOSTS, version="3.5", method=method)

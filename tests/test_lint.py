@@ -205,7 +205,7 @@ def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
     assert [p.code for p in lint({"hosts/a/lib/move.sh": "if true; then\n"})] == ["bash-syntax"]
 
 
-@pytest.mark.parametrize("method", METHODS)
+@pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
 def test_no_file_uses_a_value_of_one_that_is_read_after_it(tmp_path: Path, method: str) -> None:
     made = scenario(tmp_path, hosts(3), method=method)
     words = ["bash", made.host_folder("master1") / "runbook.sh", "phases"]

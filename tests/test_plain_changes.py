@@ -15,7 +15,7 @@ CHANGES = re.compile(
     r"|^systemctl (?!show |is-active |is-enabled )"
     r"|^ip (?!(\"-\$FAMILY\" )?(-[do] )*(address show|route (show|get)|(neigh|link|rule) show)\b)"
     r"|^sysctl (?!-n )|^ss -\w*K|^openssl .*-out |^sed .*(-i|--in-place)\b|^find .*-(delete|exec)"
-    r"|^(?!run |run_etcdctl ).* member (update|add|remove)"
+    r"|^(?!run |run_etcdctl |try_etcdctl ).* member (update|add|remove)"
 )
 # These change only the runbook's own files and processes, or flush a cache of the kernel.
 EXCEPTIONS = {
@@ -30,6 +30,9 @@ EXCEPTIONS = {
     ("begin_journal", "install"),
     ("write_signing_files", "install"),
     ("stage_config", "sync"),
+    ("install_staged_files_and_keep_originals", "sync"),
+    ("open_request_log", "mktemp"),
+    ("open_request_log", "rm"),
     ("close_test_listener", "kill"),
     ("search_files", "mktemp"),
     ("search_files", "rm"),
@@ -48,8 +51,9 @@ def test_every_change_goes_through_run(file: Path) -> None:
     assert [f"{c.place} {c.function}: {c.text}" for c in calls(file) if bypasses_run(c)] == []
 
 
-def test_run_etcdctl_goes_through_run() -> None:
-    assert "run" in {call.name for file in BASH for call in calls(file) if call.function == "run_etcdctl"}
+@pytest.mark.parametrize(("function", "runner"), [("run_etcdctl", "run"), ("try_etcdctl", "run_and_ignore_failure")])
+def test_etcdctl_goes_through_run(function: str, runner: str) -> None:
+    assert runner in {call.name for file in BASH for call in calls(file) if call.function == function}
 
 
 def test_a_change_without_run_is_detected(tmp_path: Path) -> None:

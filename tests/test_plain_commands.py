@@ -122,7 +122,8 @@ def patterns() -> list[str]:
 
 def test_every_placeholder_is_defined_and_used() -> None:
     text = re.sub(r"\{\w+\}", " ", " ".join(patterns()))
-    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - {"TERM", "KILL", "HUP", "DELETE", "PATCH"} == set(PLACEHOLDERS)
+    literals = {"TERM", "KILL", "HUP", "DELETE", "PATCH", "OUTPUT", "DNAT"}
+    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - literals == set(PLACEHOLDERS)
 
 
 def test_every_program_that_the_library_runs_is_declared() -> None:

@@ -13,7 +13,7 @@ from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec, usual
 from etcd_renumber_rehearsal.open_change import opened
-from tests.real import lab_cluster, on_workstation, sums
+from tests.real import lab_cluster, sums
 from tests.real_move import SINGLE, WHOLE, Move, assert_cluster_is_on
 from tests.real_recovery import (
     as_admin,
@@ -120,7 +120,7 @@ def test_a_cluster_is_recovered_after_kubeadm_init_over_its_data(tmp_path: Path)
         )
         machine.must(["bash", "-c", recipe])
         config = machine.read_text(configs.CONFIG).replace(str(master.old), str(master.new))
-        cluster.kubeadm("init", machine, config, "--skip-phases=bootstrap-token,addon/coredns")
+        cluster.kubeadm("init", machine, config, "--skip-phases=addon/coredns")
 
         recover(cluster, tmp_path, [master])
 
@@ -151,7 +151,9 @@ def test_a_recovery_after_reconnect_is_rolled_back(tmp_path: Path) -> None:
 
         folder = change_folders(tmp_path)[-1]
         Move(cluster, folder).run_sh("undo")
-        on_workstation(cluster, folder, "etcd-renumber", "report", ".")
+        # After a rollback, report exits with status 1.
+        cluster.workstation.run(["etcd-renumber", "report", folder])
+        assert "ran exactly the commands" in (folder / "evidence/REPORT.md").read_text()
         # The reissued certificate is back too, and lacks the old address.
         boot_with_addresses(cluster, "old")
         cluster["master2"].must(["bash", "-c", reissue])

@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=70c447e12dcf
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=d40e74bdefb9
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 d6cee245272128c4cf8ae6b460d2c819751c347086f3f854ea55a7f18fe17691 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 3cb82c6b7606a9e29ca5a0c621a18a89e905bcda56dc1b4c1f352636b9d4b3d9 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 9698439581f4ec3c91b9fb81dd38d150249ab963df6ba537ac3c5f77337702e4 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 3f0c054e14fb7bb063d390c77c365b7112ff272c69ecb5eefc19207a60e88909 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 5e71d51bdab0943adbae09179fc6e53b9121c2bea4778d1029028a33689dc3ef /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 daa880a3d3b9c17cfc69684bf701f5e28a895991d25f82ae47f83184c73ac110 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -227,7 +227,7 @@ set_option() {
       operator_seconds=$value
       ;;
     --only) only_host=$value ;;
-    --local) SSH_TARGETS[$value]=$THIS_MACHINE ;;
+    --local) SSH_TARGETS["$value"]=$THIS_MACHINE ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
     --allow-reference) allowed_references+=("$value") ;;

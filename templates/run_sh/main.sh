@@ -117,7 +117,7 @@ set_option() {
       operator_seconds=$value
       ;;
     --only) only_host=$value ;;
-    --local) SSH_TARGETS[$value]=$THIS_MACHINE ;;
+    --local) SSH_TARGETS["$value"]=$THIS_MACHINE ;;
     --without) left_out+="$value " ;;
     --confirm) confirmed+="$value " ;;
     --allow-reference) allowed_references+=("$value") ;;

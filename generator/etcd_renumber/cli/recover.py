@@ -74,7 +74,7 @@ def recover(
         Path, typer.Option("-o", "--out", metavar="DIR", help="Where to keep the folders of recoveries.")
     ] = Path(),
 ) -> None:
-    """Repair a cluster that is down because its IP addresses have changed.
+    """Repair a cluster whose IP addresses have already changed.
 
     Needs no mapping and no running API. Prints what it has found, writes a change folder, asks, runs it and checks the
     cluster. After an interruption, run it again in the same directory.

@@ -16,7 +16,7 @@ from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, ma
 from etcd_renumber.inputs.scaffold import begin
 from etcd_renumber.methods.phases.recovery import FINISH
 from etcd_renumber.methods.recover import RECOVER
-from etcd_renumber.model.change import Address, Mapping
+from etcd_renumber.model.change import Address, Mapping, Member, Worker
 from etcd_renumber.model.errors import refusing
 from etcd_renumber.model.hashes import fingerprint, sha256
 from etcd_renumber.model.mapping import from_json_data
@@ -46,10 +46,8 @@ class Recovery:
     @property
     def targets(self) -> dict[str, str]:
         """The SSH target of each node."""
-        return {
-            node.name: node.ssh[0] if node.ssh else str(node.new)
-            for node in (*self.mapping.members, *self.mapping.workers)
-        }
+        nodes: tuple[Member | Worker, ...] = (*self.mapping.members, *self.mapping.workers)
+        return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in nodes}
 
     @property
     def api_moves(self) -> dict[Address, Address]:

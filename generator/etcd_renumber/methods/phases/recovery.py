@@ -9,7 +9,6 @@ from etcd_renumber.methods.method import Phase
 from etcd_renumber.methods.phases import addons, cluster, prepare
 from etcd_renumber.methods.phases.shared_commands import (
     ADD_ROUTES,
-    DELETE_OWN_POD,
     REISSUE_CERTIFICATES,
     REMOVE_ROUTE,
     STAGED,
@@ -182,7 +181,7 @@ SWITCH = Phase(
         Command("ss -Kt state established dst {at_departing}"),
         annotate_node("FLANNEL_ADDRESS", '"{new}"'),
         annotate_node("CALICO_ADDRESS", '"{new_cidr}"'),
-        DELETE_OWN_POD,
+        Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT?gracePeriodSeconds=2"),
     ),
     undo_commands=(
         annotate_node("FLANNEL_ADDRESS", '"{former}"'),

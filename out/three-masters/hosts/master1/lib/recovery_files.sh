@@ -99,7 +99,7 @@ start_failed_service() {
     return 0
   fi
   pending_reloads=${pending_reloads//" $kind "/}
-  if systemctl -q is-enabled "$kind" 2>/dev/null; then
+  if systemctl is-enabled -q "$kind" 2>/dev/null; then
     run_and_ignore_failure systemctl reset-failed "$kind.service"
     run systemctl restart "$kind.service"
   fi
@@ -166,7 +166,9 @@ repaired_config() {
       text = renumber($0)
       # A VIP without a subnet keeps its prefix length.
       has_subnet = text ~ (vip "/[0-9]") && text !~ (vip (vip ~ /:/ ? "/128" : "/32"))
-      if (kind == "keepalived" && prefix != "-" && has_subnet) sub(vip "/[0-9]+", vip "/" prefix, text)
+      if (kind == "keepalived" && prefix != "-" && has_subnet) {
+        sub(vip "/[0-9]+", vip "/" prefix, text)
+      }
       print text
     }
   ' "$file"

@@ -104,7 +104,8 @@ restart_daemonset_pods() {
     return 0
   fi
   for label in $(first_matching_labels "$@" <<<"$pods"); do
-    delete_own_pods "$label"
+    # A program that has only just started can miss SIGTERM, and would then get 30 s.
+    delete_own_pods "$label" 2
     wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
   done
 }

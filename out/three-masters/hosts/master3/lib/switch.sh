@@ -260,10 +260,10 @@ restart_stale_controllers() {
   done
 }
 
-# delete_own_pods LABEL_SELECTOR
+# delete_own_pods LABEL_SELECTOR [GRACE_SECONDS]
 # Their DaemonSet creates them again.
 delete_own_pods() {
-  local selector=$1
+  local selector=$1 query=${2:+?gracePeriodSeconds=$2}
   local pods namespace name uid
 
   if ! pods=$(own_pods "$selector" metadata.namespace metadata.name metadata.uid); then
@@ -274,7 +274,7 @@ delete_own_pods() {
   heading "Restart this node's pod with the label $selector"
   while read -r namespace name uid; do
     if [[ -n $name ]]; then
-      run node_api DELETE "/api/v1/namespaces/$namespace/pods/$name"
+      run node_api DELETE "/api/v1/namespaces/$namespace/pods/$name$query"
       deleted_pods+="$uid "
     fi
   done <<<"$pods"
