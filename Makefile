@@ -6,7 +6,7 @@ BIN := $(VENV)/bin
 JOBS ?= 4
 LAB := $(BIN)/python -m etcd_renumber_rehearsal.kubeadm
 
-.PHONY: demo dist test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
+.PHONY: demo dist lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # packages first, then the environment, then what runs in it
 
 demo: $(VENV)/tool
@@ -21,6 +21,10 @@ dist: $(VENV)/made
 	rm -f $(DIST)/etcd_renumber-*
 	$(BIN)/python -m build --no-isolation --outdir $(DIST)
 	cd $(DIST) && sha256sum etcd_renumber-* >SHA256SUMS
+
+# ruff, mypy, shfmt, ShellCheck and the style rules. `make test` includes them.
+lint: $(VENV)/made
+	$(BIN)/pytest --numprocesses $(JOBS) tests/test_style.py
 
 # Linters, unit tests, and one change of each method on real etcd. These three are skipped, with the reason, without namespaces.
 test: $(VENV)/made

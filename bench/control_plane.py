@@ -1,6 +1,6 @@
 """A real control plane gets new addresses under four writers of its API: three ways beside each other.
 
-*runbook*: RUNBOOK.md from the first `move` to its last line. *article*: its second way: a snapshot, every etcd and
+*runbook*: RUNBOOK.md from the first `move` to its last line. *snapshot and restore*: a snapshot, every etcd and
 kube-apiserver stopped, data and manifests exchanged on all hosts, everything started. *remove and join*: each host is reset
 by kubeadm, its Node deleted, its address changed, and joined again. Certificates that hold both addresses are made before,
 in the first two ways; from there the clock runs.
@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench.change import PAUSE
-from bench.other_ways import article, remove_and_join
+from bench.other_ways import remove_and_join, snapshot_and_restore
 from etcd_renumber_rehearsal.kubeadm.bring_up import running
 from etcd_renumber_rehearsal.kubeadm.load import Load
 from etcd_renumber_rehearsal.kubeadm.spec import Spec
@@ -42,7 +42,7 @@ def runbook(real: Real) -> None:
 
 
 WAYS: dict[str, Callable[[Real], None]] = {
-    "article": article,
+    "snapshot and restore": snapshot_and_restore,
     "remove and join": remove_and_join,
     "runbook": runbook,
 }

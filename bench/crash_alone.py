@@ -1,6 +1,6 @@
-"""One way back after a crash, measured once, by the packages and tests of the checkout in which Python finds them.
+"""One way back after a crash, measured once.
 
-    python bench/crash_alone.py WAY ETCD MEBIBYTES
+    python -m bench.crash_alone WAY ETCD MEBIBYTES
 
 All members are killed under sixteen writers at a random moment and every address changes; then begins the first command. Prints
 JSON: acknowledged, lost, seconds to the first new write, commands, files of kubelet and the control plane that have changed.
@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.rig import Rig, ca_pem, commands  # not from its own module, which 0.2.0 has elsewhere
+from tests.rig import Rig, ca_pem, commands
 from tests.scenario import hosts, scenario
 
 WRITERS, RATE = 16, 320
@@ -42,8 +42,8 @@ class Counting(Rig):
         self.count += 1
 
 
-def article(rig: Counting) -> None:
-    """Its second way as it stands there, with the one file that a dead cluster has: the first member's database, as it lies."""
+def copy_one_database(rig: Counting) -> None:
+    """Restore every member from the first member's database file, because a dead cluster gives no snapshot."""
     first, names = rig["master1"], [m.name for m in rig.made.members]
     for name in names:
         rig.must(name, "mv", MANIFEST, "/root/etcd.yaml")
@@ -85,10 +85,9 @@ def restore(rig: Counting) -> None:
 
 
 WAYS: dict[str, tuple[dict[str, object], Callable[[Counting], None]]] = {
-    "article": ({"method": "bridge"}, article),
+    "copy one database": ({"method": "bridge"}, copy_one_database),
     "reconnect": ({"method": "bridge"}, reconnect),
     "restore": ({"method": "restore", "accept_loss": True}, restore),
-    "bridge of before": ({"method": "bridge"}, lambda rig: rig.follow_the_order(until="master1 settle")),
 }
 
 
@@ -97,7 +96,7 @@ def main(way: str, version: str, mebibytes: int) -> None:
     mapping, go = WAYS[way]
     with tempfile.TemporaryDirectory() as tmp:
         made = scenario(Path(tmp), hosts(3), ca_pem(), version, **mapping)
-        with Counting(made, version, wide=way == "article") as rig:  # it makes its certificates before
+        with Counting(made, version, wide=go is copy_one_database) as rig:  # that way reissues no certificate
             fill(rig, mebibytes)
             with rig.writer(WRITERS, RATE) as writer:
                 writer.wait_for(100)

@@ -6,7 +6,6 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-RELEASED = "d082cde"  # 0.2.0
 ROOT = Path(__file__).parent.parent
 
 

@@ -14,11 +14,11 @@ from tests.real import Real
 DATA = "/var/lib/etcd"
 
 
-def article(real: Real) -> None:
+def snapshot_and_restore(real: Real) -> None:
     """One snapshot for all; everything down; restored with the new initial cluster; the new manifests in."""
     cluster, names = real.cluster, [member.name for member in real.roster]
     first = cluster[names[0]]
-    kept = Path(first.path("/root/article.db"))
+    kept = Path(first.path("/root/snapshot.db"))
     saved = first.etcdctl("snapshot", "save", str(kept), timeout=60)
     assert saved.exit == 0, saved.text
     for name in names:
@@ -31,8 +31,8 @@ def article(real: Real) -> None:
     for member in real.roster:
         host = cluster[member.name]
         if member.name != names[0]:
-            shutil.copyfile(kept, host.path("/root/article.db"))
-        words = ["snapshot", "restore", "/root/article.db", f"--name={member.name}", f"--initial-cluster={whole}"]
+            shutil.copyfile(kept, host.path("/root/snapshot.db"))
+        words = ["snapshot", "restore", "/root/snapshot.db", f"--name={member.name}", f"--initial-cluster={whole}"]
         words += [f"--initial-advertise-peer-urls=https://{member.new}:2380", "--data-dir=/root/restored"]
         shutil.copy(tool, host.path("/root/etcdutl"))
         host.must(["/root/etcdutl", *words])

@@ -1,4 +1,4 @@
-"""Three members get new addresses under four writers: the article's literal way beside the runbook."""
+"""Three members get new addresses under four writers: a restart before `member update`, beside the runbook."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Figures:
     lost: int
 
 
-def article(rig: Rig) -> None:
+def restart_first(rig: Rig) -> None:
     """Manifest edited, container killed, started again by kubelet, `member update` when it is up; the next one."""
     for member in rig.made.members:
         host = rig[member.name]
@@ -101,11 +101,14 @@ def table() -> Iterator[str]:
         "|---|---|---|---|---|---|---|---|---|",
     )
     for version, network in CASES:
-        found = {name: measured(version, network, way) for name, way in (("article", article), ("runbook", runbook))}
+        found = {
+            name: measured(version, network, way)
+            for name, way in (("restart first", restart_first), ("runbook", runbook))
+        }
         for name, f in found.items():
             yield (
                 f"| {version} | {network} | {name} | {f.quiet:.3f} s | {f.moving:.3f} s | {f.leaving:.3f} s "
                 f"| {f.failed} | {f.terms} | {f.lost} |"
             )
         worst = {name: max(f.moving, f.leaving) for name, f in found.items()}
-        yield f"| {version} | {network} | *ratio* | *{worst['article'] / worst['runbook']:.0f} : 1* | | | | | |"
+        yield f"| {version} | {network} | *ratio* | *{worst['restart first'] / worst['runbook']:.0f} : 1* | | | | | |"
