@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -78,7 +79,8 @@ class Move:
             assert ran.exit in (0, 137), ran.text
             if ran.exit == 0:
                 return kills
-            first = "".join(commands(ran)[:1])
+            # A pod that is deleted again has another name.
+            first = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(commands(ran)[:1]))
             first_commands[first] += 1
             allowed = first_commands[first]
         raise AssertionError(f"{line} does not end")
