@@ -133,7 +133,7 @@ def reconnect(
     ],
     peer_port: Annotated[int, typer.Option(metavar="PORT", min=1, max=65535, help="The etcd peer port.")] = PORTS[1],
 ) -> None:
-    """Make the old addresses of a cluster work again, until the next reboot.
+    """Make the old addresses work again, until the next reboot.
 
     Writes one script that changes no file. Run it on every host of the cluster. It needs only the names and addresses
     in the mapping, and no facts. For a permanent repair, use `recover`.
