@@ -4,7 +4,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= 4
-LAB := $(BIN)/python -m etcd_renumber_rehearsal.kubeadm
+LAB := $(BIN)/python -m etcd_renumber.rehearsal.kubeadm
 
 .PHONY: demo dist lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # packages first, then the environment, then what runs in it
@@ -22,28 +22,27 @@ dist: $(VENV)/made
 	$(BIN)/python -m build --no-isolation --outdir $(DIST)
 	cd $(DIST) && sha256sum etcd_renumber-* >SHA256SUMS
 
-# ruff, mypy, shfmt, ShellCheck and the style rules. `make test` includes them.
+# ruff, mypy, import-linter, shfmt, ShellCheck and the style rules. `make test` includes them.
 lint: $(VENV)/made
-	$(BIN)/pytest --numprocesses $(JOBS) tests/test_style.py
+	$(BIN)/pytest --numprocesses $(JOBS) tests/lint
 
 # Linters, unit tests, and one change of each method on real etcd. These three are skipped, with the reason, without namespaces.
 test: $(VENV)/made
-	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal -m "quick or proof"
+	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal tests --ignore tests/e2e -m "smoke or not integration"
 
 # One change of the complete cluster, alone so that nothing slows it down. Then the tests on real etcd.
-MARKERS ?= full
 test-all: test-programs
-	$(BIN)/pytest -m sample
-	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m "$(MARKERS)" --durations 10
+	$(BIN)/pytest tests/e2e -m smoke
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m "not slow" --durations 10
 
 # Downloads and builds what those tests run, so that no test waits for a compiler. The results are cached.
 test-programs: prerequisites $(VENV)/ansible
 	[ "$$(id -u)" != 0 ] || $(LAB) prepare
-	$(BIN)/python -m etcd_renumber_rehearsal.gobuild.build etcd-3.6 etcd-3.7
+	$(BIN)/python -m etcd_renumber.rehearsal.binaries.go_build etcd-3.6 etcd-3.7
 
 # The coverage of the package, and the runbook commands that no test runs.
 coverage: test-programs
-	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m "quick or proof or full or chaos" --cov
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests --ignore tests/e2e --cov
 
 # What these tests need beside make. As root on Debian it is installed, else one message names all that is missing.
 prerequisites:
@@ -51,11 +50,11 @@ prerequisites:
 
 # Every kill point, and shapes that make test-all leaves out: some hours on two cores.
 chaos: prerequisites $(VENV)/ansible
-	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 -m chaos
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m slow
 
 # Lab clusters of every topology, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
 real: prerequisites $(VENV)/ansible
-	$(BIN)/pytest -m "real or sample"
+	$(BIN)/pytest tests/e2e
 
 # Figures, side by side in one run: more than an hour. One table: .venv/bin/python -m bench TABLE
 bench: prerequisites $(VENV)/ansible

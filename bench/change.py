@@ -8,11 +8,11 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from etcd_renumber_rehearsal.kubeadm.bring_up import running
-from etcd_renumber_rehearsal.kubeadm.load import Load
-from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
-from tests.real import Real, sums
-from tests.versions import NOW, OLD
+from etcd_renumber.rehearsal.kubeadm.bring_up import running
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec, worker
+from harness.lab_change import Real, sums
+from harness.versions import NOW, OLD
 
 PAUSE = float(os.environ.get("PAUSE", "0.1"))  # of each writer; with 0.02 the load alone can fill two cores
 BOOT = 30  # seconds after the boot: every kubelet has tried its pods, and backs off

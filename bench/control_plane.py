@@ -16,11 +16,11 @@ from pathlib import Path
 
 from bench.change import PAUSE
 from bench.other_ways import remove_and_join, snapshot_and_restore
-from etcd_renumber_rehearsal.kubeadm.bring_up import running
-from etcd_renumber_rehearsal.kubeadm.load import Load
-from etcd_renumber_rehearsal.kubeadm.spec import Spec
-from tests.real import Real
-from tests.versions import NOW, OLD
+from etcd_renumber.rehearsal.kubeadm.bring_up import running
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from harness.lab_change import Real
+from harness.versions import NOW, OLD
 
 PATIENCE = 300  # seconds until the API has to take writes again
 

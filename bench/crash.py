@@ -7,7 +7,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-from bench.earlier import ROOT
+from harness.paths import ROOT
 
 CASES = ((20, "3.4"), (20, "3.5"), (200, "3.5"))  # mebibytes before the crash, etcd
 WAYS = ("copy one database", "restore", "reconnect")

@@ -16,8 +16,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.rig import Rig, ca_pem, commands
-from tests.scenario import hosts, scenario
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem, commands
 
 WRITERS, RATE = 16, 320
 DATA, MANIFEST = "/var/lib/etcd", "/etc/kubernetes/manifests/etcd.yaml"

@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-ROOT = Path(__file__).parent.parent
+from harness.paths import ROOT
 
 
 def unpacked(commit: str, folder: Path) -> Path | None:

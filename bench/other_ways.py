@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcd_renumber.planning.shape import MANIFESTS
-from etcd_renumber_rehearsal.kubeadm import configs
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
-from tests.real import Real
+from etcd_renumber.rehearsal.kubeadm import configs
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from harness.lab_change import Real
 
 DATA = "/var/lib/etcd"
 

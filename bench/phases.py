@@ -6,8 +6,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.rig import Rig, ca_pem
-from tests.scenario import hosts, scenario
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
 
 METHODS = ("rolling", "bridge", "restore")
 

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.change import PAUSE
-from etcd_renumber_rehearsal.kubeadm.bring_up import running
-from etcd_renumber_rehearsal.kubeadm.load import Load
-from etcd_renumber_rehearsal.kubeadm.probes import Probes
-from tests.real import COMPLETE, collect_and_render, on_workstation, operator_at_work
+from etcd_renumber.rehearsal.kubeadm.bring_up import running
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.probes import Probes
+from harness.lab_change import COMPLETE, collect_and_render, on_workstation, operator_at_work
 
 # How long the probes go on after the last line if a path is still down.
 AFTERWARDS = 30

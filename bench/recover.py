@@ -12,14 +12,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench.whole_cluster import RUNS
-from etcd_renumber_rehearsal.kubeadm import acceptance
-from etcd_renumber_rehearsal.kubeadm.bring_up import running
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber_rehearsal.kubeadm.probe_log import SILENCE, Route
-from etcd_renumber_rehearsal.kubeadm.probes import Probes
-from etcd_renumber_rehearsal.kubeadm.spec import Spec
-from tests.real_move import SINGLE, WHOLE
-from tests.real_recovery import boot_in_new_subnet, recover, running_nodes
+from etcd_renumber.rehearsal.kubeadm import acceptance
+from etcd_renumber.rehearsal.kubeadm.bring_up import running
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.probe_log import SILENCE, Route
+from etcd_renumber.rehearsal.kubeadm.probes import Probes
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from harness.lab_move import SINGLE, WHOLE
+from harness.lab_recovery import boot_in_new_subnet, recover, running_nodes
 
 CASES = {"one control plane node, two workers": SINGLE, "three control plane nodes, two workers, a VIP": WHOLE}
 

@@ -7,10 +7,10 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from etcd_renumber_rehearsal.build_record import Options
-from etcd_renumber_rehearsal.rehearse import rehearse
-from tests.conftest import etcd_folder
-from tests.scenario import hosts, scenario
+from etcd_renumber.rehearsal.build_record import Options
+from etcd_renumber.rehearsal.rehearse import rehearse
+from harness.etcd import etcd_folder
+from harness.scenario import hosts, scenario
 
 CASES = (("rolling", False), ("bridge", True), ("restore", False))
 VERSIONS = ("3.4", "3.5")

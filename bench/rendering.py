@@ -13,7 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.earlier import unpacked
-from etcd_renumber.model.assets import folder
+from etcd_renumber.assets import folder
+from harness.fleet import copy_example
 
 CLUSTERS, BY_ANSIBLE = 1000, 10  # a thousand would take it half an hour
 EXAMPLE = folder("examples") / "three-masters"
@@ -28,19 +29,6 @@ PLAYBOOK = """- hosts: all
 """
 
 
-def example(tmp: Path, number: int) -> Path:
-    """The example's three masters below `tmp`, with a name and a network of their own."""
-    there = f"{number // 250}.{number % 250}"
-    for path in filter(Path.is_file, EXAMPLE.rglob("*")):
-        target = tmp / path.relative_to(EXAMPLE)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        text = path.read_text(encoding="utf-8").replace("three-masters", f"c{number}")
-        target.write_text(
-            text.replace("192.168.100.", f"10.{there}.").replace("192.168.110.", f"11.{there}."), encoding="utf-8"
-        )
-    return tmp / "mapping.yaml"
-
-
 def table() -> Iterator[str]:
     """Markdown. Whole processes, from their start until everything is written."""
     yield "| | clusters | seconds | milliseconds a cluster | peak memory |"
@@ -50,7 +38,7 @@ def table() -> Iterator[str]:
         render = [
             BIN / "etcd-renumber",
             "render",
-            *(example(tmp / f"c{n}", n).relative_to(tmp) for n in range(CLUSTERS)),
+            *(copy_example(tmp / f"c{n}", n).relative_to(tmp) for n in range(CLUSTERS)),
         ]
         yield row("`render`, the first time on a machine", CLUSTERS, tmp, *render, "-o", "first")
         yield row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcd_renumber_rehearsal.testbed.load_client import Writer
-from tests.rig import Rig, ca_pem
-from tests.scenario import hosts, scenario
+from etcd_renumber.rehearsal.simulated.load_client import Writer
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
 
 ETCD = "/etc/kubernetes/manifests/etcd.yaml"
 CASES = (("3.4", "another subnet"), ("3.5", "another subnet"), ("3.5", "OLD's own subnet"))

@@ -14,14 +14,14 @@ from pathlib import Path
 
 from bench.change import PAUSE
 from etcd_renumber.model.control_plane_run import Traffic
-from etcd_renumber_rehearsal.kubeadm import acceptance, configs, manual_steps
-from etcd_renumber_rehearsal.kubeadm.bring_up import running
-from etcd_renumber_rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber_rehearsal.kubeadm.load import Load
-from etcd_renumber_rehearsal.kubeadm.probes import Probes
-from etcd_renumber_rehearsal.kubeadm.spec import Spec, worker
-from tests.real import on_workstation
-from tests.real_move import SINGLE, WHOLE, collect
+from etcd_renumber.rehearsal.kubeadm import acceptance, configs, manual_steps
+from etcd_renumber.rehearsal.kubeadm.bring_up import running
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.probes import Probes
+from etcd_renumber.rehearsal.kubeadm.spec import Spec, worker
+from harness.lab_change import on_workstation
+from harness.lab_move import SINGLE, WHOLE, collect
 
 RUNS = int(os.environ.get("RUNS", "3"))
 

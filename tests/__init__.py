@@ -1,5 +1,6 @@
-"""The tests. What stands in these modules is shown in full where it does not hold, as in a test."""
+"""The tests. CONTRIBUTING.md describes the directories."""
 
 import pytest
 
-pytest.register_assert_rewrite("tests.real", "tests.real_state", "tests.rig")
+# pytest shows the values of a failed assertion only in the modules that it rewrites.
+pytest.register_assert_rewrite("harness", "tests.support")

@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=d40e74bdefb9
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=f1b9c9d56b84
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 3f0c054e14fb7bb063d390c77c365b7112ff272c69ecb5eefc19207a60e88909 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 5e71d51bdab0943adbae09179fc6e53b9121c2bea4778d1029028a33689dc3ef /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 daa880a3d3b9c17cfc69684bf701f5e28a895991d25f82ae47f83184c73ac110 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 8bada2f2ca36cd44a4d76bfbbb61560743af8ce9a977ef917692b5cf91a74225 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 5c4b4f644e65c81b8c44cc799d8a8045ed1abaed9a51554aa6adc7ef25df753f /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 92fa51f03f15142bafba86f8f02cea72116636877ee505a75a5abe8fbf07baaf /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

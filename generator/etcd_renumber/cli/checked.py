@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.change_folder.bundle import as_folder
-from etcd_renumber.change_folder.lint import lint
-from etcd_renumber.change_folder.rendering.render import render
-from etcd_renumber.change_folder.review import review
+from etcd_renumber.artifacts.bundle import as_folder
+from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.artifacts.review import review
 from etcd_renumber.cli import messages
 from etcd_renumber.inputs.facts import stray_files
 from etcd_renumber.inputs.mapping import read
 from etcd_renumber.inputs.mapping_form import cut_texts
-from etcd_renumber.model.change import Change, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import last_rehearsal
-from etcd_renumber.planning.checks.cluster import check, check_mapping
 from etcd_renumber.planning.plan import plan
+from etcd_renumber.render.change_folder import render
+from etcd_renumber.validation.cluster import check, check_mapping
 
 CLEAN: set[str] = set()  # scripts that this process need not lint again
 

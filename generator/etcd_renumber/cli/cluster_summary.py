@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import groupby
 
-from etcd_renumber.methods.method import Action
 from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.method import Action
 from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, VIP_KINDS, Node
 
 MOST_WORKERS_SHOWN = 20

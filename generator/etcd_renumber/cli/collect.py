@@ -19,9 +19,8 @@ from etcd_renumber.inputs.discovery import discover
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused, refusing
 from etcd_renumber.model.mapping_types import NAME
+from etcd_renumber.model.problem import Problem, Refused, refusing
 
 COLLECTING = "collecting facts over SSH"
 

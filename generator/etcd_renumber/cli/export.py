@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.change_folder.ansible import INVENTORY, export
 from etcd_renumber.cli.output import complain, say
+from etcd_renumber.export.ansible import INVENTORY, export
 
 
 def ansible(

@@ -10,25 +10,24 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.change_folder.ansible import INVENTORY
-from etcd_renumber.change_folder.bundle import as_folder
-from etcd_renumber.change_folder.bundle import bundle as bundle_of
-from etcd_renumber.change_folder.review import must_be_a_change_folder
-from etcd_renumber.change_folder.sign import sign as sign_of
-from etcd_renumber.change_folder.verify import Signature, verify_checksums
-from etcd_renumber.change_folder.verify import verify as verify_of
-from etcd_renumber.change_folder.write import put
+from etcd_renumber.artifacts.bundle import as_folder
+from etcd_renumber.artifacts.bundle import bundle as bundle_of
+from etcd_renumber.artifacts.review import must_be_a_change_folder
+from etcd_renumber.artifacts.sign import sign as sign_of
+from etcd_renumber.artifacts.verify import Signature, verify_checksums
+from etcd_renumber.artifacts.verify import verify as verify_of
+from etcd_renumber.artifacts.write import put
 from etcd_renumber.cli import many, messages
 from etcd_renumber.cli.checked import reviewed
 from etcd_renumber.cli.output import AsJson, complain, refused_as_json, say, stay, watch
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.export.ansible import INVENTORY
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.rehearsal.build_record import Options
+from etcd_renumber.rehearsal.control_plane.rehearse import rehearse as rehearse_on_control_plane
+from etcd_renumber.rehearsal.rehearse import rehearse as rehearse_of
 from etcd_renumber.reports.change_report import change_report, verdict
 from etcd_renumber.reports.fleet_report import fleet_report
-from etcd_renumber_rehearsal.build_record import Options
-from etcd_renumber_rehearsal.control_plane.rehearse import rehearse as rehearse_on_control_plane
-from etcd_renumber_rehearsal.rehearse import rehearse as rehearse_of
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod.")]
 FolderOrBundle = Annotated[

@@ -9,15 +9,15 @@ import typer
 
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.output import complain, say
+from etcd_renumber.importers.choice import choice
+from etcd_renumber.importers.draft import draft_of
+from etcd_renumber.importers.read import read_bytes
+from etcd_renumber.importers.reading import NAME, Table
+from etcd_renumber.importers.source import content_of
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import begin, example
-from etcd_renumber.inputs.tables.choice import choice
-from etcd_renumber.inputs.tables.draft import draft_of
-from etcd_renumber.inputs.tables.read import read_bytes
-from etcd_renumber.inputs.tables.reading import NAME, Table
-from etcd_renumber.inputs.tables.source import content_of
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Refused
 
 
 def init(

@@ -15,9 +15,8 @@ import typer
 from typer.core import TyperCommand
 
 from etcd_renumber import __version__
-from etcd_renumber.change_folder.lint import lint
-from etcd_renumber.change_folder.rendering.reconnect import PORTS, reconnect_script
-from etcd_renumber.change_folder.write import SUMS, put, voided_signatures, write
+from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.artifacts.write import SUMS, put, voided_signatures, write
 from etcd_renumber.cli import folder_commands, many, messages
 from etcd_renumber.cli.checked import linted, planned
 from etcd_renumber.cli.collect import collect
@@ -27,8 +26,8 @@ from etcd_renumber.cli.output import LINTING, AsJson, complain, refused_as_json,
 from etcd_renumber.cli.recover import recover
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.mapping_schema import schema_text
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.render.reconnect import PORTS, reconnect_script
 
 app = typer.Typer(
     help="Change the IP addresses of a Kubernetes cluster, or repair one whose addresses have already changed.",

@@ -18,13 +18,13 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.change_folder.drafts import drafts_in, put_in_place, write_draft
-from etcd_renumber.change_folder.write import SUMS, voided_signatures
+from etcd_renumber.artifacts.drafts import drafts_in, put_in_place, write_draft
+from etcd_renumber.artifacts.write import SUMS, voided_signatures
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.checked import linted, planned, reviewed
 from etcd_renumber.cli.output import LINTING, say, status
-from etcd_renumber.model.change import Change, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.problem import Problem, Refused
 
 LIFE = 125  # clusters, then a process is replaced: cmarkgfm never frees a page, 240 KiB each
 Jobs = Annotated[

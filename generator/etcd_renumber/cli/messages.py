@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import re
 import shlex
@@ -11,19 +10,21 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
-from etcd_renumber.change_folder.sign import OTHER_RELEASE
-from etcd_renumber.change_folder.write import SUMS, Written
+from etcd_renumber.artifacts.sign import OTHER_RELEASE
+from etcd_renumber.artifacts.write import SUMS, Written
 from etcd_renumber.cli import cluster_summary
+from etcd_renumber.importers.arrows import HEADINGS, UNKNOWN
+from etcd_renumber.importers.reading import Table
 from etcd_renumber.inputs.mapping import FILE
-from etcd_renumber.inputs.tables.arrows import HEADINGS, UNKNOWN
-from etcd_renumber.inputs.tables.reading import Table
-from etcd_renumber.methods.quorum import silence, tolerance
 from etcd_renumber.methods.rolling import NO_WRITES
-from etcd_renumber.model.change import Change, Member, Problem
+from etcd_renumber.model.change import Change, Member
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.model.quorum import silence, tolerance
 from etcd_renumber.model.run import Run
+from etcd_renumber.rehearsal.progress import Progress
+from etcd_renumber.rehearsal.replica import Replica
 from etcd_renumber.reports.run_report import verdict
-from etcd_renumber_rehearsal.progress import Progress
-from etcd_renumber_rehearsal.replica import Replica
 
 CONSISTENT = "checksums, scripts and manifests match the plan"
 MOST_PROBLEMS = 20  # of one code
@@ -250,7 +251,7 @@ def rehearsed(run: Run | None, folder: Path) -> Problem:
     if run is None:
         fact = "this change has not been rehearsed"
         return Problem(fact, str(folder), hint=again, severity="note", code="not-rehearsed")
-    if run.folder_sha256 != hashlib.sha256((folder / SUMS).read_bytes()).hexdigest():
+    if run.folder_sha256 != sha256((folder / SUMS).read_bytes()):
         fact = f"the files have changed since the rehearsal at {run.began}"
         return Problem(fact, str(folder), hint=again, severity="note", code="rehearsal-outdated")
     what, code = "exactly these files were rehearsed", "rehearsal-passed"

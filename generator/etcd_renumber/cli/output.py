@@ -15,10 +15,9 @@ from rich.console import Console
 from rich.text import Text
 
 from etcd_renumber.cli import messages
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
-from etcd_renumber_rehearsal.progress import Progress
-from etcd_renumber_rehearsal.replica import Replica
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.rehearsal.progress import Progress
+from etcd_renumber.rehearsal.replica import Replica
 
 LINTING = "running ShellCheck on the scripts (the first run takes a few seconds)"
 ERASE_LINE = "\r\x1b[2K"

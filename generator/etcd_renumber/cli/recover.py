@@ -17,24 +17,24 @@ from typing import Annotated, NoReturn
 
 import typer
 
-from etcd_renumber.change_folder.lint import unsafe_values
-from etcd_renumber.change_folder.rendering.markdown import listed
-from etcd_renumber.change_folder.rendering.render import render
-from etcd_renumber.change_folder.write import write
+from etcd_renumber.artifacts.lint import unsafe_values
+from etcd_renumber.artifacts.write import write
 from etcd_renumber.cli import recover_text
 from etcd_renumber.cli.checked import planned
 from etcd_renumber.cli.output import complain, say, status
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
 from etcd_renumber.inputs.collect import THIS_MACHINE
-from etcd_renumber.model.change import Address, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, unfinished_recoveries, write_input
 from etcd_renumber.recovery.hosts import Missing, Survey
 from etcd_renumber.recovery.survey import survey
+from etcd_renumber.render.change_folder import render
+from etcd_renumber.render.markdown import listed
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 # One for the control plane, one for the nodes that the API lists, and one for the nodes that the user names then.

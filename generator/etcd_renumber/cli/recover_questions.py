@@ -12,10 +12,10 @@ import typer
 
 from etcd_renumber.cli.output import say
 from etcd_renumber.inputs.discovery import as_same_user
-from etcd_renumber.model.change import Address, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.mapping_types import SSH_TARGET
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import candidates
 from etcd_renumber.recovery.hosts import Host, Missing, Survey
 

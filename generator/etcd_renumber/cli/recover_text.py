@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from etcd_renumber.change_folder.rendering.markdown import listed
 from etcd_renumber.cli.cluster_summary import MOST_WORKERS_SHOWN
 from etcd_renumber.cli.messages import table
-from etcd_renumber.model.change import Address, Change, Problem
+from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import Missing, Survey
+from etcd_renumber.render.markdown import listed
 
 # The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
 KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/[ds]*/kubelet"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from etcd_renumber.inputs import located_yaml
 from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.pod_form import not_a_pod
-from etcd_renumber.model.change import Mapping, Problem
+from etcd_renumber.model.change import Mapping
+from etcd_renumber.model.problem import Problem
 
 
 def manifests_of(mapping: Mapping) -> tuple[dict[str, str], list[Problem]]:

@@ -31,10 +31,9 @@ from etcd_renumber.manifests.secrets import secret_names
 from etcd_renumber.manifests.unit import unit_of
 from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.addresses import ssh_targets
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
-from etcd_renumber.model.hashes import fingerprint
+from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.mapping_types import SSH_TARGET
+from etcd_renumber.model.problem import Problem, Refused
 
 SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
 # With "LogLevel QUIET" in the user's configuration, ssh would not report a rejected host key.

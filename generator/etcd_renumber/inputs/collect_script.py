@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
-from etcd_renumber.model.assets import template
+from etcd_renumber.assets import template
 
 PARTS = ("main", "copies", "host", "files", "network", "endpoint", "etcd", "cluster", "recovery", "settings", "output")
 LAST_LINES = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'

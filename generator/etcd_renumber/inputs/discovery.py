@@ -10,9 +10,10 @@ from etcd_renumber.inputs.collect import Files, about_of, fetch, flags_of_etcd, 
 from etcd_renumber.model.about_cluster import AboutCluster, merged
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.mapping_types import NAME
+from etcd_renumber.model.problem import Problem
 
 
 @dataclass(frozen=True)

@@ -18,9 +18,9 @@ from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.manifests.unit import etcd_of_unit, files_of_etcd, is_unit_file
 from etcd_renumber.model.about_host import AboutHost, about_host
-from etcd_renumber.model.change import Cluster, Facts, Mapping, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Cluster, Facts, Mapping
 from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.problem import Problem, Refused
 
 # What a private key looks like: as PEM, or as base64 inside a kubeconfig.
 KEYS = (

@@ -13,8 +13,7 @@ from typing import Any
 import yaml
 
 from etcd_renumber.manifests.nodes import SAFE
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Problem, Refused
 
 FILE_BYTES = 5_000_000  # of a mapping, or of one file of the facts
 FILE_VALUES = 400_000  # a worker in a mapping has about 11 keys and values

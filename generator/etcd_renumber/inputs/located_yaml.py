@@ -14,8 +14,7 @@ import yaml
 from etcd_renumber.inputs import limits
 from etcd_renumber.manifests.nodes import SAFE, UNFIT
 from etcd_renumber.model import decoding
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Problem, Refused
 
 HALF = re.compile("[\ud800-\udfff]")  # as `\uD83D` alone makes it: no file can hold it
 LARGEST = limits.FILE_BYTES

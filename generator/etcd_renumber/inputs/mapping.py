@@ -11,9 +11,9 @@ from pydantic import TypeAdapter, ValidationError
 
 from etcd_renumber.inputs import apiservers, located_yaml, mapping_form, unfit
 from etcd_renumber.inputs.facts import facts_of, worker_facts
-from etcd_renumber.model.change import Cluster, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping, adapter
+from etcd_renumber.model.problem import Problem, Refused
 
 FILE = "mapping.yaml"
 # `collect` runs before these are filled in. Other code reports them if they are missing.

@@ -14,10 +14,10 @@ import yaml
 from pydantic_core import ErrorDetails
 
 from etcd_renumber.inputs import limits
-from etcd_renumber.model.change import Problem
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.mapping_keys import Key, key_at, keys_of
 from etcd_renumber.model.mapping_types import InvalidValue, not_a_choice, shown
+from etcd_renumber.model.problem import Problem
 
 # 1_000_000. Anything else, such as 22:00, is not read as a number.
 NUMBER = re.compile(r"[-+]?([0-9][0-9_]*|0x[0-9a-fA-F_]+)")

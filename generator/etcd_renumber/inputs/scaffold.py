@@ -5,11 +5,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_schema import SCHEMA_FILE, SCHEMA_LINE, schema_text
-from etcd_renumber.model.assets import folder
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Problem, Refused
 
 EXAMPLE = "three-masters"
 

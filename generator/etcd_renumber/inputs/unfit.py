@@ -10,9 +10,9 @@ from typing import Any
 
 from etcd_renumber.inputs.mapping_form import place_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.change import Problem
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.mapping_keys import keys_of
+from etcd_renumber.model.problem import Problem
 
 Data = dict[str, Any]
 Places = dict[str, str]

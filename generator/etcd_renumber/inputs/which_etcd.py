@@ -8,7 +8,7 @@ from pathlib import Path
 
 from etcd_renumber.manifests.etcd import is_etcd, program_flags
 from etcd_renumber.manifests.pod import main_of
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.problem import Problem
 
 RUNS_EVERY_FILE = (
     "kubelet runs every file in its manifests directory unless the name starts with a dot. On the host, move the "

@@ -10,8 +10,9 @@ from collections.abc import Mapping
 
 from etcd_renumber.manifests.container import process
 from etcd_renumber.model.addresses import addresses_in, url_of
-from etcd_renumber.model.change import ApiManifests, Problem
+from etcd_renumber.model.change import ApiManifests
 from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.problem import Problem
 
 FILE = "kube-apiserver.yaml"
 FLAG = "--etcd-servers="

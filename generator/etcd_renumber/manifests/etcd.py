@@ -12,9 +12,9 @@ from typing import Any
 from etcd_renumber.manifests.pod import Started, document_of, list_of, main_of, words_of
 from etcd_renumber.manifests.pod_form import not_a_pod
 from etcd_renumber.model.addresses import is_loopback, url_of
-from etcd_renumber.model.change import Address, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.problem import Problem, Refused
 
 NEEDED = (
     "name",

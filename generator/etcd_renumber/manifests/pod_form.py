@@ -10,8 +10,8 @@ import yaml
 
 from etcd_renumber.manifests.nodes import child, first_document, text_of
 from etcd_renumber.manifests.pod import containers_of, document_of, list_of
-from etcd_renumber.model.change import Problem
 from etcd_renumber.model.decoding import mistyped_in
+from etcd_renumber.model.problem import Problem
 
 
 class Fault(NamedTuple):

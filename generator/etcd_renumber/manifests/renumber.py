@@ -20,8 +20,8 @@ from etcd_renumber.manifests.nodes import Parsed, documents, line_of, parsed
 from etcd_renumber.manifests.pod import PROGRAMS, main_of
 from etcd_renumber.manifests.unit import unit_manifests
 from etcd_renumber.model.addresses import addresses_in, renumber
-from etcd_renumber.model.change import Address, Facts, Manifest, Member, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Address, Facts, Manifest, Member
+from etcd_renumber.model.problem import Problem, Refused
 
 __all__ = ["addresses_in", "manifests_of", "prove", "renumber"]
 DIGITS = re.compile("[0-9]+")

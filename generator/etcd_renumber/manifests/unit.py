@@ -19,8 +19,9 @@ from etcd_renumber.manifests.unit_text import (
     variables_of,
     words_of,
 )
-from etcd_renumber.model.change import Address, Facts, Manifest, Problem
+from etcd_renumber.model.change import Address, Facts, Manifest
 from etcd_renumber.model.etcd_on_host import Etcd, Process, Unit
+from etcd_renumber.model.problem import Problem
 
 UNITS = "/etc/systemd/system"  # where a unit that an administrator has written lies
 ONLY_ENV = "/etc/etcd.env"  # where Kubespray and KubeKey put it; without a unit file nothing else says it

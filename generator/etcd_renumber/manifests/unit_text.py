@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.problem import Problem
 
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 PLAIN = (

@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods import rolling
-from etcd_renumber.methods.phases import manual, workers
-from etcd_renumber.methods.phases.cluster import CLUSTER
-from etcd_renumber.methods.phases.finish import FINISH
-from etcd_renumber.methods.phases.move import MOVE
-from etcd_renumber.methods.phases.narrow import NARROW
-from etcd_renumber.methods.phases.preflight import PREFLIGHT
-from etcd_renumber.methods.phases.prepare import PREPARE
-from etcd_renumber.methods.phases.reconnect import RECONNECT
-from etcd_renumber.methods.phases.release import RELEASE_AFTER_RECONNECT
-from etcd_renumber.methods.quorum import tolerance
+from etcd_renumber.model.quorum import tolerance
+from etcd_renumber.phases import manual, workers
+from etcd_renumber.phases.cluster import CLUSTER
+from etcd_renumber.phases.finish import FINISH
+from etcd_renumber.phases.move import MOVE
+from etcd_renumber.phases.narrow import NARROW
+from etcd_renumber.phases.preflight import PREFLIGHT
+from etcd_renumber.phases.prepare import PREPARE
+from etcd_renumber.phases.reconnect import RECONNECT
+from etcd_renumber.phases.release import RELEASE_AFTER_RECONNECT
 
 
 def meaning(size: int) -> str:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcd_renumber.methods.method import InBatches, Method
-from etcd_renumber.methods.phases import recovery
+from etcd_renumber.model.method import InBatches, Method
+from etcd_renumber.phases import recovery
 
 
 def meaning(size: int) -> str:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.methods.method import Method
-from etcd_renumber.methods.phases import addresses, manual, restore, workers
-from etcd_renumber.methods.phases.cluster import CLUSTER
-from etcd_renumber.methods.phases.narrow import NARROW
-from etcd_renumber.methods.phases.preflight import PREFLIGHT
-from etcd_renumber.methods.phases.prepare import PREPARE
+from etcd_renumber.model.method import Method
+from etcd_renumber.phases import addresses, manual, restore, workers
+from etcd_renumber.phases.cluster import CLUSTER
+from etcd_renumber.phases.narrow import NARROW
+from etcd_renumber.phases.preflight import PREFLIGHT
+from etcd_renumber.phases.prepare import PREPARE
 
 
 def meaning(size: int) -> str:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from etcd_renumber.methods.method import Method
-from etcd_renumber.methods.phases import addresses, api_servers, manual, workers
-from etcd_renumber.methods.phases.cluster import CLUSTER
-from etcd_renumber.methods.phases.finish import FINISH
-from etcd_renumber.methods.phases.move import LEAVE, MOVE, MOVE_AFTER_LEAVE
-from etcd_renumber.methods.phases.narrow import NARROW
-from etcd_renumber.methods.phases.preflight import PREFLIGHT
-from etcd_renumber.methods.phases.prepare import PREPARE
-from etcd_renumber.methods.phases.release import RELEASE
-from etcd_renumber.methods.quorum import tolerance
+from etcd_renumber.model.method import Method
+from etcd_renumber.model.quorum import tolerance
+from etcd_renumber.phases import addresses, api_servers, manual, workers
+from etcd_renumber.phases.cluster import CLUSTER
+from etcd_renumber.phases.finish import FINISH
+from etcd_renumber.phases.move import LEAVE, MOVE, MOVE_AFTER_LEAVE
+from etcd_renumber.phases.narrow import NARROW
+from etcd_renumber.phases.preflight import PREFLIGHT
+from etcd_renumber.phases.prepare import PREPARE
+from etcd_renumber.phases.release import RELEASE
 
 # How long one of one or two members needs to restart, and how long writes stop, with the default election timeout.
 RESTART, NO_WRITES = "3 to 5 s", "4 to 5 s"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.methods.method import InBatches
-from etcd_renumber.methods.phases import addons, endpoint, host_network, nodes
-from etcd_renumber.methods.phases.narrow import NARROW
 from etcd_renumber.methods.rolling import ROLLING
+from etcd_renumber.model.method import InBatches
+from etcd_renumber.phases import addons, endpoint, host_network, nodes
+from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
     ROLLING,

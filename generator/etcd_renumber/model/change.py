@@ -10,8 +10,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from etcd_renumber.methods.method import Action, Method, Phase, folders_of
-from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.about_host import AboutHost, Link
 from etcd_renumber.model.etcd_on_host import Address as Address
 from etcd_renumber.model.etcd_on_host import Etcd
@@ -21,28 +19,9 @@ from etcd_renumber.model.mapping import Mapping as Mapping
 from etcd_renumber.model.mapping import Member as Member
 from etcd_renumber.model.mapping import Network as Network
 from etcd_renumber.model.mapping import Worker as Worker
+from etcd_renumber.model.method import Action, Method, Phase, folders_of
 from etcd_renumber.model.nodes import Addons, Node
-
-Severity = Literal["error", "warning", "note"]
-
-
-@dataclass(frozen=True)
-class Problem:
-    """An error, warning or note: what was found, where, and what to do about it.
-
-    `code` identifies the kind of problem, for example `unknown-key`. It is stable across releases; the wording is not.
-    `place` is `FILE`, `FILE:LINE` or `FILE:LINE:COLUMN`, counted from 1, with the file as the user named it.
-    """
-
-    fact: str
-    place: str = ""
-    key: str = ""
-    hint: str = ""
-    severity: Severity = "error"
-    code: str = field(kw_only=True)
-
-    def __str__(self) -> str:
-        return f"{self.fact} ({self.hint})" if self.hint else self.fact
+from etcd_renumber.model.topology import Topology
 
 
 @dataclass(frozen=True, eq=False)  # known by identity, so that what follows from it can be kept

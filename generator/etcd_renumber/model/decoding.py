@@ -8,8 +8,7 @@ import unicodedata
 from collections.abc import Iterator
 
 from etcd_renumber.model.addresses import QUAD
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.problem import Problem, Refused
 
 MARKS = ((codecs.BOM_UTF8, "utf-8-sig"), (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"))
 # What Excel and Notepad write where they write no Unicode: Western Europe, China, Taiwan, Japan, Korea, Central Europe,

@@ -14,7 +14,6 @@ from typing import Annotated, Any, Literal
 from pydantic import ConfigDict, Field, StrictBool, StrictInt, TypeAdapter, with_config
 from typing_extensions import TypedDict
 
-from etcd_renumber.methods import METHODS
 from etcd_renumber.model.etcd_on_host import Address
 from etcd_renumber.model.mapping_keys import Section, key
 from etcd_renumber.model.mapping_types import (
@@ -29,6 +28,7 @@ from etcd_renumber.model.mapping_types import (
     SshTargets,
     Subnet,
 )
+from etcd_renumber.model.method import RECOVERY_METHOD
 
 OLD = "The IP address before the change."
 NEW = "The IP address after the change."
@@ -178,7 +178,7 @@ class Mapping(Section):
     @property
     def recovers(self) -> bool:
         """Whether the nodes already have their new addresses, and the change repairs all of them."""
-        return METHODS[self.method].recovers
+        return self.method == RECOVERY_METHOD
 
     @property
     def moves_cluster(self) -> bool:

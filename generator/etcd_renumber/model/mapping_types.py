@@ -11,8 +11,8 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, PlainSerializer, PlainValidator, WithJsonSchema
 
-from etcd_renumber.methods import METHODS
 from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.method import METHOD_NAMES
 
 # master-1.prod
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
@@ -91,9 +91,9 @@ def _name(pattern: re.Pattern[str], length: int) -> Callable[[object], str]:
 
 
 def _method(value: object) -> str:
-    if isinstance(value, str) and value in METHODS:
+    if isinstance(value, str) and value in METHOD_NAMES:
         return value
-    *first, last = map(repr, METHODS)
+    *first, last = map(repr, METHOD_NAMES)
     raise not_a_choice(value, f"{', '.join(first)} or {last}")
 
 
@@ -147,7 +147,7 @@ NOT_EMPTY = AfterValidator(_entries)
 
 Name = Annotated[str, PlainValidator(_name(NAME, 63)), WithJsonSchema(_matching(NAME))]
 NodeName = Annotated[str, PlainValidator(_name(NODE_NAME, 253)), WithJsonSchema(_matching(NODE_NAME))]
-MethodName = Annotated[str, PlainValidator(_method), WithJsonSchema({"enum": [*METHODS]})]
+MethodName = Annotated[str, PlainValidator(_method), WithJsonSchema({"enum": [*METHOD_NAMES]})]
 OneLine = Annotated[str, PlainValidator(_line), WithJsonSchema({"type": "string"})]
 FreeText = Annotated[str, PlainValidator(_free_text), WithJsonSchema({"type": ["string", "number"], "minLength": 1})]
 Folder = Annotated[

@@ -10,9 +10,10 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, StrictStr, TypeAdapter, ValidationError
 from typing_extensions import NotRequired, TypedDict
 
-from etcd_renumber.model.change import Address, Problem
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.mapping import adapter
 from etcd_renumber.model.mapping_types import InvalidValue, IpAddress, Name, NodeName
+from etcd_renumber.model.problem import Problem
 
 HINT = "render the folder again"
 

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from etcd_renumber.methods.command import Command, Values, matches
-from etcd_renumber.methods.method import Phase
-from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.change import Address, Change, Member, Worker
+from etcd_renumber.model.command_pattern import Command, Values, matches
+from etcd_renumber.model.method import Phase
 from etcd_renumber.model.nodes import Node
+from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.shape import shape_of
 from etcd_renumber.planning.topology import topology_of
 

@@ -7,7 +7,7 @@ from pathlib import PurePosixPath
 
 from etcd_renumber.manifests.secrets import masked, secrets_in
 from etcd_renumber.model.change import Cluster, Facts
-from etcd_renumber.model.hashes import sha256
+from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.nodes import ConfigFile
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.methods.method import Hosts, InBatches, Method, Phase, Step
-from etcd_renumber.methods.phases import addresses, manual
-from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.change import Cluster, Line, Mapping
+from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
+from etcd_renumber.model.topology import Topology
+from etcd_renumber.phases import addresses, manual
 from etcd_renumber.planning.vip import has_vrrp_source
 
 LARGEST_DEFAULT_BATCH = 10

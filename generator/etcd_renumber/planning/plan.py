@@ -10,13 +10,13 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from etcd_renumber import __version__
+from etcd_renumber.assets import templates_sha256
 from etcd_renumber.manifests import apiserver, renumber
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.unit import etcd_of_unit, is_unit_file
 from etcd_renumber.methods import METHODS
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.about_host import INTERFACE_NAME, Link
-from etcd_renumber.model.assets import templates_sha256
 from etcd_renumber.model.change import (
     ApiManifests,
     Change,
@@ -25,10 +25,10 @@ from etcd_renumber.model.change import (
     HostNetwork,
     Manifest,
 )
-from etcd_renumber.model.errors import Refused
-from etcd_renumber.model.hashes import fingerprint, sha256
+from etcd_renumber.model.checksums import digest_of, fingerprint, sha256
 from etcd_renumber.model.mapping import from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.host_network import host_network
 from etcd_renumber.planning.masking import without_secrets
 from etcd_renumber.planning.nodes import addons_of, nodes_of
@@ -73,7 +73,7 @@ def plan(cluster: Cluster) -> Change:
         "order": [vars(line) for line in order],
     }
     text = json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
-    return Change(cluster, method, topology, order, manifests, text, sha256(text)[:12], apis)
+    return Change(cluster, method, topology, order, manifests, text, digest_of(text), apis)
 
 
 def from_json(text: str) -> Change:

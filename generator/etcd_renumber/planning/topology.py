@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcd_renumber.methods.topology import Topology
 from etcd_renumber.model.change import Cluster, Member
+from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.shape import api_flags
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from ipaddress import ip_interface
 
 from etcd_renumber.model.change import Address, Cluster
-from etcd_renumber.model.hashes import sha256
+from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.nodes import Node
 
 # Matches "virtual_router_id 51".

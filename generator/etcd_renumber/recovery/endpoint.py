@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from etcd_renumber.model.change import Address, ApiAddress, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.model.change import Address, ApiAddress
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import member_subnets, same_host_part
 from etcd_renumber.recovery.hosts import Survey
 from etcd_renumber.recovery.references import server_references, working_servers

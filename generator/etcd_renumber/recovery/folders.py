@@ -14,12 +14,12 @@ from etcd_renumber.inputs.discovery import as_same_user
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, mapping_text
 from etcd_renumber.inputs.scaffold import begin
-from etcd_renumber.methods.phases.recovery import FINISH
 from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.model.change import Address, Mapping, Member, Worker
-from etcd_renumber.model.errors import refusing
-from etcd_renumber.model.hashes import fingerprint, sha256
+from etcd_renumber.model.checksums import digest_of, fingerprint
 from etcd_renumber.model.mapping import from_json_data
+from etcd_renumber.model.problem import refusing
+from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
 from etcd_renumber.recovery.hosts import Survey
 
@@ -103,7 +103,7 @@ def read_recovery(folder: Path) -> Recovery:
     data = json.loads(text)
     checks = [int(step["line"]) for step in data["order"] if step["phase"] == FINISH.name]
     mapping = from_json_data(data["mapping"])
-    return Recovery(folder, sha256(text)[:12], mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
+    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
 
 
 def unfinished_recoveries(parent: Path, survey: Survey, api_address: Address | None) -> list[Recovery]:

@@ -15,7 +15,7 @@ import yaml
 
 from etcd_renumber.model.addresses import renumber, url_of
 from etcd_renumber.model.change import Address
-from etcd_renumber.model.hashes import fingerprint
+from etcd_renumber.model.checksums import fingerprint
 
 
 def own_kubeconfig() -> Path:

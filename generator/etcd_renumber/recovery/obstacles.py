@@ -6,15 +6,15 @@ from collections.abc import Collection, Iterator
 from ipaddress import ip_network
 
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Problem
 from etcd_renumber.model.nodes import NETWORK_KINDS
-from etcd_renumber.planning.checks.entries import listed
-from etcd_renumber.planning.checks.node_state import node_state_rules
+from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import Host, Survey
 from etcd_renumber.recovery.references import hosts_file_references
 from etcd_renumber.recovery.survey import hosts_at
+from etcd_renumber.validation.entries import listed
+from etcd_renumber.validation.node_state import node_state_rules
 
 # The codes of faults that pass by themselves after a restart.
 TRANSIENT = ("api-not-ready", "node-not-ready")

@@ -9,13 +9,12 @@ from itertools import groupby
 from pathlib import Path
 from typing import Any
 
-from etcd_renumber.change_folder.rendering.environment import environment
-from etcd_renumber.change_folder.rendering.markdown import literal
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
-from etcd_renumber.model.hashes import sha256
+from etcd_renumber.model.checksums import digest_of, sha256
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import Run, Seat, last_rehearsal
 from etcd_renumber.planning.change_json import beside_of, read_change
+from etcd_renumber.render.environment import environment
+from etcd_renumber.render.markdown import literal
 from etcd_renumber.reports.compared import compared
 from etcd_renumber.reports.evidence.audit import before_of, findings, part
 from etcd_renumber.reports.evidence.build_record import carried_out
@@ -54,7 +53,7 @@ def audited(folder: Path) -> Audit:
     change, problems = read_change(plain_text(folder / "change.json"), str(folder / "change.json"))
     if change is None:
         raise Refused(*problems)
-    digest = sha256(plain_text(folder / "change.json"))[:12]
+    digest = digest_of(plain_text(folder / "change.json"))
     names = [m["name"] for m in change["members"]]
     hosts = [*names, *beside_of(change)]
     evidence = read_evidence(folder, digest, hosts)

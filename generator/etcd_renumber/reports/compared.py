@@ -7,10 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import asdict, replace
 
-from etcd_renumber.change_folder.earlier_releases import Release, release_of, run_in
-from etcd_renumber.methods.command import describe, matches
-from etcd_renumber.model.change import Change, Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.artifacts.earlier_releases import Release, release_of, run_in
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.command_pattern import describe, matches
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.command_values import Host, HostRules, audited_hosts, rules_of
 from etcd_renumber.planning.plan import from_json, moved_before
 from etcd_renumber.reports.evidence.commands import Ran

@@ -7,13 +7,13 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from etcd_renumber.change_folder.bundle import read_archive
-from etcd_renumber.change_folder.rendering.environment import environment
-from etcd_renumber.change_folder.write import put, sha256, sums_of
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
+from etcd_renumber.artifacts.bundle import read_archive
+from etcd_renumber.artifacts.write import put, sums_of
+from etcd_renumber.model.checksums import digest_of
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.planning.change_json import read_change
+from etcd_renumber.render.environment import environment
 from etcd_renumber.reports.change_report import audited, pages
 from etcd_renumber.reports.evidence.collected import folder_sha256
 from etcd_renumber.reports.evidence.journal import plain_text
@@ -75,7 +75,7 @@ def _row(fleet: Path, name: str) -> Row:
     change, problems = read_change(files.get("change.json", b"").decode(errors="replace"), str(archive))
     if change is None:
         raise Refused(*problems)
-    digest = sha256(files["change.json"])[:12]
+    digest = digest_of(files["change.json"])
     fetched = fleet / "fetched" / name / digest
     evidence = {f"evidence/{digest}/{path}": content for path, content in _evidence(fetched).items()}
     for path, content in (files | evidence).items():

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from etcd_renumber.change_folder.rendering.environment import environment
 from etcd_renumber.model.control_plane_run import ControlPlane
 from etcd_renumber.model.run import Run
+from etcd_renumber.render.environment import environment
 from etcd_renumber.reports import traffic
 from etcd_renumber.reports.chart import picture, spark
 from etcd_renumber.reports.lines import cells_of, columns_of, kind_of

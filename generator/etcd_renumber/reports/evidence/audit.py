@@ -8,7 +8,7 @@ from itertools import groupby, pairwise
 from typing import Any
 
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.problem import Problem
 from etcd_renumber.reports.evidence.collected import Attempt, Evidence, HostEvidence
 
 MEMBER = re.compile(r"^member ([0-9a-f]+) (\S+) (\S+)$", re.M)

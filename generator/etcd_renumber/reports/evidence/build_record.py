@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.run import Done, Moved, Run, Seat
 from etcd_renumber.reports.evidence.audit import attempts_of, before_of, last_good, lists, part
 from etcd_renumber.reports.evidence.collected import Attempt, Entry, Evidence

@@ -14,9 +14,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from etcd_renumber.model.change import Problem
-from etcd_renumber.model.errors import Refused
-from etcd_renumber.model.hashes import sha256
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.reports.evidence.journal import between, entry, plain_text, when
 
 FOLDER = "evidence"

@@ -8,7 +8,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-from etcd_renumber.model.change import Problem
+from etcd_renumber.model.problem import Problem
 
 TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,6})?Z")
 LARGEST = 99_999  # of an exit code and of a line of the order, with room

@@ -1,0 +1,98 @@
+"""Runs code of the release that rendered a change folder. The code comes from releases/, never from the folder."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from etcd_renumber.model.problem import Problem, Refused, refusing
+
+ARCHIVES = Path(__file__).parent / "releases"
+
+
+@dataclass(frozen=True)
+class Release:
+    """An earlier release. The first two fields are those of `tool` in its change.json."""
+
+    version: str
+    templates_sha256: str
+    render_module: str
+
+
+RELEASES = (
+    Release(
+        "0.2.0",
+        "6ae196a67021f961b8ba807c2714a19c45b4659cf66d36ee374b21c434299b1a",
+        render_module="etcd_renumber.rendering.render",
+    ),
+    Release(
+        "0.3.0",
+        "a4c9ed63280ffa9170f30709f2d3fef807333a0529ec3a007c88c0122f5218d1",
+        render_module="etcd_renumber.change_folder.rendering.render",
+    ),
+)
+
+# The release's package has the same name as this one, so it needs its own process.
+PROGRAM = """
+import json, sys
+sys.path.insert(0, "generator")
+request = json.load(sys.stdin)
+{code}
+json.dump(result, sys.stdout)
+"""
+RENDER = """
+from {render_module} import render
+from etcd_renumber.planning.plan import from_json
+result = render(from_json(request))
+"""
+
+
+def release_of(change: Mapping[str, Any]) -> Release | None:
+    """Return the earlier release that wrote this change.json, or None if it is not one of RELEASES."""
+    tool = change["tool"].get("version"), change["tool"].get("templates_sha256")
+    return next((release for release in RELEASES if (release.version, release.templates_sha256) == tool), None)
+
+
+def render_with(release: Release, change_json: str) -> dict[str, str]:
+    """Return the text of each file that the release renders from this change.json. Raises Refused if that fails."""
+    files: dict[str, str] = run_in(release, RENDER.format(render_module=release.render_module), change_json)
+    return files
+
+
+def run_in(release: Release, code: str, request: object) -> Any:
+    """Run Python code that imports the release, reads `request` and sets `result`. Both values are passed as JSON.
+
+    Return the result. Raises Refused if the code fails.
+    """
+    archive = ARCHIVES / f"{release.version}.tar.gz"
+    with refusing(archive), tempfile.TemporaryDirectory(prefix="etcd-renumber-") as checkout:
+        _unpack(archive, Path(checkout))
+        ran = subprocess.run(
+            [sys.executable, "-B", "-c", PROGRAM.format(code=code)],
+            cwd=checkout,
+            input=json.dumps(request).encode(),
+            capture_output=True,
+            check=False,
+        )
+    if ran.returncode:
+        reason = ran.stderr.decode(errors="replace").strip().rpartition("\n")[2] or f"exit status {ran.returncode}"
+        fact = f"release {release.version} cannot read this change.json: {reason}"
+        hint = "do not use this folder; render it again"
+        raise Refused(Problem(fact, "change.json", hint=hint, code="change-json-unusable"))
+    return json.loads(ran.stdout)
+
+
+def _unpack(archive: Path, checkout: Path) -> None:
+    with tarfile.open(archive) as tar:
+        for entry in tar:
+            if content := tar.extractfile(entry):
+                path = checkout / entry.name
+                path.parent.mkdir(parents=True, exist_ok=True)
+                path.write_bytes(content.read())

@@ -1,0 +1,1 @@
+"""Exports change folders for other automation tools."""

@@ -1,0 +1,143 @@
+"""The phases that members and workers share in a move of the whole cluster."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.method import Phase
+from etcd_renumber.phases import cluster, finish, host_network, move, preflight, prepare
+from etcd_renumber.phases.shared_commands import (
+    DELETE_KUBE_PROXY_POD,
+    DELETE_OWN_POD,
+    STAGE_HOST_ENTRIES,
+    UNSTAGE_HOST_ENTRIES,
+    annotate_node,
+    stage_and_install,
+)
+
+UNPIN_FLANNEL = annotate_node("FLANNEL_ADDRESS", "null")
+
+PREFLIGHT = replace(
+    preflight.PREFLIGHT,
+    template="node/preflight",
+    hosts="all nodes",
+    description="Checks the node and the cluster, and notes what works today. Changes nothing.",
+    rollback="`bash runbook.sh undo preflight`, which removes what was temporary and checks that the node works",
+    undo_commands=(DELETE_OWN_POD, UNPIN_FLANNEL, *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
+)
+
+PREPARE = replace(
+    prepare.PREPARE,
+    hosts="members with new certificates",
+    description="Backs up the manifests and certificates, and adds {new_names} to the certificates. Nothing restarts.",
+)
+
+TEST_PATHS = Phase(
+    "test-paths",
+    template="node/test_paths",
+    hosts="all nodes",
+    description="Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing.",
+    rollback="`bash runbook.sh undo test-paths`, which checks that the node has left the new addresses",
+)
+
+CLUSTER = replace(
+    cluster.CLUSTER,
+    template="node/cluster",
+    description="Writes the new addresses into kubeadm's ConfigMaps. Nothing restarts.",
+    rollback="`bash runbook.sh undo cluster`",
+    commands=cluster.REPLACE_CONFIGMAPS,
+    undo_commands=(*cluster.REPLACE_CONFIGMAPS, DELETE_KUBE_PROXY_POD, Command("rm -r {state}/configmaps")),
+    when=lambda topology: topology.updates_configmaps and topology.moves_api,
+)
+
+CHECK_CONFIGMAPS = Phase(
+    "check-configmaps",
+    template="node/check_configmaps",
+    hosts="first member",
+    manual=True,
+    description="Replace the API's old addresses with the new ones in kubeadm's ConfigMaps.",
+    rollback="Change them back, then run `kubectl -n kube-system rollout restart daemonset/kube-proxy`.",
+    when=lambda topology: not topology.updates_configmaps and topology.moves_api,
+)
+
+WITHDRAW_API_SERVER = (
+    Command("ETCDCTL del /registry/masterleases/{old}"),
+    Command(
+        "admin_api PATCH /apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes KUBERNETES_ENDPOINTS"
+    ),
+)
+
+MOVE = replace(
+    move.MOVE,
+    commands=(*move.MOVE.commands, *WITHDRAW_API_SERVER, *STAGE_HOST_ENTRIES),
+    undo_commands=(*move.MOVE.undo_commands, *WITHDRAW_API_SERVER, *UNSTAGE_HOST_ENTRIES),
+)
+
+SWITCH_COMMANDS = (
+    *stage_and_install("sed -E SERVER_SCRIPT DIR/FILE", "sed -E SCRIPT DIR/FILE"),
+    Command("systemctl daemon-reload"),
+    Command("systemctl restart kubelet"),
+    Command("kill -TERM PIDS", members_only=True),
+    Command("kill -KILL PIDS", members_only=True),
+    annotate_node("FLANNEL_ADDRESS", '"{new}"'),
+    annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
+    Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
+    Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN"),
+    DELETE_OWN_POD,
+)
+
+SWITCH = Phase(
+    "switch",
+    template="node/switch",
+    hosts="nodes that switch",
+    description="Restarts {switched} with the new addresses. Workload pods keep running.",
+    rollback="`bash runbook.sh undo switch`",
+    commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
+    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES),
+    undo_swaps_addresses=True,
+)
+
+CHECK_REFERENCES = Phase(
+    "check-references",
+    template="node/check_references",
+    hosts="all nodes",
+    manual=True,
+    description="Point everything outside the cluster to the new addresses: kubeconfigs, DNS, monitoring, firewalls.",
+    rollback="Change them back.",
+)
+
+RELEASE = Phase(
+    "release",
+    template="node/release",
+    hosts="nodes that lose an address",
+    description="{confirms_removal}Closes the connections that still use {old}{late_plugin}, and checks the node again.",
+    rollback="Continue with the step before this one.",
+    commands=(
+        Command("ss -Kt state established src {at_old}"),
+        DELETE_OWN_POD,
+        Command("systemctl restart kubelet", members_only=True),
+        *host_network.CONFIRM_REMOVAL,
+    ),
+    undo_commands=host_network.UNDO_RELEASE,
+)
+
+FINISH = replace(
+    finish.FINISH,
+    template="node/finish",
+    hosts="all nodes",
+    description="Removes what was temporary, and checks that the node works and will work after a reboot.",
+    commands=(
+        *(replace(command, members_only=True) for command in finish.FINISH.commands),
+        UNPIN_FLANNEL,
+        Command("ss -Kt state established dst {at_departing}"),
+        *host_network.RELOAD_MANAGER,
+    ),
+)
+
+VERIFY_CLUSTER = Phase(
+    "verify-cluster",
+    template="node/verify_cluster",
+    hosts="first member",
+    description="Checks Nodes, DaemonSets, the pod network and Services against what worked before. Changes nothing.",
+)

@@ -1,0 +1,68 @@
+"""Commands that several phases run, named after the functions in templates/lib/ that run them."""
+
+from __future__ import annotations
+
+from etcd_renumber.model.command_pattern import Command
+
+STAGED = "DIR/.FILE.etcd-renumber"
+
+
+def stage_and_install(*sources: str, required: bool = False) -> tuple[Command, ...]:
+    """Return the commands that stage the output of one of these commands as a file, and install it."""
+    return (
+        Command(f"cp -a DIR/FILE {STAGED}", required),
+        *(Command(f"{source} >{STAGED}") for source in sources),
+        Command(f"sync {STAGED}", required),
+        Command(f"mv {STAGED} DIR/FILE", required),
+        Command(f"rm {STAGED}"),
+    )
+
+
+# The reviewed version of one of this node's configuration files, which `save_original` keeps.
+ORIGINAL = "{state}/config{config}"
+
+SAVE_ORIGINAL = (
+    Command(f"install -D -m 0600 {{config}} {ORIGINAL}.part"),
+    Command(f"sync {ORIGINAL}.part"),
+    Command(f"mv {ORIGINAL}.part {ORIGINAL}"),
+)
+
+
+def stage_config(*editors: str) -> tuple[Command, ...]:
+    """Return the commands of `stage_config FILE EDITOR...` for each of these editors, and of the installation."""
+    return (*SAVE_ORIGINAL, *stage_and_install(*(f"{editor} {ORIGINAL}" for editor in editors)))
+
+
+STAGE_HOST_ENTRIES = (*SAVE_ORIGINAL, *stage_and_install("replace_addresses new /etc/hosts"))
+UNSTAGE_HOST_ENTRIES = stage_and_install("replace_addresses old /etc/hosts", "cat {state}/config/etc/hosts")
+
+DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system/pods/OBJECT")
+DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")
+
+
+def annotate_node(name: str, json_value: str) -> Command:
+    """Return the command that sets an annotation of this host's Node."""
+    patch = '{"metadata":{"annotations":{"' + name + '":' + json_value + "}}}"
+    return Command("node_api PATCH /api/v1/nodes/{node} " + patch)
+
+
+REWRITE_ADDRESS = ("sed -E SCRIPT DIR/FILE", "cat FOLDER/manifests/FILE")
+UNMASK_MANIFEST = Command(
+    f"with_secrets FOLDER/manifests/FILE FOLDER/masked/FILE {{state}}/backup/manifests/FILE >{STAGED}",
+    when=lambda topology: topology.moves_cluster,
+)
+
+REISSUE_CERTIFICATES = (
+    Command("openssl x509 -x509toreq -in DIR/FILE -signkey KEY -out {state}/reissue/FILE/csr"),
+    Command(
+        "openssl ca -batch -notext -preserveDN -config {state}/reissue/FILE/cnf -cert CA -keyfile KEY "
+        "-in {state}/reissue/FILE/csr -startdate START -enddate END -out {state}/reissue/FILE/SIGNED"
+    ),
+    *stage_and_install("cat {state}/reissue/FILE/SIGNED"),
+)
+
+ADD_ROUTES = (
+    Command("ip route ADD ADDRESS NEXT_HOP src {new} proto 147"),
+    Command("ip route prepend local {new} dev INTERFACE table local scope host src {new} proto 147"),
+)
+REMOVE_ROUTE = Command("ip route del ROUTE proto 147")

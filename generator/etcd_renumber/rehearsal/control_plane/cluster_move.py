@@ -1,0 +1,103 @@
+"""A move of the whole cluster on the lab: the same phases, rendered from facts that are collected there.
+
+The folder's own runbooks cannot run on the lab, because they require the checksums of the real hosts' files.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from dataclasses import replace
+from ipaddress import ip_address, ip_interface, ip_network
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from etcd_renumber.model.change import Address, Change
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec, first_free
+from etcd_renumber.rehearsal.kubeadm.workstation import USER
+from etcd_renumber.rehearsal.lab.namespaces import PYTHON
+from etcd_renumber.rehearsal.open_change import opened
+from etcd_renumber.rehearsal.simulated.host_spec import bare
+from etcd_renumber.rehearsal.subnets import bits
+
+REASON = "a move of the whole cluster edits configuration files whose text is not in the change folder"
+
+
+def with_moving_vip(spec: Spec) -> Spec:
+    """Return the cluster behind a VIP that moves to the new subnet of its first node."""
+    taken = spec.node_addresses | {ip_address(spec.vip), *(ip_interface(gateway).ip for gateway in spec.gateways)}
+    return replace(spec, endpoint="vip", new_vip=bare(first_free(_subnet(spec.nodes[0].new), taken, start=5)))
+
+
+def lab_mapping(change: Change, spec: Spec) -> dict[str, Any]:
+    """Return mapping.yaml for the lab. It automates every step that can be automated."""
+    mapping = change.cluster.mapping
+    gateways = dict(zip(spec.subnets, map(bare, spec.gateways), strict=True))
+    pairs = dict.fromkeys((_subnet(node.old), _subnet(node.new)) for node in spec.machines)
+    keep_old = {node.name for node in change.cluster.nodes.values() if node.old_stays}
+    optional = {
+        "workers": _hosts(spec.workers, keep_old),
+        "networks": [{"old": old, "new": new, "gateway": gateways[new]} for old, new in pairs if old != new],
+        "api_address": {"old": spec.vip, "new": spec.new_vip} if spec.new_vip else None,
+    }
+    return {
+        "cluster": mapping.cluster,
+        "change": mapping.change,
+        "snapshots": mapping.snapshots,
+        "certificates": mapping.certificates,
+        "objects": "kubeadm",
+        "hosts_file": True,
+        "host_network": "auto",
+        "members": _hosts(spec.nodes, keep_old),
+        **{key: value for key, value in optional.items() if value},
+    }
+
+
+def collect_and_render(cluster: Cluster, change: Change, directory: Path) -> tuple[Change, Path]:
+    """Return the lab's own change and its folder. Raises RuntimeError with the output of a command that has failed."""
+    directory.mkdir()
+    text = yaml.safe_dump(lab_mapping(change, cluster.spec), sort_keys=False)
+    (directory / "mapping.yaml").write_text(text, encoding="utf-8")
+    program = ["env", f"PYTHONPATH={PYTHON['PYTHONPATH']}", sys.executable, "-m", "etcd_renumber"]
+    for words in (["collect", str(directory)], ["render", str(directory), f"--out={directory / 'out'}"]):
+        cluster.tell(f"running {words[0]} for the lab")
+        ran = cluster.workstation.run([*program, *words])
+        if ran.exit:
+            raise RuntimeError(f"{words[0]} has failed for the lab: {ran.text}")
+    folder = directory / "out" / change.cluster.mapping.cluster
+    return opened(folder), folder
+
+
+def differences(yours: Change, ours: Change) -> list[str]:
+    """Return what the lab could not mirror, for the report."""
+    found = [
+        "the change folder's files were NOT run: the facts of the lab were collected and rendered with the same "
+        "templates, so the step numbers are the lab's",
+        "the lab used host_network: auto with netplan, objects: kubeadm and hosts_file: true, and its own prefixes and "
+        "gateways; the phases ran one at a time, without run.sh",
+    ]
+    rehearsed = {line.phase or line.action for line in ours.order}
+    if missing := [name for name in dict.fromkeys(n.phase or n.action for n in yours.order) if name not in rehearsed]:
+        found.append(f"these steps of your plan were not rehearsed: {', '.join(missing)}")
+    edited = {file.kind for node in ours.cluster.nodes.values() for file in node.files}
+    if kinds := sorted({file.kind for node in yours.cluster.nodes.values() for file in node.files} - edited):
+        found.append(f"the lab has no such configuration, so these edits were not rehearsed: {', '.join(kinds)}")
+    if yours.cluster.mapping.api_address and not ours.cluster.mapping.api_address:
+        found.append("the API's own address did not move, because --endpoint was given")
+    return found
+
+
+def _hosts(nodes: Iterable[Node], keep_old: set[str]) -> list[dict[str, Any]]:
+    return [
+        {"name": node.name, "old": str(node.old), "ssh": f"{USER}@{node.old}"}
+        | ({"stays": True} if node.old == node.new else {"new": str(node.new)})
+        | ({"old_stays": True} if node.name in keep_old else {})
+        for node in nodes
+    ]
+
+
+def _subnet(address: Address) -> str:
+    return str(ip_network(f"{address}/{bits(address)}", strict=False))

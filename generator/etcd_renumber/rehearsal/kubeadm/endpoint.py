@@ -1,0 +1,71 @@
+"""The control plane endpoint of a lab cluster: HAProxy on the gateway, or HAProxy behind a keepalived VIP."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from etcd_renumber.rehearsal.kubeadm.spec import VIP_PORT, Node, Spec
+from etcd_renumber.rehearsal.simulated.host_spec import bare, url_host
+
+HAPROXY_FILE = "/etc/haproxy/haproxy.cfg"
+KEEPALIVED_FILE = "/etc/keepalived/keepalived.conf"
+HAPROXY = """global
+  maxconn 4000
+defaults
+  mode tcp
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+  default-server inter 500ms fall 2 rise 1
+frontend api
+{binds}
+  default_backend apiservers
+backend apiservers
+  balance roundrobin
+  option redispatch
+{servers}
+"""
+KEEPALIVED = """vrrp_script haproxy_runs {{
+  script "/usr/bin/pgrep -x haproxy"
+  interval 2
+}}
+vrrp_instance api {{
+  state BACKUP
+  interface eth0
+  virtual_router_id 51
+  priority {priority}
+  advert_int 1
+  virtual_ipaddress {{
+    {address}
+  }}
+  track_script {{
+    haproxy_runs
+  }}
+}}
+"""
+
+
+def external_haproxy(spec: Spec) -> str:
+    """Return the gateway's configuration. It has the old and the new address of every node from the start."""
+    binds = [f"{url_host(bare(interface))}:{spec.port}" for interface in spec.balancer]
+    backends = [(node, str(address)) for node in spec.everybody for address in dict.fromkeys((node.old, node.new))]
+    return _haproxy(binds, backends)
+
+
+def local_haproxy(spec: Spec, backends: Iterable[tuple[Node, str]]) -> str:
+    """Return the configuration on a control plane node. `backends` are nodes with one of their addresses."""
+    every_address = "[::]" if spec.nodes[0].old.version == 6 else "*"
+    return _haproxy([f"{every_address}:{VIP_PORT}"], backends)
+
+
+def keepalived(spec: Spec, node: Node) -> str:
+    """Return keepalived's configuration. The first control plane node has the highest priority."""
+    return KEEPALIVED.format(priority=150 - spec.nodes.index(node), address=spec.vip)
+
+
+def _haproxy(binds: Iterable[str], backends: Iterable[tuple[Node, str]]) -> str:
+    servers = [
+        f"  server {node.name}-{'old' if address == str(node.old) else 'new'} {url_host(address)}:6443 check"
+        for node, address in backends
+    ]
+    return HAPROXY.format(binds="\n".join(f"  bind {bind}" for bind in binds), servers="\n".join(servers))

@@ -1,0 +1,49 @@
+"""Renders every file of a change folder."""
+
+from __future__ import annotations
+
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.render.diffs import diff
+from etcd_renumber.render.markdown import html
+from etcd_renumber.render.page import page
+from etcd_renumber.render.reconnect import reconnect_of
+from etcd_renumber.render.run_sh import run_script
+from etcd_renumber.render.runbooks import api_server_files, member_files, worker_files
+
+
+def render(change: Change) -> dict[str, str]:
+    """Return the text of each file by its path in the folder. The same change gives the same bytes."""
+    mapping = change.cluster.mapping
+    reconnect = reconnect_of(change.cluster)
+    files = {"change.json": change.json, **reconnect}
+    for member in mapping.members:
+        files |= _folder(f"hosts/{member.name}", member_files(change, member) | reconnect)
+    files["hosts/diff.txt"] = _differences(change, files)
+    if mapping.workers:
+        files |= _folder("workers", worker_files(change))
+    if change.apiservers:
+        files |= _folder("apiservers", api_server_files(change))
+    files["run.sh"] = run_script(change, files)
+    files["RUNBOOK.md"] = page(change, files)
+    files["RUNBOOK.html"] = html(files["RUNBOOK.md"])
+    files["SHA256SUMS"] = sums(files)
+    return files
+
+
+def sums(files: dict[str, str]) -> str:
+    """Return what `sha256sum` prints for these files, sorted by name."""
+    return "".join(f"{sha256(files[name])}  {name}\n" for name in sorted(files))
+
+
+def _folder(name: str, files: dict[str, str]) -> dict[str, str]:
+    return {f"{name}/{file}": text for file, text in {**files, "SHA256SUMS": sums(files)}.items()}
+
+
+def _differences(change: Change, files: dict[str, str]) -> str:
+    """Return how each member's runbook differs from that of the first member."""
+    first, *others = (f"hosts/{member.name}" for member in change.cluster.mapping.members)
+    text = f"# How each runbook.sh differs from {first}/runbook.sh\n"
+    for other in others:
+        text += diff("runbook.sh", files[f"{first}/runbook.sh"], files[f"{other}/runbook.sh"], first, other, context=0)
+    return text

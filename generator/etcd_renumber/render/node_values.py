@@ -1,0 +1,71 @@
+"""The values for the templates in runbook/node/, which members and workers share in a move of the whole cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.change import Address, Change, Member, Worker
+from etcd_renumber.model.nodes import Node
+from etcd_renumber.planning.addons import PLUGINS
+from etcd_renumber.planning.node_ports import node_ports_of
+from etcd_renumber.planning.vip import new_vip_of
+from etcd_renumber.render.bash import Code
+
+# The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
+NETWORK_COLUMNS = ("old_cidr", "new_cidr", "old_interface", "new_interface", "old_gateway", "new_gateway")
+
+
+def member_values(change: Change, name: str) -> dict[str, object]:
+    """Return the values for one member."""
+    node = change.cluster.nodes[name]
+    network = dict(zip(NETWORK_COLUMNS, _network_of(node), strict=True))
+    return {"is_member": True, "old": node.old, "new": node.new, **network, **_shared_values(change, [node])}
+
+
+def worker_values(change: Change) -> dict[str, object]:
+    """Return the values for all workers. A condition such as `moves` is true if it applies to any of them."""
+    variables = {name: Code(f'"${name.upper()}"') for name in ("old", "new", *NETWORK_COLUMNS)}
+    return {"is_member": False, **variables, **_shared_values(change, workers_of(change))}
+
+
+def workers_of(change: Change) -> list[Node]:
+    """Return the nodes that are workers."""
+    return [change.cluster.nodes[worker.name] for worker in change.cluster.mapping.workers]
+
+
+def config_files_text(nodes: Sequence[Node]) -> str:
+    """Return config-files.txt, which has "HOST KIND SHA256 PATH" for each file that the change edits."""
+    return "".join(f"{node.name} {file.kind} {file.sha256} {file.path}\n" for node in nodes for file in node.files)
+
+
+def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
+    def files_of(*kinds: str) -> list[tuple[str, str]]:
+        """Return the kind and the path of each file of these kinds, once."""
+        return list(dict.fromkeys((file.kind, file.path) for node in nodes for file in node.files_of(*kinds)))
+
+    mapping = change.cluster.mapping
+    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    return {
+        "moves": any(node.moves for node in nodes),
+        "gains_address": any(node.gains_address for node in nodes),
+        "loses_address": any(node.loses_address for node in nodes),
+        "files_of": files_of,
+        "vip": new_vip_of(change.cluster),
+        "addons": change.cluster.addons,
+        "node_ports": node_ports_of(change.cluster) if change.topology.limits_node_ports else None,
+        "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
+        "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
+        "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
+        "plugin_labels": list(PLUGINS),
+    }
+
+
+def _network_of(node: Node) -> tuple[str, ...]:
+    interfaces = (link.interface if link else "-" for link in (node.old_link, node.new_link))
+    gateways = (str(gateway or "-") for gateway in (node.old_gateway, node.new_gateway))
+    return (_cidr(node.old, node.old_link), _cidr(node.new, node.new_link), *interfaces, *gateways)
+
+
+def _cidr(address: Address, link: Link | None) -> str:
+    return f"{address}/{link.prefix if link else address.max_prefixlen}"

@@ -1,0 +1,201 @@
+"""RUNBOOK.md: the page that a change board signs and an operator follows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from ipaddress import ip_network
+
+from etcd_renumber.manifests.kept import kept_texts, where
+from etcd_renumber.manifests.secrets import PLACEHOLDER
+from etcd_renumber.methods.rolling import RESTART
+from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.change import Address, Change, Mapping, Member
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.quorum import silence, tolerance
+from etcd_renumber.planning.ranges import ranges_left
+from etcd_renumber.planning.shape import shape_of
+from etcd_renumber.render.environment import environment
+from etcd_renumber.render.library import release_checksum
+from etcd_renumber.render.markdown import cells, code, listed, literal, shell_word
+from etcd_renumber.render.page_batches import batch_rows
+from etcd_renumber.render.page_cluster import cluster_move
+from etcd_renumber.render.page_steps import step_rows
+from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, masked_manifests, path_of
+
+# Seconds on a slow machine; see docs/reference/benchmarks.md.
+DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
+
+# The shortest prefix that an address must share with an old address to count as being in its network.
+NEIGHBOUR_PREFIX = {4: 24, 6: 64}
+
+FIRST_POD_DELAY = 11
+# Matches: kube-apiserver:v1.20.2
+UP_TO_1_20 = re.compile(r"kube-apiserver.*:v1\.(1[0-9]|20)\..*")
+# Matches: image: k8s.gcr.io/etcd:3.4.13-0
+IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[\w-]*:[\w.+-]+)""")
+
+
+def page(change: Change, files: dict[str, str]) -> str:
+    """Return the Markdown. `files` are the other rendered files, for their checksums and their phases."""
+    mapping = change.cluster.mapping
+    moving = [member for member in mapping.members if not member.stays]
+    example = (moving or mapping.members)[0]
+    shape = shape_of(change.cluster.facts[example.name])
+    durations = _durations(change)
+    steps: dict[str, list[int]] = {}
+    for line in change.order:
+        steps.setdefault(line.phase or line.action, []).append(line.line)
+    return (
+        environment()
+        .get_template(f"pages/runbook/{change.method.page}.md.j2")
+        .render(
+            change=change,
+            mapping=mapping,
+            topology=change.topology,
+            moving=moving,
+            example=example,
+            example_host=f"[{example.old}]" if example.old.version == 6 else example.old,
+            example_new_host=f"[{example.new}]" if example.new.version == 6 else example.new,
+            size=len(mapping.members),
+            failures=tolerance(len(mapping.members))[1],
+            shape=shape,
+            manifests=sorted({literal(path_of(m)) for each in change.manifests.values() for m in each if m.changes}),
+            masked=sorted({literal(path_of(m)) for one in mapping.members for m in masked_manifests(change, one)}),
+            placeholder=PLACEHOLDER,
+            certificates=sorted({literal(one.certificate) for one in shape.signed}),
+            images=[literal(image) for image in _images(change)],
+            servers=[literal(server) for server in _servers(change)],
+            manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
+            contacts=dict(cells(_contacts(mapping))),
+            durations=durations,
+            notes=cells([[literal(mapping.notes)]])[0][0],
+            minutes=_minutes(mapping, len(moving), durations),
+            write_pause=silence(RESTART, change.cluster.election_timeouts),
+            rows=cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
+            whole=cluster_move(change, durations) if mapping.moves_cluster else None,
+            stranded_endpoints=_stranded_endpoints(change),
+            endpoint_names=_endpoint_names(change),
+            steps=steps,
+            manual_count=sum(line.manual or line.kind == "address" for line in change.order),
+            knows_links=all(change.cluster.network(member.name).old_link for member in moving),
+            have_new_address=listed([one.name for one in moving if change.cluster.network(one.name).has_new_address]),
+            has_reconnect="reconnect.sh" in files,
+            needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),
+            listings=_listings(change, files),
+            bootstrap_members=_bootstrap_members(change),
+            kept=cells(
+                (literal(f"{name} {value}"), literal(where(places)), literal(f"{reason[0].upper()}{reason[1:]}"))
+                for (name, value, reason), places in kept_texts(change.cluster).items()
+            ),
+            library_sha256=release_checksum(),
+            checksums=_checksums(files),
+            code=code,
+            shell_word=shell_word,
+        )
+    )
+
+
+def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
+    given = {
+        "window": mapping.window,
+        "contacts.decides": mapping.contacts.get("decides", ""),
+        "contacts.on_call": mapping.contacts.get("on_call", ""),
+    }
+    for key, text in given.items():
+        yield key.rpartition(".")[2], literal(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
+
+
+def _images(change: Change) -> list[str]:
+    """Return the images of etcd and kube-apiserver on all members."""
+    texts = (manifest.old for manifests in change.manifests.values() for manifest in manifests)
+    return sorted({image for text in texts for image in IMAGE.findall(text)})
+
+
+def _servers(change: Change) -> list[str]:
+    """Return the URLs in the members' kubeconfigs, as far as `collect` has recorded them."""
+    return sorted({url for network in change.cluster.networks.values() for url in network.servers})
+
+
+def _endpoint_names(change: Change) -> list[str]:
+    """Return the host names under which the members' kubeconfigs reach the API."""
+    urls = (url_of(server) for server in _servers(change))
+    return sorted({literal(url.host) for url in urls if url.host and not url.address and url.host != "localhost"})
+
+
+def _stranded_endpoints(change: Change) -> list[Address]:
+    """Return the kubeconfigs' servers that do not move, although they are in a network that all members leave."""
+    mapping = change.cluster.mapping
+    planned = {*mapping.all_moves(), *(member.new for member in mapping.members)}
+    others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
+    if not others or mapping.recovers or any(member.stays or member.old_stays for member in mapping.members):
+        return []
+    left = [ip_network(network) for network in ranges_left(change.cluster)]
+    near = [network for network in left if network.prefixlen >= NEIGHBOUR_PREFIX[network.version]]
+    return list(dict.fromkeys(address for address in others if any(address in network for network in near)))
+
+
+def _changed_lines(diff: str) -> list[str]:
+    return [line for line in diff.splitlines() if line.startswith(("+", "-"))]
+
+
+def _durations(change: Change) -> dict[str, float]:
+    """Return the expected seconds. Up to Kubernetes 1.20, kubelet waits before it starts its first pod."""
+    if not any(UP_TO_1_20.fullmatch(image) for image in _images(change)):
+        return DURATIONS
+    delayed = ("member", "undo", "etcd_down", "api_down")
+    return DURATIONS | {name: DURATIONS[name] + FIRST_POD_DELAY for name in delayed}
+
+
+def _minutes(mapping: Mapping, moving: int, durations: dict[str, float]) -> int:
+    hosts = {"member": moving, "worker": len(mapping.workers), "api_server": len(mapping.apiservers or ())}
+    return max(1, round(sum(durations[kind] * count for kind, count in hosts.items()) / 60 + 0.49))
+
+
+def _needs_etcd_upgrade_note(change: Change) -> bool:
+    """Return whether a member may run etcd 3.5.1 to 3.5.19, whose `member update` does not reach the store of 3.6."""
+    unaffected = re.compile(r":v?3\.(?!5\.([1-9]|1[0-9])\b)[0-9]+\.")
+    images = [facts.etcd.image.partition("@")[0] for facts in change.cluster.facts.values() if facts.etcd]
+    return not change.method.same_cluster or not all(unaffected.search(image) for image in images)
+
+
+def _bootstrap_members(change: Change) -> list[str]:
+    """Return the members whose etcd would bootstrap a new cluster if its data directory were empty."""
+    etcds = ((member.name, change.cluster.facts[member.name].etcd) for member in change.cluster.mapping.members)
+    return [name for name, etcd in etcds if etcd and etcd.flags.get("initial-cluster-state", "new") == "new"]
+
+
+def _listings(change: Change, files: dict[str, str]) -> list[tuple[str, list[str], list[str]]]:
+    """Return each distinct set of phases: its folder, the other members that have it too, and its lines."""
+    distinct: list[tuple[str, list[str], list[str]]] = []
+    seen: list[set[str]] = []
+    for member in change.cluster.mapping.members:
+        folder = change.folder_of(member.name)
+        text = _phases_in(files[f"{folder}/runbook.sh"])
+        functions = _functions(text, member)
+        same = next((number for number, known in enumerate(seen) if functions == known), None)
+        if same is None:
+            seen.append(functions)
+            distinct.append((folder, [], text.splitlines()))
+        else:
+            distinct[same][1].append(member.name)
+    shared = (folder for folder in ("workers", "apiservers") if f"{folder}/runbook.sh" in files)
+    return distinct + [(folder, [], _phases_in(files[f"{folder}/runbook.sh"]).splitlines()) for folder in shared]
+
+
+def _phases_in(runbook: str) -> str:
+    return runbook.partition(PHASES_BEGIN)[2].partition(PHASES_END)[0].strip("\n")
+
+
+def _functions(text: str, member: Member) -> set[str]:
+    """Return the bash functions without comments, and with placeholders for the member's own two addresses."""
+    placeholders = {str(member.old): "OLD", str(member.new): "NEW"}
+    lines = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith("#"))
+    bash = "\n".join(" ".join(placeholders.get(word.rstrip(";"), word) for word in line.split()) for line in lines)
+    return {function.strip() for function in bash.split("\n}")}
+
+
+def _checksums(files: dict[str, str]) -> list[tuple[str, str]]:
+    """Return those of the plan, of run.sh, and of each runbook and the list that covers the rest of its folder."""
+    names = ["change.json", "run.sh", *(name for name in files if name.endswith(("/runbook.sh", "/SHA256SUMS")))]
+    return [(name, sha256(files[name])) for name in names]

@@ -1,0 +1,133 @@
+"""The numbered table of RUNBOOK.md for a move of the whole cluster. It has one row for each batch of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
+from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.method import Action, InBatches, Step
+from etcd_renumber.phases.prepare import PREPARE
+from etcd_renumber.render.markdown import BREAK, code
+from etcd_renumber.render.page_steps import SNAPSHOT_NOTE, takes_snapshot
+from etcd_renumber.render.step_text import fill_for_nodes
+
+MOST_NAMES = 10  # a larger batch is given by its first and its last node
+MOST_BATCHES = 12  # of more batches of workers with the same steps, all but the first share one row
+
+# One step on the nodes that may run it at the same time.
+Batch = list[Line]
+# The steps that one group of nodes completes before the next group begins.
+Round = list[Batch]
+
+
+def batches_of(change: Change) -> list[Batch]:
+    """Return the steps of the plan, grouped by batch."""
+    return [list(lines) for _, lines in groupby(change.order, lambda line: line.batch or line.line)]
+
+
+def batch_rows(change: Change) -> Iterator[list[str]]:
+    """Yield the cells of each row: steps, hosts, description, command and rollback."""
+    members = {member.name for member in change.cluster.mapping.members}
+    steps = {step.name: step for step in change.method.steps(change.topology)}
+    for rounds in _stages(change):
+        for has_member, group in groupby(rounds, lambda one: any(host in members for host in _hosts_in(one))):
+            similar = list(group)
+            shown = similar if has_member or len(similar) <= MOST_BATCHES else similar[:1]
+            yield from (_row(change, steps[_name(batch)], batch) for one in shown for batch in one)
+            if others := similar[len(shown) :]:
+                yield _summary_row(change, steps, others)
+
+
+def _stages(change: Change) -> Iterator[list[Round]]:
+    """Yield the rounds of each entry in the method's order."""
+    places = {
+        step.name: (stage, position)
+        for stage, entry in enumerate(change.method.order)
+        if isinstance(entry, InBatches)
+        for position, step in enumerate(entry.steps)
+    }
+    for _, batches in groupby(batches_of(change), lambda batch: places.get(_name(batch), (-1, 0))[0]):
+        rounds: list[Round] = []
+        previous = -1
+        for batch in batches:
+            position = places.get(_name(batch), (-1, 0))[1]
+            if not rounds or position <= previous:
+                rounds.append([])
+            rounds[-1].append(batch)
+            previous = position
+        yield rounds
+
+
+def _row(change: Change, step: Step, batch: Batch) -> list[str]:
+    hosts = [line.host for line in batch]
+    description = fill_for_nodes(step.description, change, hosts, by_name=len(hosts) == 1)
+    if step.name == PREPARE.name and takes_snapshot(change, hosts[0]):
+        description += SNAPSHOT_NOTE
+    names = ", ".join(hosts) if len(hosts) <= MOST_NAMES else f"{len(hosts):,} nodes: {hosts[0]} to {hosts[-1]}"
+    return [
+        _numbers(batch[0], batch[-1]),
+        names,
+        _with_link(step, description),
+        _command(change, step, batch),
+        _for_each_host(step.rollback, change, hosts),
+    ]
+
+
+def _summary_row(change: Change, steps: dict[str, Step], rounds: Sequence[Round]) -> list[str]:
+    """Return one row for many batches of workers."""
+    lines = [line for one in rounds for batch in one for line in batch]
+    hosts = list(dict.fromkeys(line.host for line in lines))
+    by_step = {name: own for name in steps if (own := [line for line in lines if _name([line]) == name])}
+    size = max(len(_hosts_in(one)) for one in rounds)
+    description = (
+        f"The same for {len(rounds):,} more batches, each of up to {size:,} in the order of workers/runbook.sh. "
+        "Complete one batch before you begin the next."
+    )
+    rollbacks = (fill_for_nodes(steps[name].rollback, change, hosts, by_name=False) for name in reversed(by_step))
+    return [
+        _numbers(lines[0], lines[-1]),
+        f"{len(hosts):,} workers: {hosts[0]} to {hosts[-1]}",
+        description,
+        BREAK.join(_command(change, steps[name], own) for name, own in by_step.items()),
+        BREAK.join(dict.fromkeys(rollbacks)),
+    ]
+
+
+def _with_link(step: Step, description: str) -> str:
+    if isinstance(step, Action):
+        return f"{description} [How](#address-changes)"
+    return f"**Manual.** {description} [How](#manual-step-{step.name})" if step.manual else description
+
+
+def _command(change: Change, step: Step, lines: Sequence[Line]) -> str:
+    if not isinstance(step, Action):
+        return f"Then: {code(lines[0].command)}" if step.manual else code(lines[0].command)
+    hosts = [line.host for line in lines]
+    by_hand = _for_each_host(code(step.command), change, hosts)
+    if program := change.cluster.mapping.address_command:
+        automatic = code(" ".join((*program.split(), "HOST", step.name, "OLD", "NEW")))
+        return f"By hand: {by_hand}{BREAK}run.sh runs this on its own machine instead: {automatic}"
+    return by_hand
+
+
+def _for_each_host(text: str, change: Change, hosts: Sequence[str]) -> str:
+    """Return the text once if it is the same for all hosts, and otherwise once for each."""
+    if len(hosts) > MOST_NAMES:
+        return fill_for_nodes(text, change, hosts, by_name=False)
+    texts = {host: fill_for_nodes(text, change, [host], by_name=True) for host in hosts}
+    if len(set(texts.values())) == 1:
+        return texts[hosts[0]]
+    return BREAK.join(f"{host}: {own}" for host, own in texts.items())
+
+
+def _numbers(first: Line, last: Line) -> str:
+    return str(first.line) if first is last else f"{first.line} to {last.line}"
+
+
+def _name(batch: Batch) -> str:
+    return batch[0].phase or batch[0].action
+
+
+def _hosts_in(one: Round) -> set[str]:
+    return {line.host for batch in one for line in batch}

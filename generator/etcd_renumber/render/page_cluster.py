@@ -1,0 +1,108 @@
+"""What RUNBOOK.md reports about a move of the whole cluster, apart from its steps."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.planning.vip import new_vip_of
+from etcd_renumber.render.markdown import listed
+from etcd_renumber.render.page_batches import batches_of
+from etcd_renumber.render.page_files import ShownFile, shown_files
+
+MOST_WORKERS = 20  # in the table of addresses
+MOST_PODS = 20
+
+# Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
+SECONDS = {"switch": 15, "release": 10}
+SECONDS_OF_OTHER_STEPS = 5
+
+# The name of each network plugin, and its ports between the nodes.
+PLUGINS = {
+    "flannel": ("flannel", "8472/udp (VXLAN)"),
+    "calico": ("Calico", "4789/udp (VXLAN), or 179/tcp (BGP) and IP protocol 4; 5473/tcp (Typha)"),
+    "cilium": ("Cilium", "8472/udp (VXLAN) or 6081/udp (Geneve); 4240/tcp (health checks)"),
+    "antrea": ("Antrea", "6081/udp (Geneve); 10349/tcp (controller)"),
+    "kube-router": ("kube-router", "179/tcp (BGP) and IP protocol 4"),
+    "kube-ovn": ("Kube-OVN", "6081/udp (Geneve); 6641/tcp and 6642/tcp (OVN)"),
+    "weave": ("Weave Net", "6783/tcp, 6783/udp and 6784/udp"),
+    "unknown": ("an unknown plugin", "Those of the network plugin"),
+    "": ("none found", ""),
+}
+
+
+@dataclass(frozen=True)
+class ClusterMove:
+    """The values of pages/runbook/whole_cluster.md.j2."""
+
+    title: str
+    subjects: str  # such as "3 of 3 control plane nodes and the API's address"
+    nodes: list[Node]
+    moving: list[Node]
+    leaving: list[Node]  # lose their old address
+    shown_nodes: list[Node]
+    gateways: list[tuple[Address | None, Address | None, int]]  # old, new, and the number of nodes
+    addons: Addons
+    plugin: str
+    plugin_ports: str
+    pods: str
+    kinds: set[str]  # of the nodes' files
+    router_id: int  # of the new VIP
+    files: list[ShownFile]
+    files_left_out: int
+    switch_batch: int  # the most nodes that restart kubelet at once
+    minutes: int
+
+
+def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
+    """Return the values for this change."""
+    mapping, addons = change.cluster.mapping, change.cluster.addons
+    nodes = list(change.cluster.nodes.values())
+    size = len(mapping.members)
+    moving = [node for node in nodes if node.moves]
+    batches = batches_of(change)
+    seconds = {**SECONDS, "move": durations["member"]}
+    gateways = Counter((node.old_gateway, node.new_gateway) for node in nodes if node.new_gateway)
+    files, files_left_out = shown_files(change)
+    return ClusterMove(
+        title=_title(change, moving),
+        subjects=_subjects(change, nodes[:size], nodes[size:]),
+        nodes=nodes,
+        moving=moving,
+        leaving=[node for node in nodes if node.loses_address],
+        shown_nodes=nodes[:size] + _shown_workers(nodes[size:]),
+        gateways=[(old, new, count) for (old, new), count in gateways.items()],
+        addons=addons,
+        plugin=PLUGINS[addons.plugin][0],
+        plugin_ports=PLUGINS[addons.plugin][1],
+        pods=listed(addons.pods_with_node_address, MOST_PODS),
+        kinds={file.kind for node in nodes for file in node.files},
+        router_id=new_vip_of(change.cluster).router_id,
+        files=files,
+        files_left_out=files_left_out,
+        switch_batch=max((len(batch) for batch in batches if batch[0].phase == "switch"), default=0),
+        minutes=math.ceil(sum(seconds.get(batch[0].phase, SECONDS_OF_OTHER_STEPS) for batch in batches) / 60),
+    )
+
+
+def _title(change: Change, moving: list[Node]) -> str:
+    if not moving:
+        return "the API"
+    return "the nodes" if len(moving) == len(change.cluster.nodes) else "some nodes"
+
+
+def _subjects(change: Change, members: list[Node], workers: list[Node]) -> str:
+    subjects = []
+    for noun, nodes in (("control plane node", members), ("worker", workers)):
+        if count := sum(node.moves for node in nodes):
+            subjects.append(f"{count:,} of {len(nodes):,} {noun}{'s' * (len(nodes) > 1)}")
+    return listed([*subjects, *(["the API's endpoint"] if change.cluster.mapping.api_address else [])])
+
+
+def _shown_workers(workers: list[Node]) -> list[Node]:
+    """Return all workers, or the first of those that move."""
+    return workers if len(workers) <= MOST_WORKERS else [node for node in workers if node.moves][:MOST_WORKERS]

@@ -1,0 +1,59 @@
+"""The numbered table of RUNBOOK.md."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import groupby
+
+from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.method import Action
+from etcd_renumber.phases.prepare import PREPARE
+from etcd_renumber.phases.release import RELEASE
+from etcd_renumber.render.markdown import code
+from etcd_renumber.render.step_text import fill, snapshot_hosts
+
+MOST_WORKER_ROWS = 3  # more consecutive workers than this share one row
+SNAPSHOT_NOTE = " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
+
+
+def step_rows(change: Change) -> Iterator[list[str]]:
+    """Yield the cells of each row: step, host, description, command and rollback."""
+    workers = {worker.name: worker for worker in change.cluster.mapping.workers}
+    for (is_worker, _), group in groupby(change.order, lambda line: (line.host in workers, line.phase)):
+        lines = list(group)
+        if is_worker and len(lines) > MOST_WORKER_ROWS:
+            members = {workers[line.host].calls for line in lines}
+            hosts = f"each of the {len(lines)} workers" + (f" of {members.pop()}" if len(members) == 1 else "")
+            yield [f"{lines[0].line} to {lines[-1].line}", hosts, *_cells(change, lines[0])]
+        else:
+            yield from ([str(line.line), line.host, *_cells(change, line)] for line in lines)
+
+
+def _cells(change: Change, line: Line) -> list[str]:
+    step = change.step(line)
+    description, rollback = (fill(text, change, line.host) for text in (step.description, step.rollback))
+    if isinstance(step, Action):
+        return [description, _address_command(change, line, step), rollback]
+    if step.manual:
+        return [f"**Manual.** {description} [How](#manual-step-{step.name})", f"Then: {code(line.command)}", rollback]
+    if step.name == PREPARE.name and takes_snapshot(change, line.host):
+        description += SNAPSHOT_NOTE
+    if step.name == RELEASE.name and not change.topology.external_etcd:
+        description += " If it takes more than 30 s, see [If a step fails](#if-a-step-fails)."
+    return [description, code(line.command), rollback]
+
+
+def _address_command(change: Change, line: Line, action: Action) -> str:
+    mapping = change.cluster.mapping
+    by_hand = code(fill(action.command, change, line.host))
+    if not mapping.address_command:
+        return by_hand
+    arguments = fill(f"{{host}} {action.name} {{old}} {{new}}", change, line.host)
+    automatic = code(" ".join((*mapping.address_command.split(), arguments)))
+    return f"By hand: {by_hand}<br>run.sh runs this on its own machine instead: {automatic}"
+
+
+def takes_snapshot(change: Change, host: str) -> bool:
+    """Return whether this member's `prepare` takes a snapshot."""
+    member = next(member for member in change.cluster.mapping.members if member.name == host)
+    return snapshot_hosts(change, member)[:1] == [host]

@@ -1,0 +1,122 @@
+"""Render run.sh, which runs the steps of RUNBOOK.md over ssh. Only its block of values differs between changes."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator
+
+from etcd_renumber.assets import template
+from etcd_renumber.methods import ALL_ORDERS
+from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
+from etcd_renumber.model.addresses import ssh_targets
+from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.method import Phase
+from etcd_renumber.planning.shape import MANIFESTS
+from etcd_renumber.render.environment import environment
+from etcd_renumber.render.step_text import fill
+
+# The files of templates/run_sh/, in the order in which they appear in the script.
+PARTS = (
+    *("main", "plan", "batches", "phases", "timers", "manual_steps", "addresses", "restore", "undo"),
+    *("folder", "hosts", "jobs", "connections", "remote", "timing", "output"),
+)
+ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace": "replace {old} with {new}"}
+REVERSE_INSTRUCTIONS = {"add": "remove {new}", "remove": "add {old}"}
+
+
+def run_script(change: Change, files: dict[str, str]) -> str:
+    """Return the script. `files` are the rendered files of the hosts, whose checksums it contains."""
+    # The first paragraph of a library file is a comment about that file.
+    _, _, progress = template("lib/progress.sh").partition("\n\n")
+    parts = [*(template(f"run_sh/{name}.sh") for name in PARTS), progress]
+    return (
+        environment()
+        .get_template("run_sh/run.sh.j2")
+        .render(values="\n".join(_values(change, files)), parts=[part.rstrip() for part in parts])
+    )
+
+
+def manual_phase_names() -> list[str]:
+    """Return the names of the manual steps of all methods."""
+    steps = (step for method in ALL_ORDERS for step in method.all_steps())
+    return sorted({step.name for step in steps if isinstance(step, Phase) and step.manual})
+
+
+def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
+    mapping = change.cluster.mapping
+    once = [line.line for line in change.order if change.step(line).hosts == "first member"]
+    yield f"readonly CLUSTER={mapping.cluster} CHANGE={mapping.change} DIGEST={change.digest}"
+    yield f"readonly MOVES_CLUSTER={'yes' if mapping.moves_cluster else 'no'}"
+    yield f"readonly ADDRESS_COMMAND={shlex.quote(mapping.address_command or '')}"
+    yield "# The phase whose verify must pass before an old address is removed."
+    yield f"readonly VERIFY_BEFORE_REMOVE={shlex.quote(change.method.last_change)}"
+    yield "# NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET..."
+    yield "# The manifest has one checksum from before the change, and one from after it."
+    yield from _array("HOSTS", _host_rows(change, files))
+    yield "# NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]"
+    yield "# Steps with the same BATCH run at the same time."
+    yield from _array("STEPS", (_step_row(change, line) for line in change.order))
+    yield "# ARMING CONFIRMING: the first step starts a rollback timer, and the second one stops it."
+    yield from _array("TIMED_STEPS", _timed_rows(change))
+    yield "# NUMBER INSTRUCTION"
+    yield from _array("UNDO_STEPS", _undo_rows(change, files) if mapping.moves_cluster else ())
+    yield "# The steps that run once per cluster."
+    yield f"readonly FIRST_MEMBER_STEPS={shlex.quote(' '.join(map(str, once)))}"
+    yield from _array("MANUAL_PHASES", manual_phase_names())
+
+
+def _array(name: str, values: Iterable[str]) -> Iterator[str]:
+    yield f"readonly -a {name}=("
+    yield from (f"  {shlex.quote(value)}" for value in values)
+    yield ")"
+
+
+def _host_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
+    def row(name: str, folder: str, *columns: object) -> str:
+        return " ".join([name, folder, sha256(files[f"{folder}/SHA256SUMS"]), *map(str, columns)])
+
+    mapping = change.cluster.mapping
+    for member in mapping.members:
+        etcd = change.manifests[member.name][0]
+        manifest = etcd.path or f"{MANIFESTS}/{etcd.file}"
+        checksums = "|".join(dict.fromkeys(sha256(text)[:12] for text in (etcd.old, etcd.new)))
+        targets = ssh_targets(member.ssh, str(member.old), str(member.new), member.old_stays)
+        yield row(member.name, f"hosts/{member.name}", manifest, checksums, member.old, member.new, *targets)
+    # A host without etcd has no manifest to identify it. A worker has addresses only if the whole cluster moves.
+    for worker in mapping.workers:
+        if worker.old:
+            targets = ssh_targets(worker.ssh, str(worker.old), str(worker.new), worker.old_stays)
+            yield row(worker.name, "workers", "- -", worker.old, worker.new, *targets)
+        else:
+            yield row(worker.name, "workers", "- - - -", *(worker.ssh or [worker.name]))
+    for server in mapping.apiservers or ():
+        yield row(server.name, "apiservers", "- - - -", *(server.ssh or [server.address]))
+
+
+def _step_row(change: Change, line: Line) -> str:
+    start = f"{line.line} {line.batch or line.line} {line.host}"
+    if line.kind == "address":
+        return f"{start} address {line.action} {fill(ADDRESS_INSTRUCTIONS[line.action], change, line.host)}"
+    if line.manual:
+        return f"{start} manual {line.phase} {fill(change.step(line).description, change, line.host)}"
+    return f"{start} phase {line.phase}"
+
+
+def _timed_rows(change: Change) -> Iterator[str]:
+    numbers = {(line.host, line.phase): line.line for line in change.order}
+    for line in change.order:
+        if line.phase in CONFIRMING_PHASE:
+            yield f"{line.line} {numbers[line.host, CONFIRMING_PHASE[line.phase]]}"
+
+
+def _undo_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
+    """Yield a row for each step that has something to undo."""
+    for line in change.order:
+        runbook = files[f"{change.folder_of(line.host)}/runbook.sh"]
+        if line.kind == "address":
+            yield f"{line.line} {fill(REVERSE_INSTRUCTIONS[line.action], change, line.host)}"
+        elif line.manual:
+            yield f"{line.line} {fill(change.step(line).rollback, change, line.host)}"
+        elif f"\nundo_{line.phase.replace('-', '_')}() {{" in runbook:
+            yield f"{line.line} bash runbook.sh undo {line.phase}"

@@ -1,0 +1,219 @@
+"""The folders that are copied to the hosts: hosts/NAME/, workers/ and apiservers/."""
+
+from __future__ import annotations
+
+from etcd_renumber.assets import template
+from etcd_renumber.manifests.apiserver import FILE, flags_of
+from etcd_renumber.manifests.secrets import PLACEHOLDER
+from etcd_renumber.model.change import Address, Change, Manifest, Member
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.method import Phase
+from etcd_renumber.planning.plan import ca_fingerprint
+from etcd_renumber.planning.ranges import ranges_left
+from etcd_renumber.planning.shape import MANIFESTS, answers_here, port_of, shape_of
+from etcd_renumber.planning.topology import topology_of
+from etcd_renumber.render.bash import Code, bash_environment
+from etcd_renumber.render.diffs import diff
+from etcd_renumber.render.library import library_files, release_checksum
+from etcd_renumber.render.node_values import config_files_text, member_values, worker_values, workers_of
+from etcd_renumber.render.step_text import SEVERAL_HOSTS, fill, snapshot_hosts
+
+STOPPED = f"{MANIFESTS}.stopped"
+STOPPED_PODS = ("kube-controller-manager.yaml", "kube-scheduler.yaml", "kube-apiserver.yaml", "etcd.yaml")
+# RUNBOOK.md shows what is between these two lines.
+PHASES_BEGIN = Code("# " + " phases".rjust(98, "-"))
+PHASES_END = Code("# " + " end of phases".rjust(98, "-"))
+
+
+def member_files(change: Change, member: Member) -> dict[str, str]:
+    """Return the files of hosts/NAME/, without SHA256SUMS and reconnect.sh."""
+    # etcd's manifest is installed last: if it is new after a power failure, all files are.
+    manifests = list(reversed(change.manifests[member.name]))
+    changed = [manifest for manifest in manifests if manifest.changes]
+    node = change.cluster.nodes.get(member.name)
+    return {
+        **({"config-files.txt": config_files_text([node])} if node else {}),
+        "runbook.sh": _member_runbook(change, member, changed),
+        "check.sh": template("runbook/check.sh"),
+        **library_files(),
+        "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
+        "old-networks.txt": _old_networks(change),
+        **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
+        **{f"masked/{manifest.file}": manifest.old for manifest in masked_manifests(change, member)},
+        "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
+    }
+
+
+def worker_files(change: Change) -> dict[str, str]:
+    """Return the files of workers/, without SHA256SUMS."""
+    mapping = change.cluster.mapping
+    title = f"Runbook for the workers of cluster {mapping.cluster}, change {mapping.change}"
+    if mapping.moves_cluster:
+        return {
+            "runbook.sh": _cluster_worker_runbook(change, title),
+            "config-files.txt": config_files_text(workers_of(change)),
+            "old-networks.txt": _old_networks(change),
+            **library_files(),
+        }
+    return {"runbook.sh": _shared_runbook(change, "worker", mapping.workers[0].name, title), **library_files()}
+
+
+def api_server_files(change: Change) -> dict[str, str]:
+    """Return the files of apiservers/, without SHA256SUMS."""
+    mapping = change.cluster.mapping
+    rows = []
+    for server in mapping.apiservers or ():
+        flags = flags_of(change.apiservers[server.name].old)
+        tls = [flags.get(name, "") for name in ("etcd-certfile", "etcd-keyfile", "etcd-cafile")]
+        rows.append([server.name, str(server.address), *tls])
+    title = f"Runbook for the API servers of cluster {mapping.cluster}, change {mapping.change}"
+    files = {
+        "runbook.sh": _shared_runbook(change, "api_server", rows[0][0], title, api_servers=rows),
+        **library_files(),
+    }
+    for name, manifests in change.apiservers.items():
+        files[f"{name}/kube-apiserver.reviewed.yaml"] = manifests.old
+        files[f"{name}/kube-apiserver.widened.yaml"] = manifests.widened
+        files[f"{name}/kube-apiserver.switched.yaml"] = manifests.switched
+        widening = diff(FILE, manifests.old, manifests.widened, "old", "widened")
+        files[f"{name}/manifests.diff"] = widening + diff(
+            FILE, manifests.widened, manifests.switched, "widened", "switched"
+        )
+    return files
+
+
+def masked_manifests(change: Change, member: Member) -> list[Manifest]:
+    """Return the manifests of a member in which placeholders replace secrets."""
+    if not change.cluster.mapping.moves_cluster:
+        return []
+    return [manifest for manifest in change.manifests[member.name] if PLACEHOLDER in manifest.old]
+
+
+def path_of(manifest: Manifest) -> str:
+    """Return where the host has this file."""
+    return manifest.path or f"{MANIFESTS}/{manifest.file}"
+
+
+def _old_networks(change: Change) -> str:
+    return "".join(f"{network}\n" for network in ranges_left(change.cluster))
+
+
+def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> str:
+    mapping, facts = change.cluster.mapping, change.cluster.facts[member.name]
+    assert facts.etcd is not None, "the checks have required it"
+    restores = not change.method.same_cluster
+    lines = [line for line in change.order if line.host == member.name]
+    own = {line.phase for line in lines}
+    planned = {line.phase for line in change.order}
+    once = {phase.name for phase in change.phases_of(member.name) if phase.hosts == "first member"}
+    phases = [phase for phase in change.phases_of(member.name) if phase.name in own | (once & planned)]
+    endpoint = next((other for other in mapping.members if other.name == mapping.endpoint and other != member), None)
+    move = f"keeps {member.old}" if member.stays else f"{member.old} -> {member.new}"
+    addresses: dict[str, object] = {
+        "old": member.old,
+        "new": member.new,
+        "loses_address": not member.stays and not member.old_stays,
+    }
+    return _render(
+        "member",
+        change,
+        **(member_values(change, member.name) if mapping.moves_cluster else addresses),
+        title=f"Runbook for {member.name} ({move}), cluster {mapping.cluster}, change {mapping.change}",
+        steps=[f"{line.line}:{line.phase or line.action}" for line in lines],
+        phases=[(phase, _comment(change, member.name, phase)) for phase in phases],
+        standby=[phase.name for phase in phases if phase.name not in own],
+        host=member,
+        had_new_address=change.cluster.network(member.name).has_new_address,
+        topology=topology_of(change.cluster, member),
+        shape=shape_of(facts),
+        service=facts.etcd.unit.name if facts.etcd.unit else "",
+        listens_on_loopback=answers_here(facts.etcd, member.old.version),
+        ca_fingerprint=ca_fingerprint(change.cluster),
+        endpoint=[endpoint.old, endpoint.new] if endpoint and not mapping.moves_cluster else [],
+        needs_kubectl="cluster" in own or "widen-addons" in own,
+        snapshot_hosts=snapshot_hosts(change, member),
+        restores=restores,
+        stopped=STOPPED,
+        changed_files=[
+            (
+                manifest.file,
+                f"{STOPPED}/{manifest.file}" if restores and manifest.file in STOPPED_PODS else path_of(manifest),
+            )
+            for manifest in changed
+        ],
+    )
+
+
+def _cluster_worker_runbook(change: Change, title: str) -> str:
+    """Render the workers' runbook in a move of the whole cluster. It has every step that any worker has."""
+    mapping = change.cluster.mapping
+    steps_of: dict[str, set[str]] = {worker.name: set() for worker in mapping.workers}
+    for line in change.order:
+        steps_of.get(line.host, set()).add(line.phase or line.action)
+    used = set().union(*steps_of.values())
+    steps = [step for step in change.method.steps(change.topology) if step.name in used]
+    skipped = {name: [step.name for step in steps if step.name not in own] for name, own in steps_of.items()}
+    return _render(
+        "cluster_worker",
+        change,
+        title=title,
+        steps=[f":{step.name}" for step in steps],
+        skipped_steps=[(name, names) for name, names in skipped.items() if names],
+        phases=[(step, _description(change, SEVERAL_HOSTS, step)) for step in steps if isinstance(step, Phase)],
+        topology=change.topology,
+        changed_files=[],
+        api_port=shape_of(change.cluster.facts[mapping.members[0].name]).api_port,
+        **worker_values(change),
+    )
+
+
+def _shared_runbook(change: Change, kind: str, first_host: str, title: str, **values: object) -> str:
+    """Render the runbook that all workers, or all API servers, share. Their step numbers differ, so it has none."""
+    shape = shape_of(change.cluster.facts[change.cluster.mapping.members[0].name])
+    ports = [port_of(flags_of(manifests.old)) for manifests in change.apiservers.values()]
+    phases = [change.step(line) for line in change.order if line.host == first_host]
+    return _render(
+        kind,
+        change,
+        title=title,
+        steps=[f":{phase.name}" for phase in phases],
+        phases=[(phase, _description(change, first_host, phase)) for phase in phases if isinstance(phase, Phase)],
+        topology=change.topology,
+        shape=shape,
+        api_port=ports[0] if ports else shape.api_port,
+        **values,
+    )
+
+
+def _render(kind: str, change: Change, **values: object) -> str:
+    return (
+        bash_environment()
+        .get_template(f"runbook/{kind}.sh.j2")
+        .render(
+            mapping=change.cluster.mapping,
+            digest=change.digest,
+            old_addresses=_old_addresses_in_certificates(change),
+            library_sha256=release_checksum(),
+            phases_begin=PHASES_BEGIN,
+            phases_end=PHASES_END,
+            **values,
+        )
+    )
+
+
+def _old_addresses_in_certificates(change: Change) -> list[Address]:
+    mapping = change.cluster.mapping
+    return [*mapping.moves(), *([mapping.api_address.old] if mapping.api_address else [])]
+
+
+def _comment(change: Change, host: str, phase: Phase) -> str:
+    numbers = [str(line.line) for line in change.order if (line.host, line.phase) == (host, phase.name)]
+    place = f"Step{'s' * (len(numbers) > 1)} {' and '.join(numbers)}."
+    if not numbers:
+        place = "Runs here only if --without leaves out all earlier members."
+    return f"{place} {_description(change, host, phase)}"
+
+
+def _description(change: Change, host: str, phase: Phase) -> str:
+    text = fill(phase.description, change, host)
+    return f"Checks this manual step: {text}" if phase.manual else text

@@ -1,0 +1,146 @@
+"""Rules over the API's own address, and over the VIPs that the nodes announce."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcd_renumber.model.about_host import AboutHost
+from etcd_renumber.model.addresses import addresses_in, url_of
+from etcd_renumber.model.change import Address, ApiAddress, Cluster
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.validation.entries import host_file, listed, location
+from etcd_renumber.validation.survey import Survey, leaves_subnet_of, subnets_after, subnets_before
+
+NEW_API_ADDRESS_BY_HAND = (
+    "To change the API's address manually: add the new one to kube-apiserver's certificate on every control plane "
+    "node, and change it in kube-vip or keepalived if you use them. Replace it in /etc/kubernetes/*.conf on every "
+    "node, and in the ConfigMaps kubeadm-config, cluster-info and kube-proxy. Then restart kubelet and kube-proxy"
+)
+
+
+def api_address_rules(survey: Survey) -> Iterator[Problem]:
+    """Yield the problems of a move of the whole cluster, whether or not the API's address moves."""
+    yield from _vips_that_stay(survey)
+    if api := survey.mapping.api_address:
+        yield from _unused(survey, api)
+        yield from _new_address(survey, api)
+    yield from _kube_vip(survey)
+    yield from _external_endpoint(survey)
+
+
+def members_with_the_api_address(cluster: Cluster) -> Iterator[Problem]:
+    """Report a member whose old address is the API's, such as the public address of a host behind NAT."""
+    for number, member in enumerate(cluster.mapping.members):
+        facts = cluster.facts[member.name]
+        if not facts.about or not facts.etcd:
+            continue
+        own = {interface.ip for interface, _ in facts.about.addresses}
+        peer = url_of(facts.etcd.flags.get("initial-advertise-peer-urls", "")).address
+        is_server = any(url_of(server).address == member.old for _, server in facts.about.servers)
+        if is_server and peer in own and not own & {member.old, member.new}:
+            fact = f"{member.old} is the server in the kubeconfigs of {member.name}, but not an address of that host"
+            hint = (
+                f"it is the API's address. If it still works, write `old: {peer}` and `stays: true` for this member, "
+                f"add `api_address` with {member.old} as `old`, and use `method: rolling`. If it no longer works, "
+                f"neither this tool nor reconnect.sh helps. {NEW_API_ADDRESS_BY_HAND}"
+            )
+            yield Problem(
+                fact, *location(cluster.mapping, f"members.{number}.old"), hint, code="member-has-api-address"
+            )
+
+
+def _vips_that_stay(survey: Survey) -> Iterator[Problem]:
+    """A VIP that is announced by ARP needs a host with an address in its subnet."""
+    api = survey.mapping.api_address
+    holders: dict[Address, dict[str, bool]] = {}
+    for node, about in survey.hosts:
+        for vip, _ in about.vips:
+            if not api or vip != api.old:
+                holders.setdefault(vip, {})[node.name] = leaves_subnet_of(vip, node, about)
+    for vip, leaves in holders.items():
+        leaving = [name for name in leaves if leaves[name]]
+        if not leaving:
+            continue
+        hint = "move this VIP manually first, or keep its hosts in the subnet with `old_stays: true`"
+        if not api:
+            hint = f"if it is the API's address, add `api_address: {{old: {vip}, new: ADDRESS}}`. Otherwise {hint}"
+        yield Problem(
+            f"the VIP {vip} stays, but {listed(leaving)} can hold it and will have no address in its subnet",
+            host_file(survey.mapping, leaving[0]),
+            "api_address",
+            hint,
+            "error" if len(leaving) == len(leaves) else "warning",
+            code="vip-left-behind",
+        )
+
+
+def _api_addresses_of(about: AboutHost) -> Iterator[Address | None]:
+    """Yield the addresses at which the API may answer, according to one host."""
+    yield from (url_of(server).address for _, server in about.servers)
+    yield from (address for _, addresses in about.server_names for address in addresses)
+    yield from (vip for vip, _ in about.vips)
+    yield from about.certificate_addresses
+
+
+def _unused(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
+    # Other rules report missing facts, and the address of a node.
+    if len(survey.hosts) < len(survey.nodes) or any(node.old == api.old for node in survey.nodes):
+        return
+    proxy = survey.api.kube_proxy
+    settings = f"{survey.api.control_plane_endpoint or ''} {proxy.server if proxy else ''}"
+    if any(address == api.old for address, _ in addresses_in(settings)):
+        return
+    if not any(api.old in _api_addresses_of(about) for _, about in survey.hosts):
+        fact = f"nothing uses the API address {api.old}: no kubeconfig, VIP, ConfigMap or API certificate has it"
+        servers = listed(server for _, about in survey.hosts for _, server in about.servers)
+        hint = f"correct `old`, or remove `api_address`. The kubeconfigs have these servers: {servers or 'none'}"
+        yield Problem(fact, *location(survey.mapping, "api_address.old"), hint, code="api-address-unused")
+
+
+def _new_address(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
+    where = location(survey.mapping, "api_address.new")
+    if outside := [
+        node.name
+        for node, about in survey.hosts
+        if any(vip == api.old for vip, _ in about.vips)
+        # A VIP outside the host's subnets is routed, for example by BGP.
+        and any(api.old in subnet for subnet in subnets_before(about))
+        and not any(api.new in subnet for subnet in subnets_after(node, about))
+    ]:
+        fact = f"the new VIP {api.new} is in no subnet that {listed(outside)} will have"
+        hint = "choose an address in the subnet of all hosts that can hold the VIP, or move these hosts too"
+        yield Problem(fact, *where, hint, code="vip-outside-subnet")
+
+    # addresses.py reports the addresses that the mapping has for a node.
+    is_in_mapping = api.new == api.old or any(api.new in (node.old, node.new) for node in survey.nodes)
+    if not is_in_mapping and (users := [node.name for node, about in survey.hosts if _uses(about, api.new)]):
+        fact = f"the new API address {api.new} is already an address, a VIP or the gateway of {listed(users)}"
+        yield Problem(fact, *where, "choose another address, or remove it there first", code="address-in-use")
+
+
+def _uses(about: AboutHost, address: Address) -> bool:
+    others = [*(vip for vip, _ in about.vips), *(route.gateway for route in about.default_routes)]
+    return address in others or about.interface_of(address) is not None
+
+
+def _kube_vip(survey: Survey) -> Iterator[Problem]:
+    if names := [node.name for node, _ in survey.hosts if node.files_of("kube-vip")]:
+        fact = f"kube-vip on {listed(names)} announces the VIP, and its move has not been tested on a cluster"
+        hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
+        yield Problem(fact, *location(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
+
+
+def _external_endpoint(survey: Survey) -> Iterator[Problem]:
+    mapping = survey.mapping
+    if not survey.addons.external_endpoint or not (mapping.moves() or mapping.api_address):
+        return
+    work = [f"make the API answer on {mapping.api_address.new} too"] if mapping.api_address else []
+    if mapping.moves():
+        work.append("add the members' new addresses to a load balancer, or replace the old ones in DNS")
+    yield Problem(
+        "the API is reached through a load balancer, a public address or a DNS name that no node configures",
+        *location(mapping, "api_address" if mapping.api_address else "members"),
+        f"at the manual step `check-balancers`, {' and '.join(work)}. Remove old backends only at the end",
+        "note",
+        code="external-endpoint",
+    )

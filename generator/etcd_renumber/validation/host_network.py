@@ -1,0 +1,145 @@
+"""Rules over the hosts' networks in a move of the whole cluster: prefixes, default routes and `host_network: auto`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcd_renumber.model.about_host import AboutHost
+from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.model.change import Mapping
+from etcd_renumber.model.nodes import NETWORK_KINDS, Node
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.validation.entries import host_file, listed, location
+from etcd_renumber.validation.survey import Survey, subnets_after, subnets_before
+
+BY_HAND = "set `host_network: manual`, and change the addresses yourself or with `address_command`"
+# For each code: why `host_network: auto` cannot change a host, and what makes it possible.
+OBSTACLES = {
+    "auto-with-dhcp": ("the old address is a lease from DHCP or SLAAC", "configure the old address statically"),
+    "auto-with-cloud-init": (
+        "cloud-init may write the network configuration again",
+        "write `network: {config: disabled}` into a file in /etc/cloud/cloud.cfg.d",
+    ),
+    "auto-without-manager": (
+        "the interface is not configured by netplan, systemd-networkd, NetworkManager or ifupdown",
+        "configure it with one of these",
+    ),
+    "auto-without-file": (
+        "no network configuration file below /etc contains the old address, or the gateway that changes",
+        "write both into the network configuration",
+    ),
+    "auto-with-two-interfaces": (
+        "the new address is on another interface than the old one",
+        "move the new subnet to the interface of the old address",
+    ),
+}
+
+
+def host_network_rules(survey: Survey) -> Iterator[Problem]:
+    """Yield one problem of each kind, for all nodes that have it."""
+    yield from _unknown_links(survey)
+    yield from _default_routes(survey)
+    yield from _automatic(survey) if survey.mapping.host_network == "auto" else _manual(survey)
+
+
+def _unknown_links(survey: Survey) -> Iterator[Problem]:
+    mapping = survey.mapping
+    if names := [
+        node.name
+        for node, about in survey.hosts
+        if node.moves and not about.interface_of(node.old) and any(own.ip == node.old for own, _ in about.addresses)
+    ]:
+        fact = f"the facts of {listed(names)} have no usable name for the interface with the old address"
+        hint = "collect the facts again. The name may contain only letters, digits and the characters _.:-"
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, code="interface-unknown")
+    unknown = [
+        node
+        for node, about in survey.hosts
+        if node.gains_address
+        and about.interface_of(node.old)
+        # subnets.py reports a new address that is outside the entry of its old address.
+        and not any(node.old in network.old or node.new in network.new for network in mapping.networks)
+        and not any(node.new in subnet for subnet in subnets_before(about))
+    ]
+    if unknown:
+        fact = f"the prefix of these new addresses is unknown: {listed(f'{one.new} of {one.name}' for one in unknown)}"
+        hint = "add their subnet to the mapping: `networks: [{old: OLD/PREFIX, new: NEW/PREFIX, gateway: ADDRESS}]`"
+        yield Problem(
+            fact, *location(mapping, "networks" if mapping.networks else "members"), hint, code="prefix-unknown"
+        )
+
+
+def _default_routes(survey: Survey) -> Iterator[Problem]:
+    mapping = survey.mapping
+    cut_off = [
+        (node, gateway)
+        for node, about in survey.hosts
+        if node.loses_address
+        and (gateway := about.gateway_behind(node.old))
+        and not any(gateway in subnet for subnet in subnets_after(node, about))
+    ]
+    where = location(mapping, "networks" if mapping.networks else "members")
+    if mapping.host_network == "auto":
+        if missing := [(node.name, gateway) for node, gateway in cut_off if _lacks_gateway(mapping, node)]:
+            fact = (
+                f"the default route of {listed(name for name, _ in missing)} leads through {missing[0][1]}, which is "
+                "unreachable without the old address, and the mapping has no new gateway"
+            )
+            yield Problem(fact, *where, "add `gateway:` to the entry in `networks`", code="gateway-missing")
+    elif cut_off:
+        fact = f"the default route of {listed(node.name for node, _ in cut_off)} depends on the old address"
+        hint = (
+            "with `host_network: manual`, no step changes it. Before `check-references`, run `ip route replace default "
+            "via NEW-GATEWAY` on these hosts, and write the gateway into their network configuration"
+        )
+        yield Problem(fact, *where, hint, "note", code="default-route-by-hand")
+
+
+def _lacks_gateway(mapping: Mapping, node: Node) -> bool:
+    """If the entry of its old address has a gateway, subnets.py reports why the node does not get it."""
+    entries = [network for network in mapping.networks if node.new in network.new]
+    entries = entries or [network for network in mapping.networks if node.old in network.old]
+    return not node.new_gateway and not any(network.gateway for network in entries)
+
+
+def _automatic(survey: Survey) -> Iterator[Problem]:
+    hosts_by_code: dict[str, list[str]] = {}
+    for node, about in survey.hosts:
+        if node.moves and about.interface_of(node.old) and (code := _obstacle(node, about)):
+            hosts_by_code.setdefault(code, []).append(node.name)
+    for code, names in hosts_by_code.items():
+        reason, remedy = OBSTACLES[code]
+        fact = f"`host_network: auto` cannot change the network of {listed(names)}: {reason}"
+        hint = f"{BY_HAND}. Or first {remedy}, and collect the facts again"
+        yield Problem(fact, *location(survey.mapping, "host_network"), hint, code=code)
+
+
+def _obstacle(node: Node, about: AboutHost) -> str:
+    """Return the first key of OBSTACLES that applies to this host, or an empty string."""
+    if about.is_leased(node.old):
+        return "auto-with-dhcp"
+    if about.cloud_init_network:
+        return "auto-with-cloud-init"
+    if about.manager_of(node.old) not in NETWORK_KINDS:
+        return "auto-without-manager"
+    lines = "\n".join(line for file in node.files_of(*NETWORK_KINDS) for line in file.lines)
+    if {node.old, node.old_gateway or node.old} - {address for address, _ in addresses_in(lines)}:
+        return "auto-without-file"
+    if node.old_link and node.new_link and node.old_link.interface != node.new_link.interface:
+        return "auto-with-two-interfaces"
+    return ""
+
+
+def _manual(survey: Survey) -> Iterator[Problem]:
+    """hosts.py reports the leases of members."""
+    leased = [
+        node.name
+        for node, about in survey.hosts
+        if node.moves and node.name not in survey.cluster.facts and about.is_leased(node.old)
+    ]
+    if leased:
+        fact = f"the old address of {listed(leased)} is a DHCP lease"
+        hint = (
+            "add the new address statically, and stop DHCP when you remove the old one. Otherwise the old one returns"
+        )
+        yield Problem(fact, host_file(survey.mapping, leased[0]), leased[0], hint, "warning", code="address-from-dhcp")

@@ -1,0 +1,293 @@
+"""What the hosts said of themselves, where `etcd-renumber collect` has asked them: what the manifests cannot show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+
+from etcd_renumber.methods import METHODS
+from etcd_renumber.model.about_host import AboutHost
+from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
+from etcd_renumber.model.change import Cluster, Member
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.nodes import cluster_facts
+from etcd_renumber.validation.entries import RECOVER, host_file, listed, location
+from etcd_renumber.validation.hosts_file import api_names_for, hosts_entries
+from etcd_renumber.validation.node_state import node_state_rules
+
+LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")  # of KubeKey and Sealos, in /etc/hosts
+FRESH = timedelta(days=1)
+SPARE = 200 * 1024  # KiB beside the copies of the database
+
+
+def host_rules(cluster: Cluster) -> Iterator[Problem]:
+    """Nothing for a host that was not asked."""
+    asked = [(m, cluster.facts[m.name].about) for m in cluster.mapping.members]
+    hosts = [(member, about) for member, about in asked if about]
+    # A move of the whole cluster has the facts of every node, and its own rules for these.
+    if not cluster.mapping.moves_cluster:
+        yield from _who_has_moved(cluster, hosts)
+        yield from _local_balancers(cluster, hosts)
+        yield from _api_name_in_hosts_file(cluster, hosts)
+        yield from _hosts_with_both_addresses(cluster, hosts)
+    for member, about in hosts:
+        place = str(cluster.facts[member.name].folder / "host.txt")
+        yield from _of_host(cluster, member, about, place)
+        yield from _of_calls(cluster, member, about, place)
+        yield from (replace(one, severity="warning") for one in node_state_rules(member.name, about, place))
+    for key in ("kubelet", "etcd"):
+        minors = {".".join(said.split(".")[:2]): m.name for m, about in hosts if (said := getattr(about, key))}
+        if len(minors) > 1:
+            fact = (
+                f"the hosts run different versions of {key}: "
+                f"{', '.join(f'{minor} on {name}' for minor, name in minors.items())}"
+            )
+            yield Problem(
+                fact,
+                "",
+                key,
+                "finish the upgrade first, or confirm that the difference is intended",
+                "warning",
+                code="versions-differ",
+            )
+    if strangers := {name for _, about in hosts for name, _ in about.members} - cluster.facts.keys():
+        fact = f"etcd has members that are not in the mapping: {', '.join(sorted(strangers))}"
+        hint = (
+            "add them to the mapping, with `stays: true` if they keep their address. If a member is permanently "
+            "gone, remove it from etcd"
+        )
+        yield Problem(
+            fact, cluster.mapping.places.get("members", ""), "members", hint, "warning", code="member-not-in-mapping"
+        )
+
+
+def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Where kubelet calls its own host, workers do so, too: each has a balancer with the addresses of the control plane."""
+    calls = [(m, server) for m, about in hosts for file, server in about.servers if file.endswith("/kubelet.conf")]
+    local = [(m, server) for m, server in calls if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES]
+    nodes = cluster_facts(cluster).nodes
+    may_have_workers = nodes is None or any(not node.is_control_plane for node in nodes)
+    if local and may_have_workers and not cluster.mapping.workers:
+        member, server = local[0]
+        fact = (
+            f"kubelet on {member.name} connects to {server}, so workers, if there are any, may have a local load "
+            "balancer that lists the old addresses"
+        )
+        hint = (
+            "add the new addresses to those load balancers before an old address is removed. If you list the workers "
+            "under `workers:`, their `move` phase checks this"
+        )
+        yield Problem(
+            fact,
+            str(cluster.facts[member.name].folder / "host.txt"),
+            "workers",
+            hint,
+            "warning",
+            code="local-load-balancer",
+        )
+
+
+def _api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    mapping = cluster.mapping
+    found = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
+    if not found:
+        return
+    names = listed(host for host, _ in found)
+    fact = f"/etc/hosts on {names} seems to lead the API's name {found[0][1]} to the old address"
+    restart = "restart kube-proxy before `check-references`, because a pod keeps its own copy of that file"
+    if mapping.hosts_file:
+        yield Problem(fact, *location(mapping, "hosts_file"), restart, "note", code="kube-proxy-needs-restart")
+    else:
+        hint = f"set `hosts_file: true`, or `move` fails because kubelet keeps the old address. Also {restart}"
+        yield Problem(fact, *location(mapping, "hosts_file"), hint, "warning", code="api-name-in-hosts-file")
+
+
+def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
+    """Return the servers in the kubeconfigs that /etc/hosts leads to the member's old address."""
+    if member.stays:
+        return []
+    # Facts of older releases do not have /etc/hosts.
+    if not about.role:
+        return [name for _, server in about.servers if (name := url_of(server).host) in LOCAL_NAMES]
+    return api_names_for(about, member.old)
+
+
+def _hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """A program that chooses its own address keeps the old one, if that stays on the host."""
+    mapping = cluster.mapping
+    nodes = [
+        (member.name, about)
+        for member, about in hosts
+        if member.old_stays and any(file.endswith("/kubelet.conf") for file, _ in about.servers)
+    ]
+    if names := [name for name, about in nodes if about.lacks_node_ip]:
+        fact = f"kubelet on {listed(names)} has no --node-ip, so its Node would keep the old address, which stays"
+        hint = (
+            "`preflight` fails without it. Add --node-ip with the old address to /var/lib/kubelet/kubeadm-flags.env, "
+            "and restart kubelet. If workers change their interface too, write `old:` and `new:` for them instead"
+        )
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "warning", code="node-ip-missing")
+    if names := [name for name, _ in nodes]:
+        fact = f"the network plugin may keep using the old address of {listed(names)}, which stays"
+        hint = (
+            "flannel and Calico choose an interface themselves. To move the pods' traffic too, set flannel's --iface "
+            "or Calico's IP_AUTODETECTION_METHOD"
+        )
+        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "note", code="plugin-may-keep-old-address")
+
+
+def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+    """Who goes by an old address, and is not in the plan."""
+    mapping, name = cluster.mapping, member.name
+    others = {m.old: m.name for m in mapping.members if not m.stays and m.name not in (name, mapping.endpoint)}
+    for file, server in about.servers:
+        if (address := url_of(server).address) in others and not mapping.moves_cluster:
+            hint = f"if this address is the controlPlaneEndpoint, add `endpoint: {others[address]}` to the mapping"
+            yield Problem(
+                f"{file} on {name} points to {address}, the old address of another member",
+                place,
+                name,
+                hint,
+                "warning",
+                code="kubeconfig-uses-other-member",
+            )
+    if member.stays:
+        return
+    known = {a for m in mapping.members for a in (m.old, m.new)}
+    known |= {a for api in mapping.apiservers or () for a in (api.address, *api.calls_from)}
+    known |= {interface.ip for f in cluster.facts.values() if f.about for interface, _ in f.about.addresses}
+    if callers := [str(a) for a in about.callers if a not in known and not a.is_loopback]:
+        fact = f"etcd on {name} has clients that are not in the mapping: {', '.join(callers[:10])}"
+        yield Problem(
+            fact,
+            place,
+            name,
+            f"configure these clients with both {member.old} and {member.new} before this member moves",
+            "warning",
+            code="unknown-etcd-clients",
+        )
+    targets = ssh_targets(member.ssh, str(member.old), str(member.new))
+    if about.reached == str(member.old) and len(targets) == 1 and not member.old_stays:
+        user = "".join(targets[0].rpartition("@")[:2])
+        hint = (
+            f"run.sh will lose access to the host unless that name is updated. Write `ssh: [{targets[0]}, "
+            f"{user}{member.new}]`"
+        )
+        yield Problem(
+            f"SSH to {targets[0]} connects to {member.old}, which will be removed",
+            place,
+            name,
+            hint,
+            "warning",
+            code="ssh-uses-old-address",
+        )
+
+
+def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Whose old address is gone while its etcd still has it: that one cannot start."""
+    down, method = [], METHODS[cluster.mapping.method]
+    for member, about in hosts:
+        etcd, there = cluster.facts[member.name].etcd, {interface.ip for interface, _ in about.addresses}
+        if member.stays or not etcd or not there:
+            continue
+        recorded = {address for address, _ in addresses_in(etcd.flags.get("initial-advertise-peer-urls", ""))}
+        if not there & {member.old, member.new}:
+            fact = (
+                f"{member.name} has neither {member.old} nor {member.new}. Its addresses are "
+                f"{', '.join(sorted(map(str, there)))}"
+            )
+            hint = "correct its addresses in the mapping, or correct `ssh:` if the facts came from the wrong host"
+            yield Problem(
+                fact, cluster.mapping.places.get("members", ""), member.name, hint, code="host-address-mismatch"
+            )
+        elif member.old not in there and member.old in recorded:
+            down.append(member.name)
+    unchanged = [member for member, about in hosts if any(own.ip == member.old for own, _ in about.addresses)]
+    if down and method.needs_quorum:
+        fact = f"the old address is no longer configured on {', '.join(down)}, but etcd there still uses it"
+        hint = f"use {RECOVER}. If only etcd members have moved, `method: bridge` works too"
+        yield Problem(
+            fact,
+            cluster.mapping.places.get("method", ""),
+            "method",
+            hint,
+            "warning",
+            code="old-address-already-removed",
+        )
+    elif method.begins_down and len(unchanged) == len(cluster.mapping.members):
+        fact = "every host still has its old address"
+        hint = (
+            "this method is right if the hosts will be switched off and come up with their new addresses. If they "
+            "can have both addresses for a while, use `method: rolling`, which keeps the cluster available"
+        )
+        yield Problem(
+            fact, cluster.mapping.places.get("method", ""), "method", hint, "warning", code="bridge-not-needed"
+        )
+
+
+def is_outdated(about: AboutHost) -> bool:
+    """Return whether these facts are more than a day old."""
+    return about.collected is not None and datetime.now(timezone.utc) - about.collected > FRESH
+
+
+def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+    name = member.name
+    if is_outdated(about):
+        fact = (
+            f"the facts of {name} are more than a day old: they were collected on {about.collected:%Y-%m-%d %H:%M} UTC"
+        )
+        yield Problem(
+            fact,
+            place,
+            name,
+            "collect them again: `preflight` fails if the host has changed since then",
+            "warning",
+            code="facts-outdated",
+        )
+    for interface, is_leased in about.addresses:
+        if is_leased and interface.ip in (member.old, member.new):
+            fact = f"{interface.ip} on {name} is a DHCP lease"
+            yield Problem(
+                fact,
+                place,
+                name,
+                "reserve the address on the DHCP server or configure it statically, because a lease can expire",
+                "warning",
+                code="address-from-dhcp",
+            )
+    if about.free and about.free < 2 * about.data + SPARE:
+        fact = (
+            f"{name} has only {about.free // 1024} MiB free in /var/lib, and its database uses {about.data // 1024} MiB"
+        )
+        yield Problem(
+            fact, place, name, "free up space for a snapshot and the file backups", "warning", code="low-disk-space"
+        )
+    if member.stays:
+        return
+    is_reported = cluster.mapping.moves_cluster and member.old in hosts_entries(about)
+    if str(member.old) in about.resolves.split() and not cluster.mapping.hosts_file and not is_reported:
+        fact = f"on {name}, the host's own name resolves to {member.old}"
+        hint = "if the name is in /etc/hosts, set `hosts_file: true` in the mapping. Otherwise, update DNS"
+        yield Problem(fact, place, name, hint, "note", code="host-name-resolves-to-old-address")
+    for address, file in about.networks:
+        if address == str(member.old) and not member.old_stays and cluster.mapping.host_network != "auto":
+            fact = f"{file} on {name} will restore {member.old} at the next boot"
+            yield Problem(
+                fact,
+                place,
+                name,
+                f"write {member.new} into that file when you remove the old address",
+                "note",
+                code="old-address-in-network-config",
+            )
+    if not about.has_ca_key:
+        fact = f"the etcd CA key is not on {name}"
+        yield Problem(
+            fact,
+            place,
+            name,
+            "`prepare` writes certificate requests. Sign them on the machine that has the key",
+            "note",
+            code="ca-key-not-on-host",
+        )

@@ -1,0 +1,258 @@
+"""Rules over the static pods beside etcd: kube-apiserver, its certificate and whom it calls; lists of other hosts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from etcd_renumber.manifests.etcd import program_flags
+from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of
+from etcd_renumber.manifests.renumber import kept_in
+from etcd_renumber.methods import METHODS
+from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
+from etcd_renumber.model.change import Cluster, Facts, Member
+from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.problem import Problem, Severity
+from etcd_renumber.validation.entries import RECOVER
+from etcd_renumber.validation.secrets import secret_rules
+
+API = "kube-apiserver"
+ETCD_PREFIX = "/registry"
+SERVING = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
+
+
+def pod_rules(cluster: Cluster) -> Iterator[Problem]:
+    """All of them, host after host; a member that stays keeps its pods as they are."""
+    for member in cluster.mapping.members:
+        if not member.stays:
+            yield from _certificate_of_the_api(cluster.facts[member.name])
+            yield from _lists_of_others(cluster, member)
+            yield from _ahead_of_etcd(cluster, member)
+            yield from _kubernetes_service(cluster, member)
+    yield from _missing(cluster)
+    yield from secret_rules(cluster)
+    yield from _etcd_servers(cluster)
+    yield from _sni_certificates(cluster)
+
+
+def _missing(cluster: Cluster) -> Iterator[Problem]:
+    """Pods that some hosts have and others do not: a copy that broke off, or a host that is set up so."""
+    pods = {name: _pods_of(facts) for name, facts in cluster.facts.items() if facts.manifests}
+    for host, own in pods.items():
+        missing = sorted(set().union(*pods.values()) - own - {"etcd"})
+        if missing:
+            others = [name for name, there in pods.items() if there & set(missing)]
+            fact = f"the facts of {host} do not contain {', '.join(missing)}, unlike the facts of {', '.join(others)}"
+            hint = (
+                "ignore this if the host does not run these pods. Otherwise, collect its manifests again: "
+                "`preflight` fails if the host has a manifest that is not in the facts"
+            )
+            severity: Severity = "warning" if set(missing) & set(PROGRAMS) else "note"
+            yield Problem(
+                fact, str(cluster.facts[host].folder / "manifests"), host, hint, severity, code="pod-missing-on-host"
+            )
+
+
+def _pods_of(facts: Facts) -> set[str]:
+    """Return the kinds of a host's pods. A file such as a README has no container, and gets its own warning."""
+    return {_kind(file, text) for file, text in facts.manifests.items() if containers_of(text)}
+
+
+def _kind(file: str, text: str) -> str:
+    """The program of the control plane that it is, else the file's name."""
+    return next((n for n in (main_of(text).program, file.partition(".")[0]) if n in PROGRAMS), file)
+
+
+def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """kubeadm has written kube-apiserver.yaml anew on a host whose address had changed, and etcd.yaml stayed."""
+    facts = cluster.facts[member.name]
+    recorded = facts.etcd.flags["initial-advertise-peer-urls"] if facts.etcd else ""
+    if not METHODS[cluster.mapping.method].needs_quorum or member.old not in {a for a, _ in addresses_in(recorded)}:
+        return
+    for file, text in facts.manifests.items():
+        if main_of(text).program == API and program_flags(text).get("advertise-address") == str(member.new):
+            fact = f"kube-apiserver on {member.name} already uses {member.new}, but etcd still uses {member.old}"
+            hint = f"if the host has only its new address, etcd cannot start there: use {RECOVER} or `method: bridge`"
+            yield Problem(
+                fact,
+                str(facts.folder / "manifests" / file),
+                "advertise-address",
+                hint,
+                "warning",
+                code="apiserver-moved-before-etcd",
+            )
+
+
+def _kubernetes_service(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """Report flags with which the Service `kubernetes` would never lead to the member's new address alone."""
+    facts = cluster.facts[member.name]
+    for file, text in facts.manifests.items():
+        if main_of(text).program != API:
+            continue
+        flags, place = program_flags(text), str(facts.folder / "manifests" / file)
+        subject = f"kube-apiserver on {member.name} has"
+        advertised = address_or_none(flags.get("advertise-address", ""))
+        if advertised and not advertised.is_unspecified and advertised not in (member.old, member.new):
+            fact = f"{subject} --advertise-address={advertised}, which is not the member's old or new address"
+            hint = (
+                "the Service `kubernetes` leads to that address, so the check after the restart could never pass. Set "
+                "the flag to the member's current address for the change, and collect the facts again"
+            )
+            yield Problem(fact, place, "advertise-address", hint, code="advertise-address-not-member")
+        if flags.get("endpoint-reconciler-type") == "none":
+            fact = f"{subject} --endpoint-reconciler-type=none, so it does not update the Service `kubernetes`"
+            hint = (
+                "the check after the restart could never pass. Remove the flag for the change, and collect the facts "
+                "again"
+            )
+            yield Problem(fact, place, "endpoint-reconciler-type", hint, code="endpoint-reconciler-off")
+        prefix = flags.get("etcd-prefix", ETCD_PREFIX)
+        if prefix.strip("/") != ETCD_PREFIX.strip("/") and not METHODS[cluster.mapping.method].same_cluster:
+            fact = f"{subject} --etcd-prefix={prefix}, but a restore removes old API addresses only below {ETCD_PREFIX}"
+            hint = f"restore manually, and delete the keys of the old addresses below {prefix.rstrip('/')}/masterleases"
+            yield Problem(fact, place, "etcd-prefix", hint, code="etcd-prefix-unsupported")
+
+
+def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:
+    """It must hold the new address before the API listens there; what is not found is not replaced."""
+    folder = facts.folder / "manifests"
+    programs = {file: main_of(text).program for file, text in facts.manifests.items()}
+    for file in (f for f, program in programs.items() if program == API):
+        missing = [f"--{flag}" for flag in SERVING if not program_flags(facts.manifests[file]).get(flag)]
+        if missing:
+            fact = (
+                f"kube-apiserver on {facts.member} has no {', '.join(missing)}, so its serving certificate cannot be "
+                "found"
+            )
+            hint = (
+                "no phase adds the new address to this certificate. Reissue it manually with both addresses before "
+                "this host moves"
+            )
+            yield Problem(
+                fact,
+                str(folder / file),
+                missing[0].lstrip("-"),
+                hint,
+                "warning",
+                code="apiserver-certificate-not-found",
+            )
+    if API not in programs.values():
+        named = [f for f, text in facts.manifests.items() if re.search(rf"\b{API}\b", text)]
+        if named:
+            fact = f"{named[0]} of {facts.member} mentions kube-apiserver, but no container that starts it was found"
+            hint = (
+                "make kube-apiserver the container's command, with its flags. Otherwise the new address is not added "
+                "to its certificate, and its health is not checked"
+            )
+            yield Problem(fact, str(folder / named[0]), API, hint, "warning", code="apiserver-container-not-found")
+
+
+def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """A load balancer's upstreams, keepalived's peers: they would be exchanged at once, host by host."""
+    facts = cluster.facts[member.name]
+    others = {m.old for m in cluster.mapping.members if not m.stays and m is not member}
+    for file, text in facts.manifests.items():
+        if main_of(text).program in PROGRAMS:
+            continue
+        stay = {a for k in kept_in(text, cluster.mapping.moves()) for a, _ in addresses_in(k.value)}
+        held = [a for a, _ in addresses_in(text) if a in others and a not in stay]
+        if not held:
+            continue
+        is_vrrp = re.search("keepalived|vrrp", text, re.IGNORECASE)
+        # In a move of the whole cluster, every node has its new address before the first manifest changes.
+        if cluster.mapping.moves_cluster and not is_vrrp:
+            continue
+        code = "vrrp-lists-old-address" if is_vrrp else "pod-lists-old-address"
+        fact = f"{file} of {member.name} contains {held[0]}, the old address of another member"
+        hint = (
+            "on every host, add the new address of each member to the list that has its old address, then collect "
+            "the facts again. Such a list is left unchanged; remove the old addresses after the last step. "
+        )
+        hint += (
+            "Otherwise each host would lose its peers for a while, and two hosts would claim the virtual IP"
+            if is_vrrp
+            else (
+                "Otherwise the whole list is rewritten when this host moves, which works only if the other hosts are "
+                "reachable on both addresses"
+            )
+        )
+        yield Problem(
+            fact, str(facts.folder / "manifests" / file), file, hint, "error" if is_vrrp else "warning", code=code
+        )
+
+
+def _etcd_servers(cluster: Cluster) -> Iterator[Problem]:
+    """Whom kube-apiserver calls: with all members it has only those that listen already; with a stranger nobody looks at it."""
+    members = cluster.mapping.members
+    known = {a for m in members for a in (m.old, m.new)}
+    several: list[str] = []
+    for member in members:
+        for file, text in cluster.facts[member.name].manifests.items():
+            if main_of(text).program != API:
+                continue
+            place = str(cluster.facts[member.name].folder / "manifests" / file)
+            urls = [u for u in program_flags(text).get("etcd-servers", "").split(",") if u.strip()]
+            for text_of_it in urls:
+                called = url_of(text_of_it)
+                if called.address not in known and not is_loopback(called.host):
+                    fact = f"kube-apiserver on {member.name} connects to {text_of_it}, which is not a member in the mapping"
+                    hint = (
+                        "this URL is not changed, and no health check tests it. Make sure that it reaches a member "
+                        "both before and after that member moves"
+                    )
+                    yield Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-server-not-member")
+            if not member.stays and _calls_others_only(urls, cluster, member):
+                yield _of_others_only(urls, cluster, member, place)
+            elif not member.stays and len([u for u in urls if url_of(u).address in known]) > 1:
+                several.append(member.name)
+    if several:
+        fact = f"kube-apiserver on {', '.join(several)} has several members in --etcd-servers"
+        hint = (
+            "this is expected. The whole list is rewritten when the host moves. Until the other members have moved, "
+            "kube-apiserver uses those that already listen on their new address, at first only the local one. If a "
+            "host without a member also runs kube-apiserver, it uses the same addresses, and this change does not "
+            "update it"
+        )
+        yield Problem(
+            fact, str(cluster.mapping.facts), "etcd-servers", hint, "note", code="etcd-servers-several-members"
+        )
+
+
+def _calls_others_only(urls: list[str], cluster: Cluster, member: Member) -> bool:
+    """Whether each of its etcds is a member on another host that moves too."""
+    others = {a for m in cluster.mapping.members if m is not member and not m.stays for a in (m.old, m.new)}
+    return bool(urls) and all(url_of(u).address in others for u in urls)
+
+
+def _of_others_only(urls: list[str], cluster: Cluster, member: Member, place: str) -> Problem:
+    etcd = cluster.facts[member.name].etcd
+    own = url(member.old, etcd.client_port if etcd else 2379)
+    fact = f"kube-apiserver on {member.name} connects only to etcd on other hosts: {','.join(urls)}"
+    hint = (
+        f"add the local member, {own}, to the list and collect the facts again. The list is rewritten when this host "
+        "moves, but each member listens on its new address only after its own move. In between, this kube-apiserver "
+        "may have no etcd, and `move` may exit with status 5"
+    )
+    return Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-servers-only-remote")
+
+
+def _sni_certificates(cluster: Cluster) -> Iterator[Problem]:
+    """Certificates of the API beside --tls-cert-file: which client gets which one depends on the name that it asks for."""
+    names = [
+        member.name
+        for member in cluster.mapping.members
+        if any(
+            main_of(text).program == API and "tls-sni-cert-key" in program_flags(text)
+            for text in cluster.facts[member.name].manifests.values()
+        )
+    ]
+    if names:
+        fact = f"kube-apiserver on {', '.join(names)} has --tls-sni-cert-key, and no phase checks those certificates"
+        hint = (
+            "an old address among the flag's names is rewritten, but the certificate is not changed. If clients use "
+            "such a certificate to connect to the API by a host's address, reissue it with the old and the new "
+            "address before that host moves"
+        )
+        yield Problem(
+            fact, str(cluster.mapping.facts), "tls-sni-cert-key", hint, "note", code="sni-certificates-not-checked"
+        )

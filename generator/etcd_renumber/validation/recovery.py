@@ -1,0 +1,102 @@
+"""The rules for the method `recover`: every node already has its new address."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from etcd_renumber.model.change import Cluster, Mapping, Member, Worker
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.nodes import host_facts
+from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.validation.config_files import hosts_file_rewritten
+from etcd_renumber.validation.entries import Entry, entries_of, host_file, listed, location
+from etcd_renumber.validation.node_state import node_state_rules
+from etcd_renumber.validation.survey import survey_of
+
+WRITES_THE_MAPPING = "`etcd-renumber recover --render-only` writes a complete mapping and its facts"
+
+
+def recovery_key_rules(mapping: Mapping) -> Iterator[Problem]:
+    """Yield the problems of a recovery that need no facts."""
+    needed = {
+        "objects": (mapping.objects == "kubeadm", "`objects: kubeadm`"),
+        "hosts_file": (mapping.hosts_file, "`hosts_file: true`"),
+        "workers": (all(worker.old for worker in mapping.workers), "the addresses of every worker"),
+    }
+    for key, (is_given, text) in needed.items():
+        if not is_given:
+            fact = f"a recovery needs {text}"
+            yield Problem(fact, *location(mapping, key), WRITES_THE_MAPPING, code="recovery-needs-key")
+    without_effect = {
+        "networks": mapping.networks,
+        "host_network": mapping.host_network != "manual",
+        "address_command": mapping.address_command,
+        "certificates": mapping.certificates != "wide",
+        "apiservers": mapping.apiservers is not None,
+    }
+    for key in (key for key, is_given in without_effect.items() if is_given):
+        fact = f"`{key}` has no effect with `method: {mapping.method}`"
+        yield Problem(fact, *location(mapping, key), "remove the key", code="key-of-other-method")
+    yield from _reused_addresses(mapping)
+
+
+def earlier_address_rules(mapping: Mapping) -> Iterator[Problem]:
+    """Yield a problem for each host whose `earlier` addresses nothing would replace."""
+    lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
+    for kind, hosts in lists.items():
+        for number, host in enumerate(hosts):
+            where = location(mapping, f"{kind}.{number}.earlier")
+            if host.earlier and not mapping.recovers:
+                fact = f"`earlier` has no effect with `method: {mapping.method}`"
+                yield Problem(fact, *where, "remove the key: only a recovery uses it", code="key-of-other-method")
+            elif host.earlier and (host.stays or host.new in host.earlier):
+                fact = f"{host.name} has `earlier`, but it stays or its new address is in that list"
+                hint = (
+                    "write one former address after `old:`, the present one after `new:`, and any others in `earlier`"
+                )
+                yield Problem(fact, *where, hint, code="earlier-address-invalid")
+
+
+def recovery_rules(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems that the facts show."""
+    mapping, facts = cluster.mapping, host_facts(cluster)
+    if external := [name for name, own in cluster.facts.items() if not api_flags(own)]:
+        fact = f"a recovery cannot repair external etcd: no kube-apiserver runs on {listed(external)}"
+        hint = "use `etcd-renumber reconnect`, and then `method: bridge`"
+        yield Problem(fact, *location(mapping, "members"), hint, code="recovery-with-external-etcd")
+    for entry in (entry for entry in entries_of(mapping) if not entry.is_api):
+        about, place = facts.get(entry.name), host_file(mapping, entry.name)
+        if about is None or not about.state.cluster_ca:
+            fact = f"the facts of {entry.name} are missing, or were collected by an older release"
+            yield Problem(fact, place, entry.name, WRITES_THE_MAPPING, code="host-facts-incomplete")
+            continue
+        yield from node_state_rules(entry.name, about, place)
+        if not about.interface_of(entry.new):
+            fact = f"{entry.name} does not have {entry.new}, its address after the recovery"
+            hint = "a recovery changes no host's address. Correct the mapping, or collect the facts again"
+            yield Problem(fact, place, entry.name, hint, code="host-address-mismatch")
+        elif about.is_leased(entry.new):
+            fact = f"{entry.new} on {entry.name} is a DHCP lease, so it can change again"
+            hint = "reserve the address on the DHCP server, or configure it statically"
+            yield Problem(fact, place, entry.name, hint, "warning", code="address-from-dhcp")
+    if mapping.hosts_file:
+        yield from hosts_file_rewritten(survey_of(cluster))
+
+
+def _reused_addresses(mapping: Mapping) -> Iterator[Problem]:
+    """A worker may have any node's former address. The members and the API are found by address alone."""
+    entries = entries_of(mapping)
+    servers = [entry for entry in entries if not entry.key.startswith("workers.")]
+    former_owners = {entry.old: entry.name for entry in servers if not entry.stays}
+    former_owners |= {address: member.name for member in mapping.members for address in member.earlier}
+    for entry in servers:
+        if former_owners.get(entry.new, entry.name) != entry.name:
+            fact = f"{entry.name} now has {entry.new}, which is the old address of {former_owners[entry.new]}"
+            hint = f"etcd could not tell the two apart. Give {entry.name} another address, then run this command again"
+            yield Problem(fact, *location(mapping, f"{entry.key}.new"), hint, code="reconnect-address-reused")
+    owners: dict[object, Entry] = {}
+    for entry in entries:
+        if (first := owners.setdefault(entry.new, entry)) is not entry:
+            fact = f"{entry.name} and {first.name} have the same new address {entry.new}"
+            hint = "give each its own address"
+            yield Problem(fact, *location(mapping, f"{entry.key}.new"), hint, code="duplicate-address")

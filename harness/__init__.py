@@ -1,0 +1,1 @@
+"""Runs changes on test clusters, for both `tests/` and `bench/`. It does not use pytest, and it is not installed."""

@@ -1,0 +1,6 @@
+"""Paths in the checkout."""
+
+from pathlib import Path
+
+ROOT = Path(__file__).parent.parent
+TEMPLATES = ROOT / "templates"

@@ -1,0 +1,215 @@
+"""The first hour of a new user: from an empty folder to a signed change folder, with what goes wrong on the way."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.run import to_json
+from harness.paths import ROOT
+from tests.cli.test_commands import EXAMPLE, cli, codes
+from tests.unit.reports.test_rehearsal_report import FAILED
+
+TABLE = "hostname,old ip,new ip\nm1,10.0.0.1,10.0.1.1\nm2,10.0.0.2,10.0.1.2\n"
+COMMANDS = (
+    "init",
+    "collect",
+    "export",
+    "plan",
+    "render",
+    "reconnect",
+    "review",
+    "rehearse",
+    "sign",
+    "verify",
+    "report",
+    "bundle",
+    "schema",
+)
+
+
+def errors_of_plan(mapping: str, cwd: Path) -> list[dict[str, str]]:
+    code, out, _ = cli("plan", mapping, "--json", cwd=cwd)
+    assert code == 2
+    return [p for p in json.loads(out)["problems"] if p["severity"] == "error"]
+
+
+def test_plan_asks_for_all_that_init_has_left_open_at_once(tmp_path: Path) -> None:
+    assert cli("init", "prod", cwd=tmp_path)[0] == 0
+    keys = [p["key"] for p in errors_of_plan("prod", tmp_path)]
+    assert [key.split(".")[:2] for key in keys] == [*(["members", n] for n in "012"), ["change"], ["facts"]]
+
+
+def test_problems_of_keys_addresses_and_facts_come_at_once(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    shutil.rmtree(tmp_path / "e/facts/master3")
+    mapping = tmp_path / "e/mapping.yaml"
+    mapping.write_text(mapping.read_text().replace("192.168.110.11", "192.168.110.10") + "colour: red\n")
+    unknown_key, no_facts, same_address = (p["fact"] for p in errors_of_plan("e", tmp_path))
+    assert "colour" in unknown_key and "master3" in no_facts
+    assert all(value in same_address for value in ("master1", "master2", "192.168.110.10"))
+
+
+def test_a_folder_stands_for_its_mapping(tmp_path: Path) -> None:
+    assert cli("init", "e", "--example", cwd=tmp_path)[0] == 0
+    assert cli("plan", "e", cwd=tmp_path) == cli("plan", "e/mapping.yaml", cwd=tmp_path)
+    assert cli("render", ".", "-o", "out", cwd=tmp_path / "e")[0] == 0
+    assert cli("reconnect", "e", cwd=tmp_path)[0] == 0
+
+
+def test_reconnect_needs_no_id_of_a_change(tmp_path: Path) -> None:
+    assert cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[0] == 0
+    assert cli("reconnect", "prod", cwd=tmp_path)[0] == 0
+
+
+def test_init_again_changes_nothing_and_says_what_comes_next(tmp_path: Path) -> None:
+    first = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
+    before = (tmp_path / "prod/mapping.yaml").read_bytes()
+    code, again, _ = cli("init", "prod", cwd=tmp_path)
+    assert code == 0 and (tmp_path / "prod/mapping.yaml").read_bytes() == before
+    assert first.partition("next: ")[2] == again.partition("next: ")[2] != ""
+
+
+def test_titles_that_were_read_are_not_called_skipped(tmp_path: Path) -> None:
+    out = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
+    assert not re.search(r"note: line \d", out) and "old ip" in out and "skipped" not in out
+    assert cli("init", "again", "--from", "-", cwd=tmp_path, given=out)[0] == 0, "what init prints can be given to it"
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize("option", ["-h", "--help"])
+def test_every_command_has_help_in_plain_words(command: str, option: str) -> None:
+    code, out, _ = cli(command, option)
+    assert code == 0 and not re.search(r"[{}]|<(str|list|int)", out), out
+
+
+def test_the_list_of_commands_is_not_cut() -> None:
+    words = [sys.executable, "-m", "etcd_renumber", "-h"]
+    out = subprocess.run(words, env=os.environ | {"COLUMNS": "80"}, capture_output=True, text=True, check=True).stdout
+    assert [c for c in COMMANDS if f"\n  {c} " not in out] == [] and "..." not in out.partition("Commands:")[2]
+    assert "--install-completion" in out
+
+
+def test_plan_and_review_answer_in_json(tmp_path: Path) -> None:
+    cli("init", "e", "--example", cwd=tmp_path)
+    code, out, err = cli("plan", "e", "--json", cwd=tmp_path)
+    said = json.loads(out)
+    assert (code, err, said["format"], said["problems"]) == (0, "", 1, [])
+    cli("render", "e", cwd=tmp_path)
+    assert said["change"] == json.loads((tmp_path / "out/three-masters/change.json").read_text())
+    assert cli("plan", "e", cwd=tmp_path)[1].splitlines()[0].endswith(said["digest"])
+    (tmp_path / "out/three-masters/run.sh").write_text("edited")
+    for command, path, exit_ in ("review", "out/three-masters", 1), ("review", "e", 2), ("plan", "nowhere", 2):
+        code, out, err = cli(command, path, "--json", cwd=tmp_path)
+        assert (code, err) == (exit_, "") and cli(command, path, cwd=tmp_path)[0] == exit_
+        assert {*json.loads(out)["problems"][0]} == {"severity", "fact", "place", "key", "hint", "code"}
+
+
+def test_a_problem_has_the_same_code_in_json_on_the_terminal_and_in_the_table(tmp_path: Path) -> None:
+    for name in ("a", "b"):
+        assert cli("render", str(EXAMPLE), "-o", name, cwd=tmp_path)[0] == 0
+    one, two = "a/three-masters", "b/three-masters"
+    expected = ["library-of-this-release", "bootstrap-member", "not-rehearsed"]
+    assert [p["code"] for p in json.loads(cli("review", one, "--json", cwd=tmp_path)[1])["problems"]] == expected
+    assert codes(cli("review", one, cwd=tmp_path)[2], "note") == expected
+    clusters = json.loads(cli("review", one, two, "--json", cwd=tmp_path)[1])["clusters"]
+    assert [[p["code"] for p in cluster["problems"]] for cluster in clusters] == [expected] * 2
+    rows = cli("review", one, two, cwd=tmp_path)[2].splitlines()
+    assert [row.split()[2] for row in rows] == ["CODE", *expected * 2]
+
+
+def test_the_note_on_the_first_member_names_the_member_and_an_action(tmp_path: Path) -> None:
+    cli("render", str(EXAMPLE), cwd=tmp_path)
+    code, out, _ = cli("review", "out/three-masters", "--json", cwd=tmp_path)
+    (note,) = (p for p in json.loads(out)["problems"] if p["code"] == "bootstrap-member")
+    assert (code, note["severity"]) == (0, "note")
+    assert "--initial-cluster-state=existing" in note["fact"] and "empty" not in note["fact"]
+    assert "master1" in note["hint"] and "data directory" in note["hint"]
+
+
+@pytest.fixture(scope="module")
+def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    top = tmp_path_factory.mktemp("rendered")
+    assert cli("render", str(EXAMPLE), cwd=top)[0] == 0
+    return top
+
+
+@pytest.mark.parametrize(
+    "command", [["review"], ["report"], ["bundle"], ["rehearse"], ["verify"], ["sign", "--key", "k"]]
+)
+@pytest.mark.parametrize("where", ["out", "out/three-masters/hosts/master1", "out/three-masters/hosts"])
+def test_a_folder_beside_the_change_folder_is_refused_with_the_right_one(
+    rendered: Path, command: list[str], where: str
+) -> None:
+    code, _, err = cli(*command, where, cwd=rendered)
+    assert code == 2 and re.search(r"hint: .* out/three-masters(?![/\w])", err), err
+
+
+def test_commands_work_inside_of_the_change_folder(rendered: Path) -> None:
+    inside = rendered / "out/three-masters"
+    assert cli("review", ".", cwd=inside)[0] == 0
+    assert cli("report", ".", cwd=inside)[0] == 2, "no evidence yet"
+    assert cli("bundle", ".", cwd=inside)[1].endswith("  ../three-masters.tar.gz\n")
+    assert (rendered / "out/three-masters.tar.gz").is_file()
+
+
+def test_a_failed_rehearsal_of_these_bytes_stops_the_signature(rendered: Path) -> None:
+    folder = rendered / "out/three-masters"
+    these = sha256((folder / "SHA256SUMS").read_text())
+    (folder / "rehearsal").mkdir()
+    (folder / "rehearsal/run.json").write_text(to_json(replace(FAILED, folder_sha256=these)))
+    words = ["sign", str(folder), "--key", "no-key"]
+    code, _, err = cli(*words)
+    assert (code, codes(err)) == (2, ["rehearsal-failed"])
+    assert FAILED.faults[0] in err and "--despite-failed-rehearsal" in err
+    assert codes(cli(*words, "--despite-failed-rehearsal")[2]) == ["public-key-unreadable"], "it goes on"
+
+
+PAGES = [*(ROOT / "templates/pages").rglob("*.*"), *(ROOT / "generator/etcd_renumber/cli").glob("*.py")]
+
+
+@pytest.mark.parametrize("path", PAGES, ids=lambda p: p.name)
+def test_nothing_names_a_page_that_an_installed_package_lacks(path: Path) -> None:
+    assert "docs/" not in path.read_text()
+
+
+def test_the_commands_of_the_first_screen_work_in_an_empty_folder(tmp_path: Path) -> None:
+    first = (ROOT / "README.md").read_text().partition("## Try it")[2].partition("\n## ")[0]
+    commands = re.findall(r"^    etcd-renumber (.*?) *(?:#.*)?$", first, re.M)
+    assert len(commands) == 3
+    said = [cli(*command.split(), cwd=tmp_path) for command in commands]
+    assert [code for code, _, _ in said] == [0, 0, 0] and (tmp_path / "out/three-masters/RUNBOOK.md").is_file()
+    shown = re.findall(r"^      \d\d  .*$", first, re.M)
+    assert shown and [line for line in shown if line[4:] not in said[1][1]] == []
+
+
+def test_make_demo_prints_only_the_steps_and_what_to_do_next(tmp_path: Path) -> None:
+    shutil.copy(ROOT / "Makefile", tmp_path)
+    shutil.copytree(ROOT / "examples", tmp_path / "examples")
+    words = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
+    lines = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=True).stdout.splitlines()
+    order = json.loads((tmp_path / "out/three-masters/change.json").read_text())["order"]
+    steps = [line for line in lines if re.match(r" *\d+  ", line)]
+    assert [line.split(maxsplit=2)[2] for line in steps] == [step["text"] for step in order]
+    assert len(lines) - len(steps) < 10 and "init prod --from" in lines[-1]
+
+
+def test_make_demo_installs_the_tool_alone(tmp_path: Path) -> None:
+    words = ["make", "--dry-run", f"VENV={tmp_path}", "demo"]
+    out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert [line.split()[-1] for line in out.splitlines() if "pip install" in line] == ["."]
+
+
+def test_nothing_sends_people_to_an_index_or_an_address_that_does_not_have_it() -> None:
+    paths = [path for where in ("*.md", "docs/**/*.md", "generator/**/*.py") for path in ROOT.glob(where)]
+    nowhere = re.compile(r"install '?etcd-renumber|git clone …")
+    assert [path.name for path in paths if nowhere.search(path.read_text())] == []

@@ -1,0 +1,365 @@
+"""`etcd-renumber recover` from its options to its exit status. Facts come from a model, and run.sh is not started."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import subprocess
+from dataclasses import dataclass, field, replace
+from ipaddress import ip_address
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from etcd_renumber.cli import recover, recover_questions, recover_text
+from etcd_renumber.cli.main import app
+from etcd_renumber.inputs.collect import THIS_MACHINE, Files
+from etcd_renumber.model.checksums import fingerprint
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.recovery import survey
+from etcd_renumber.recovery.folders import Recovery
+from etcd_renumber.recovery.hosts import Missing, Survey
+from tests.support import moved_cluster
+from tests.support.checked_example import EXAMPLE
+from tests.support.cluster_facts import NODES, VIP, moved
+from tests.support.moved_cluster import WITH_VIP, MovedCluster, recovered
+
+OLD, NEW = NODES["master1"], moved(NODES["master1"])
+MASTER = f"--host=admin@{NEW}"
+CA = (EXAMPLE / "facts/master1/pki/etcd/ca.crt").read_text()
+
+
+@dataclass
+class World:
+    """The cluster passes to its next state whenever run.sh repairs something."""
+
+    directory: Path
+    states: list[MovedCluster] = field(default_factory=list)
+    without_ssh: tuple[str, ...] = ()
+    statuses: list[int] = field(default_factory=list)
+    runs: list[tuple[list[str], str]] = field(default_factory=list)
+    commands: list[list[str]] = field(default_factory=list)
+    output: str = ""
+
+    def collect(self, target: str) -> Files:
+        if target == THIS_MACHINE:
+            return self.states[0].files("master1")
+        if target.endswith(self.without_ssh):
+            raise Refused(moved_cluster.unreachable(target))
+        return self.states[0].at(target)
+
+    def apply(self, recovery: Recovery, found: Survey, first: int, last: int, *options: str) -> int:
+        hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
+        self.runs.append((hosts, "repair" if first == 1 else "check"))
+        self.commands.append([*recover._run_sh(recovery, found), *options])
+        status = self.statuses.pop(0) if self.statuses else 0
+        log = recovery.folder / "evidence" / recovery.digest / "run.jsonl"
+        log.parent.mkdir(parents=True, exist_ok=True)
+        with log.open("a") as file:
+            print(json.dumps({"event": "end", "line": last, "exit": status}), file=file)
+        if first == 1 and not status and len(self.states) > 1:
+            del self.states[0]
+        return status
+
+    def recover(self, *words: str, answers: str = "") -> int | set[str]:
+        """Return the exit status, or the codes of a refusal."""
+        result = CliRunner().invoke(app, ["recover", "-o", str(self.directory), *words], input=answers)
+        self.output = result.output
+        if isinstance(result.exception, Refused):
+            return {problem.code for problem in result.exception.problems}
+        assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
+        return result.exit_code
+
+    @property
+    def folders(self) -> list[Path]:
+        return sorted(self.directory.glob("recovery-*/out/*"))
+
+
+@pytest.fixture
+def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> World:
+    made = World(tmp_path)
+    monkeypatch.setattr(survey, "collect_at_new_address", made.collect)
+    monkeypatch.setattr(recover, "_apply", made.apply)
+    monkeypatch.setattr(recover, "authenticate_sudo", lambda: None)
+    monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
+    monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.delenv("SUDO_USER", raising=False)
+    return made
+
+
+@pytest.fixture
+def terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recover_questions, "has_terminal", lambda: True)
+
+
+def workers_cut_off(*names: str) -> MovedCluster:
+    """Return the cluster after the recovery of its control plane."""
+
+    def edit(node: str, path: str, text: str) -> str:
+        for name in names:
+            text = text.replace(f"lease\t{name}\t", "no-lease\t")
+        return text.replace(f"https://{NEW}", f"https://{OLD}") if node in names else text
+
+    return replace(recovered(edit=edit), configured={n: moved(NODES[n]) for n in NODES if n not in names})
+
+
+def test_a_healthy_cluster_is_left_alone(world: World) -> None:
+    world.states = [recovered()]
+    assert (world.recover(MASTER), world.runs, world.folders) == (0, [], [])
+
+
+def test_the_workers_are_found_once_the_api_is_back(world: World) -> None:
+    world.states = [MovedCluster(), workers_cut_off("worker1", "worker2"), recovered()]
+    everybody = ["master1", "worker1", "worker2"]
+    assert world.recover("--yes") == 0
+    assert world.runs == [(["master1"], "repair"), (everybody, "repair"), (["master1"], "check"), (everybody, "check")]
+    # Only the last recovery knows whether a worker has an old address of the control plane.
+    assert ["--allow-reference" in command for command in world.commands] == [False, False, True, False]
+
+
+def test_the_other_members_are_found_in_etcds_data(world: World) -> None:
+    world.states = [WITH_VIP]
+    assert world.recover(MASTER, "--render-only") == 0
+    assert (world.folders[0] / "hosts/master3").is_dir() and world.runs == []
+
+
+def test_the_folder_is_an_ordinary_one(world: World) -> None:
+    world.states = [WITH_VIP]
+    assert world.recover(*(f"--host=admin@{moved(old)}" for old in NODES.values()), "--render-only") == 0
+    folder = world.folders[0]
+    fleet = str(world.directory / "fleet")
+    for words in (["review", folder], ["plan", folder.parents[1]], ["export", "ansible", folder, "-o", fleet]):
+        assert CliRunner().invoke(app, list(map(str, words))).exit_code == 0, words
+    refused = CliRunner().invoke(app, ["rehearse", str(folder)]).exception
+    assert isinstance(refused, Refused) and refused.problems[0].code == "recovery-not-rehearsed"
+
+
+def test_nothing_runs_without_consent(world: World) -> None:
+    world.states = [MovedCluster(("master1",))]
+    assert (world.recover(), world.runs, len(world.folders)) == (1, [], 1)
+
+
+@pytest.mark.usefixtures("terminal")
+def test_the_user_chooses_an_address_and_names_a_worker(world: World) -> None:
+    far = {"worker1": "10.9.9.9"}
+    down = MovedCluster(present=far, more={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
+    final = recovered(present=far)
+    world.states = [
+        down,
+        replace(workers_cut_off("worker1"), present=far),
+        replace(final, configured=final.configured | far),
+    ]
+    assert world.recover(MASTER, answers=f"10.0.0.6\n{NEW}\ny\n10.9.9.9\ny\n") == 0
+    assert "new: 10.9.9.9" in (world.folders[1].parents[1] / "mapping.yaml").read_text()
+
+
+def test_several_addresses_need_the_option_without_a_terminal(world: World) -> None:
+    world.states = [MovedCluster(("master1",), more={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})]
+    assert world.recover("--yes") == {"several-addresses"}
+    assert world.recover("--render-only", "--address=10.0.0.5") == 0
+    assert "10.0.0.5" in (world.folders[0] / "hosts/master1/manifests/etcd.yaml").read_text()
+
+
+def test_a_worker_without_ssh_gets_commands_and_the_cluster_is_not_recovered(world: World) -> None:
+    world.states = [MovedCluster(), workers_cut_off("worker2")]
+    world.without_ssh = (moved(NODES["worker2"]),)
+    assert world.recover("--yes") == 1
+    assert "[node-not-recovered]" in world.output and [what for _, what in world.runs] == ["repair"]
+
+    file = world.directory / "files"
+    file.write_text(f"server: https://{OLD}:6443\n--node-ip={NODES['worker2']}\n{OLD}0 other\n")
+    *commands, _ = (line for line in world.output.splitlines() if line.startswith("    "))
+    fakes = f'ip() {{ echo "$4 dev eth0 src 10.9.9.9 uid 0"; }}; sudo() {{ "${{@:1:3}}" {file}; }}'
+    subprocess.run(["bash", "-ec", "\n".join([fakes, *commands])], check=True)
+    assert file.read_text() == f"server: https://{NEW}:6443\n--node-ip=10.9.9.9\n{OLD}0 other\n"
+
+    world.states = [recovered()]
+    assert world.recover("--yes") == 0
+    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
+
+
+def test_a_recovery_that_failed_is_continued_and_one_that_ended_is_not(world: World) -> None:
+    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
+    assert [world.recover("--yes") for _ in range(3)] == [1, 0, 0]
+    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
+
+
+def test_an_unfinished_recovery_is_dropped_after_another_address_change(world: World) -> None:
+    world.states, world.statuses = [MovedCluster(("master1",))], [5]
+    assert world.recover("--yes") == 1
+    again = {"master1": "192.168.120.10"}
+    world.states = [MovedCluster(("master1",), again), MovedCluster(("master1",), again, again, is_up=True)]
+    assert world.recover("--yes") == 0
+    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 2
+
+
+def test_a_failed_final_check_is_not_a_recovery(world: World) -> None:
+    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [0, 3]
+    assert world.recover("--yes") == 1
+
+
+@pytest.mark.parametrize(
+    ("node", "line", "code"),
+    [
+        ("master1", "expired | /etc/kubernetes/admin.conf | Jan  2 03:04:05 2020 GMT", "certificate-expired"),
+        ("worker1", "expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT", "kubelet-certificate-expired"),
+        ("master1", "expired | /etc/kubernetes/pki/ca.crt | Jan  2 03:04:05 2020 GMT", "ca-expired"),
+        ("master1", "host-name | copy7", "host-name-changed"),
+        ("worker1", "cluster-ca | B2", "host-of-other-cluster"),
+        ("worker1", "node-name | master1", "node-on-two-hosts"),
+        ("worker1", "role | etcd", "recovery-with-external-etcd"),
+        ("master1", "cluster-ca | ", "not-a-node"),
+        *(("master1", f"distribution | {name}", "unsupported-distribution") for name in survey.VENDOR_PROCEDURES),
+    ],
+)
+def test_other_causes_are_named_and_nothing_is_written(world: World, node: str, line: str, code: str) -> None:
+    world.states = [MovedCluster(more={node: (line,)})]
+    assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == {code}
+    assert list(world.directory.iterdir()) == []
+
+
+def test_a_host_name_override_keeps_the_nodes_name(world: World) -> None:
+    world.states = [recovered(more={"master1": ("host-name | copy7", "hostname-override | master1")})]
+    assert world.recover(MASTER) == 0
+
+
+def test_only_this_clusters_entry_in_the_users_kubeconfig_changes(world: World) -> None:
+    path = world.directory / ".kube/config"
+    path.parent.mkdir()
+    entry = (
+        "- name: {}\r\n  cluster:\r\n    certificate-authority-data: {}\r\n    server: 'https://{}:6443' # größer\r\n"
+    )
+    ours, other = base64.b64encode(CA.encode()).decode(), base64.b64encode(b"another CA").decode()
+    before = "clusters:\r\n" + entry.format("other", other, OLD) + entry.format("ours", ours, OLD)
+    path.write_bytes(before.encode())
+    path.chmod(0o640)
+    world.states = [MovedCluster(("master1",)), recovered(("master1",))]
+
+    assert world.recover("--yes") == 0
+
+    assert path.read_bytes().decode() == "clusters:\r\n" + entry.format("other", other, OLD) + entry.format(
+        "ours", ours, NEW
+    )
+    (backup,) = path.parent.glob("config.before-*")
+    assert backup.read_bytes().decode() == before
+    assert {file.stat().st_mode & 0o777 for file in path.parent.iterdir()} == {0o640}
+
+
+THREE = ("master1", "master2", "master3")
+
+
+def mapping_text(world: World) -> str:
+    return (world.folders[-1].parents[1] / "mapping.yaml").read_text()
+
+
+def test_a_clone_does_not_take_the_nodes_of_its_running_original(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    world.states = [MovedCluster(THREE, present={name: NODES[name] for name in THREE[1:]})]
+    assert world.recover(MASTER, "--render-only") == 0
+
+    original = MovedCluster(THREE, present=dict(NODES))
+    monkeypatch.setattr(
+        survey, "collect_at_new_address", lambda to: original.at(to) if to.endswith(OLD) else world.collect(to)
+    )
+    assert world.recover(MASTER, "--render-only") == {"node-on-two-hosts"}
+
+
+def test_a_wrong_host_does_not_select_this_machines_cluster(world: World) -> None:
+    (world.directory / "kubelet.conf").touch()
+    world.states = [recovered()]
+    assert world.recover("--yes", "--host=admin@192.0.2.99") == {"ssh-failed"}
+
+
+def test_the_vip_follows_the_chosen_addresses_and_then_another_option(world: World) -> None:
+    second = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE)}
+    world.states, world.statuses = [replace(WITH_VIP, more=second)], [3, 3]
+    words = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE)]
+    assert world.recover(*words) == 1
+    assert f"new: {moved(VIP)}" in mapping_text(world)
+    assert world.recover(*words, "--api-address=192.168.110.77") == 1
+    assert "new: 192.168.110.77" in mapping_text(world) and len(world.runs) == 2
+
+
+def test_a_recovery_is_continued_without_a_worker_that_has_died(world: World) -> None:
+    world.states, world.statuses = [MovedCluster()], [1, 1, 1]
+    assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == 1
+    assert world.recover("--yes", MASTER) == 1
+    world.without_ssh = (moved(NODES["worker1"]),)
+    assert world.recover("--yes", MASTER) == 1
+    assert [command[-2:] == ["--without", "worker1"] for command in world.commands] == [False, False, True]
+
+
+def test_a_recovery_is_continued_under_sudo(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
+    assert world.recover("--yes") == 1
+    owner = os.geteuid() or 1234
+    os.chown(world.folders[0].parents[1], owner, -1)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setenv("SUDO_UID", str(owner))
+    assert (world.recover("--yes"), len(world.folders)) == (0, 1)
+
+
+def test_a_routed_vip_that_works_stays(world: World) -> None:
+    world.states = [recovered(THREE, vip="192.168.200.77")]
+    assert (world.recover(MASTER), world.folders) == (0, [])
+
+
+def test_a_public_endpoint_is_not_the_new_vip(world: World) -> None:
+    public = {"master1": ("server | /etc/kubernetes/public.conf | https://203.0.113.7:6443",)}
+    world.states = [replace(WITH_VIP, more=public)]
+    assert world.recover(MASTER, "--render-only") == 0
+    assert f"new: {moved(VIP)}" in mapping_text(world)
+
+
+def test_a_public_address_of_a_member_is_not_a_former_one(world: World) -> None:
+    def edit(node: str, path: str, text: str) -> str:
+        text = text.replace("IP Address:127.0.0.1", "IP Address:127.0.0.1, IP Address:203.0.113.7")
+        return text.replace(f"{NEW} master1", "203.0.113.7 master1")
+
+    world.states = [recovered(edit=edit)]
+    assert (world.recover(MASTER), world.folders) == (0, [])
+
+
+def test_members_that_are_not_named_like_their_nodes_count_once(world: World) -> None:
+    def edit(node: str, path: str, text: str) -> str:
+        for name in THREE:
+            text = text.replace(f"member\t{name}", f"member\tetcd-{name}").replace(f"name={name}", f"name=etcd-{name}")
+        return text
+
+    world.states = [recovered(THREE, edit=edit)]
+    assert [host.name for host in survey.survey([f"admin@{NEW}"])[0].hosts] == [f"etcd-{name}" for name in THREE]
+    world.without_ssh = tuple(moved(NODES[name]) for name in THREE[1:])
+    assert world.recover(MASTER) == 0
+
+
+def test_a_kubelet_is_not_moved_into_etcds_network(world: World) -> None:
+    lines = ("configured-node-ip | 10.0.0.5", "address | 10.0.0.9/24 | eth1 | stays")
+    world.states = [recovered(("master1",), more={"master1": lines})]
+    assert world.recover(MASTER) == {"kubelet-in-other-network"}
+
+
+def test_an_expired_worker_does_not_hold_up_the_other_one(world: World) -> None:
+    expired = {"worker2": ("expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT",)}
+    later = [workers_cut_off("worker1", "worker2"), workers_cut_off("worker2")]
+    world.states = [MovedCluster(), *(replace(state, more=expired) for state in later)]
+    assert world.recover("--yes") == 1
+    assert world.runs == [(["master1"], "repair"), (["master1", "worker1"], "repair")]
+    assert "[kubelet-certificate-expired]" in world.output and "[node-not-recovered]" not in world.output
+
+
+def test_a_connected_node_that_is_not_ready_is_not_healthy(world: World) -> None:
+    address = moved(NODES["worker2"])
+    world.states = [recovered(edit=lambda node, path, text: text.replace(f"{address}\tTrue", f"{address}\tFalse"))]
+    world.without_ssh = (address,)
+    assert world.recover(MASTER) == 1 and "[node-not-ready]" in world.output
+
+
+def test_the_console_commands_replace_each_address_once() -> None:
+    """The control plane node has the worker's old address."""
+    worker = ip_address(NODES["worker1"])
+    _, command, _ = recover_text.worker_commands(Missing("worker1", worker, False), {ip_address(OLD): worker}, worker)
+    script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'
+    ran = subprocess.run(["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True)
+    assert ran.stdout == f"{worker}\n10.9.9.9\n"

@@ -1,0 +1,88 @@
+"""What `make dist` builds renders the same bytes without the checkout, and pip installs it where nothing is."""
+
+import os
+import subprocess
+import sys
+import tarfile
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from harness.paths import ROOT
+
+WHERE = "import etcd_renumber; print(etcd_renumber.__file__)"
+
+
+def build(to: Path, umask: int = -1) -> Path:
+    """`make dist` into that folder, with the packages of this environment."""
+    words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
+    subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
+    return to
+
+
+@pytest.fixture(scope="module")
+def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build(tmp_path_factory.mktemp("built") / "dist")
+
+
+@pytest.fixture(scope="module")
+def site(dist: Path) -> Path:
+    """The source archive, installed into a folder of its own; what it depends on comes from this environment."""
+    (archive,) = dist.glob("*.tar.gz")
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-index", "--no-build-isolation"]
+    subprocess.run([*pip, "--target", str(dist.parent / "site"), str(archive)], check=True, capture_output=True)
+    return dist.parent / "site"
+
+
+def test_the_wheel_holds_templates_example_and_both_commands(dist: Path) -> None:
+    (wheel,) = dist.glob("*.whl")
+    with zipfile.ZipFile(wheel) as file:
+        names = file.namelist()
+        (entry,) = (n for n in names if n.endswith("entry_points.txt"))
+        points = file.read(entry).decode()
+    templates = [p for p in (ROOT / "templates").rglob("*") if p.is_file()]
+    assert templates and {f"etcd_renumber/{p.relative_to(ROOT)}" for p in templates} <= set(names)
+    assert "etcd_renumber/examples/three-masters/mapping.yaml" in names
+    assert (
+        "etcd-renumber = etcd_renumber.cli.main:main" in points
+        and "kubectl-etcd_renumber = etcd_renumber.cli.main:main" in points
+    )
+    assert {n.partition("/")[0].partition("-")[0] for n in names} == {"etcd_renumber"}, "nothing else in site-packages"
+    assert "etcd_renumber/py.typed" in names
+    assert "etcd_renumber/artifacts/releases/0.3.0.tar.gz" in names
+    assert wheel.stat().st_size < 1_600_000
+
+
+def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
+    (archive,) = dist.glob("*.tar.gz")
+    with tarfile.open(archive) as file:
+        names = {name.partition("/")[2] for name in file.getnames()}
+    assert {"CONTRIBUTING.md", *(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md"))} <= names
+
+
+def test_built_again_by_somebody_else_it_has_the_same_bytes(dist: Path, tmp_path: Path) -> None:
+    again = build(tmp_path, umask=0o077)
+    sums = (dist / "SHA256SUMS").read_text()
+    assert sums == (again / "SHA256SUMS").read_text() and len(sums.splitlines()) == 2
+    subprocess.run(["sha256sum", "--check", "--strict", "SHA256SUMS"], cwd=dist, check=True, capture_output=True)
+
+
+def python(cwd: Path, env: dict[str, str], *words: str) -> str:
+    ran = subprocess.run([sys.executable, *words], cwd=cwd, env=env, capture_output=True, text=True, check=False)
+    assert ran.returncode == 0, ran.stderr
+    return ran.stdout
+
+
+def test_the_source_archive_renders_the_same_bytes_as_the_checkout(site: Path, tmp_path: Path) -> None:
+    folders = []
+    for name, where in (("archive", site), ("checkout", ROOT / "generator")):
+        env = os.environ | {"PYTHONPATH": str(where)}
+        for words in (["init", "e", "--example"], ["render", "e/mapping.yaml", "-o", "out"]):
+            cwd = tmp_path / name
+            cwd.mkdir(exist_ok=True)
+            assert python(cwd, env, "-c", WHERE).startswith(str(where)), "the code of the other one ran"
+            python(cwd, env, "-m", "etcd_renumber", *words)
+        files = [p for p in cwd.rglob("*") if p.is_file()]
+        folders.append({str(p.relative_to(cwd)): p.read_bytes() for p in files})
+    assert folders[0] == folders[1]

@@ -1,0 +1,160 @@
+"""Today's commands read the inputs, change folders and evidence that earlier releases wrote."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.artifacts.earlier_releases import RELEASES
+from etcd_renumber.artifacts.write import sums_of
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.rehearsal.open_change import opened
+from tests.support.recorded import VERSIONS, command, recorded_files, unpack
+
+METHODS = ("rolling", "bridge", "restore")
+CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
+EVERY_FOLDER = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
+every_release = pytest.mark.parametrize("version", VERSIONS)
+every_folder = pytest.mark.parametrize(("version", "case"), EVERY_FOLDER)
+
+
+def change_folder(version: str, case: str, top: Path) -> Path:
+    return unpack(version, f"{case}/out/test", top)
+
+
+def replace_in(path: Path, old: str, new: str) -> None:
+    text = path.read_text(encoding="utf-8")
+    assert old in text
+    path.write_text(text.replace(old, new), encoding="utf-8")
+
+
+def update_checksums(folder: Path) -> None:
+    """Write every SHA256SUMS again, as somebody would after an edit."""
+    for top in (*folder.glob("hosts/*/"), folder):
+        lines = [f"{sha256((top / name).read_bytes())}  {name}\n" for name, _ in sums_of(top)]
+        if lines:
+            (top / "SHA256SUMS").write_text("".join(lines))
+
+
+def test_every_release_whose_code_is_kept_has_test_data() -> None:
+    assert tuple(release.version for release in RELEASES) == VERSIONS
+
+
+@every_folder
+def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    problems = json.loads(command(0, "review", folder, "--json").stdout)["problems"]
+    codes = {problem["code"] for problem in problems}
+    assert "earlier-release" in codes and "other-release" not in codes
+    assert ("not-rehearsed" in codes) == (case != "finished")
+    assert command(0, "verify", folder, "--checksums-only").codes == []
+
+
+@every_folder
+def test_its_input_is_still_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
+    source = unpack(version, case, tmp_path)
+    then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
+    now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
+    for before, after in zip(then["members"], now["members"], strict=True):
+        assert before["facts"].items() <= after["facts"].items()
+        assert {file: one["new_sha256"] for file, one in before["manifests"].items()} == {
+            file: one["new_sha256"] for file, one in after["manifests"].items()
+        }
+
+
+@every_folder
+def test_it_is_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    text = (folder / "change.json").read_bytes()
+    command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
+    assert sha256(text)[:12] in (tmp_path / "fleet/inventory.yml").read_text()
+    assert [step.phase for step in opened(folder).order] == [step["phase"] for step in json.loads(text)["order"]]
+
+
+@every_release
+@pytest.mark.parametrize(
+    ("file", "old", "new"),
+    [("RUNBOOK.md", "192.168.110.10", "192.168.110.99"), ("hosts/master2/runbook.sh", "stop kubelet", "stop sshd")],
+)
+def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "rolling", tmp_path)
+    replace_in(folder / file, old, new)
+    assert "checksum-mismatch" in command(1, "verify", folder, "--checksums-only").codes
+    update_checksums(folder)
+    assert set(command(2, "sign", folder, "--key", tmp_path / "unused").codes) == {"differs-from-plan"}
+    assert not (folder / "signatures").exists()
+
+
+@every_release
+def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    (folder / "json.py").write_text("raise SystemExit('code from the folder was run')\n")
+    with (folder / "SHA256SUMS").open("a") as sums:
+        sums.write(f"{sha256((folder / 'json.py').read_bytes())}  json.py\n")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        assert "differs-from-plan" in command(1, "review", ".").codes
+
+
+@every_release
+def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    replace_in(folder / "change.json", '"ca_fingerprint"', '"renamed"')
+    update_checksums(folder)
+    assert "change-json-unusable" in command(1, "review", folder).codes
+
+
+@every_release
+def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    command(0, "bundle", folder)
+    archive = folder.with_suffix(".tar.gz")
+    assert sha256(archive.read_bytes()) == recorded_files(version)["bundle.sha256"][0].decode().strip()
+    assert "earlier-release" in command(0, "review", archive).codes
+
+
+@every_release
+@pytest.mark.parametrize("case", [*METHODS, "finished"])
+def test_report_accepts_its_evidence(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    for report in folder.glob("evidence/REPORT.*"):
+        report.unlink()
+    assert command(0, "report", folder).codes == []
+    assert {path.name for path in folder.glob("evidence/REPORT.*")} == {"REPORT.md", "REPORT.html"}
+
+
+def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> None:
+    folder = change_folder("0.3.0", "finished", tmp_path)
+    (journal,) = folder.glob("evidence/*/master1/journal.jsonl")
+    replace_in(journal, "systemctl stop kubelet", "systemctl stop sshd")
+    assert set(command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
+
+
+@every_release
+def test_its_rehearsal_is_read(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    run = last_rehearsal(folder)
+    assert run and run.passed and run.folder_sha256 == sha256((folder / "SHA256SUMS").read_bytes())
+
+
+def test_report_reads_its_ansible_export(tmp_path: Path) -> None:
+    fleet, folder = unpack("0.3.0", "fleet", tmp_path), change_folder("0.3.0", "finished", tmp_path)
+    command(1, "report", fleet)
+    (evidence,) = (path for path in (folder / "evidence").iterdir() if path.is_dir())
+    shutil.make_archive(str(fleet / "fetched/test" / evidence.name / "evidence"), "gztar", evidence)
+    command(0, "report", fleet)
+    assert (fleet / "REPORT.html").is_file() and (fleet / "reports/test/evidence/REPORT.md").is_file()
+    command(0, "export", "ansible", folder, "-o", fleet)
+
+
+@every_release
+def test_render_replaces_it_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
+    source = unpack(version, "rolling", tmp_path)
+    assert command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]
+    shutil.rmtree(source / "out/test/evidence")
+    command(0, "render", source, "-o", source / "out")
+    command(0, "verify", source / "out/test", "--checksums-only")

@@ -1,0 +1,319 @@
+"""The command line and the inputs of releases 0.2.0 (d082cde) and 0.3.0 (23b425e) work with every later release.
+
+test_promises_folder.py has the same for what is rendered, and test_older_folder.py for what those releases wrote.
+Names may be added to the lists in these files, but never removed.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from ipaddress import ip_address, ip_interface
+from pathlib import Path
+from typing import Any
+
+import pytest
+import typer.main
+import yaml
+
+from etcd_renumber import __version__
+from etcd_renumber.cli.main import app
+from etcd_renumber.inputs.mapping import load, load_mapping
+from harness.paths import ROOT
+from tests.support import pasted
+from tests.support.recorded import command, unpack
+from tests.unit.importers import test_installers as installers
+
+# ------------------------------------------------------------------------------------------------------ command line
+
+OPTIONS = {
+    "": "--version --install-completion --show-completion",
+    "init": "folder --cluster --from --columns --group --example",
+    "collect": "mapping --host --script",
+    "plan": "mappings --method --json -j --jobs",
+    "render": "mappings -o --out --method -j --jobs",
+    "reconnect": "mapping -o --out --client-port --peer-port",
+    "review": "folders --json -j --jobs",
+    "report": "folder",
+    "bundle": "folder -o --out",
+    "sign": "folder --key --signer --despite-failed-rehearsal",
+    "verify": "folder --allowed-signers --needed",
+    "rehearse": "folder --etcd --snapshot --writers --crash --fail --control-plane --endpoint --keep",
+    "export ansible": "folders -o --out",
+}
+
+
+@pytest.fixture
+def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The example as `init` writes it, in an empty working directory."""
+    monkeypatch.chdir(tmp_path)
+    command(0, "init", "try", "--example")
+    return Path("try")
+
+
+@pytest.mark.parametrize("name", OPTIONS)
+def test_a_command_has_its_arguments_and_options(name: str) -> None:
+    found: Any = typer.main.get_command(app)
+    for word in name.split():
+        found = found.commands[word]
+    assert set(OPTIONS[name].split()) <= {word for given in found.params for word in given.opts}
+    assert command(0, *name.split(), "-h").stdout == command(0, *name.split(), "--help").stdout != ""
+
+
+def test_python_m_runs_the_program_and_exits_with_2_for_bad_input(tmp_path: Path) -> None:
+    words = [sys.executable, "-m", "etcd_renumber", "plan", str(tmp_path), "--json"]
+    ran = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert (ran.returncode, ran.stderr) == (2, "")
+    assert json.loads(ran.stdout)["problems"][0]["severity"] == "error"
+
+
+def test_the_version_is_printed_and_does_not_go_back() -> None:
+    assert command(0, "--version").stdout.split() == ["etcd-renumber", __version__]
+    assert tuple(map(int, __version__.split(".")[:2])) >= (0, 3)
+
+
+def test_an_interrupted_rehearsal_exits_with_130(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*arguments: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("etcd_renumber.cli.folder_commands.rehearse_of", interrupt)
+    monkeypatch.setattr("signal.signal", lambda number, handler: None)
+    assert command(130, "rehearse", tmp_path).codes == ["rehearsal-interrupted"]
+
+
+def test_the_package_keeps_its_names_and_its_python_version() -> None:
+    lines = (ROOT / "pyproject.toml").read_text(encoding="utf-8").splitlines()
+    assert {'name = "etcd-renumber"', 'requires-python = ">=3.10"'} <= set(lines)
+    keys = {line.partition(" = ")[0].strip('"') for line in lines}
+    assert {"rehearsal", "ansible", "etcd-renumber", "kubectl-etcd_renumber"} <= keys
+
+
+def test_commands_write_to_their_default_places(example: Path) -> None:
+    assert (example / "mapping.yaml").is_file() and (example / "facts").is_dir()
+    command(0, "render", example / "mapping.yaml")
+    command(0, "reconnect", example)
+    command(0, "bundle", "out/three-masters")
+    command(0, "export", "ansible", "out/three-masters")
+    for path in ("out/three-masters/change.json", "reconnect.sh", "out/three-masters.tar.gz", "fleet/inventory.yml"):
+        assert Path(path).is_file()
+
+
+# ------------------------------------------------------------------------------------------------------------ --json
+
+
+def document(status: int, *words: object) -> Any:
+    result = command(status, *words, "--json")
+    assert result.stderr == ""
+    found = json.loads(result.stdout)
+    assert found["format"] == 1
+    return found
+
+
+def test_json_of_one_argument(example: Path) -> None:
+    assert {"problems", "digest", "change"} <= document(0, "plan", example).keys()
+    folder = unpack("0.3.0", "finished/out/test", Path())
+    (folder / "RUNBOOK.md").write_text("edited\n")
+    problems = document(1, "review", folder)["problems"]
+    assert {problem["severity"] for problem in problems} == {"error", "note"}
+    assert all({"severity", "fact", "place", "key", "hint"} <= problem.keys() for problem in problems)
+
+
+def test_json_of_several_arguments(example: Path) -> None:
+    other = unpack("0.3.0", "ipv6", Path())
+    clusters = document(0, "plan", example, other, "-j", "1")["clusters"]
+    assert [{"path", "problems", "digest"} <= cluster.keys() for cluster in clusters] == [True, True]
+    clusters = document(1, "review", example, other, "-j", "1")["clusters"]
+    assert [{"path", "problems"} <= cluster.keys() for cluster in clusters] == [True, True]
+
+
+# ------------------------------------------------------------------------------------------------------- init --from
+
+BOTH, OLD = pasted.BOTH, pasted.OLD
+RECORDS = [{"name": name, "old": old, "new": new} for name, old, new in BOTH]
+NODES = json.loads(pasted.NODES_JSON)
+TABLES = {
+    **{f"titles and {sign!r}": (pasted.table(sign.join(["new", "old", "name"]), "won", sign), BOTH) for sign in ",;\t |"},
+    **{f"no titles and {sign!r}": (pasted.table("", "now", sign), BOTH) for sign in ",;\t |"},
+    "arrows": ("cp1: 10.2.0.1 -> 10.3.0.1\ncp2: 10.2.0.2 -> 10.3.0.2", BOTH),
+    "old= new=": ("cp1 old=10.2.0.1 new=10.3.0.1\ncp2 new=10.3.0.2 old=10.2.0.2", BOTH),
+    "etcdctl member list": (pasted.SIMPLE, OLD),
+    "nodes, wide": (pasted.NODES, OLD),
+    "nodes, JSON": (pasted.NODES_JSON, OLD[:1]),
+    "nodes, YAML": (yaml.safe_dump(NODES), OLD[:1]),
+    "inventory, INI": (pasted.INI, OLD),
+    "inventory, YAML": (pasted.YAML, OLD),
+    "inventory, --list": (pasted.LISTED, OLD),
+    # Release 0.3.0 gave the host's name, which is not the name of KubeKey's member.
+    "KubeKey": (pasted.KUBEKEY, [(f"etcd-{name}", old, new) for name, old, new in OLD]),
+    "kubeasz": (installers.KUBEASZ, installers.ETCD),
+    "KubeOne": (installers.KUBEONE, OLD),
+    "k0sctl": (installers.K0SCTL, OLD),
+    "RKE": (installers.RKE, OLD),
+    "ClusterStatus": (installers.STATUS, OLD),
+    "JSON": (json.dumps(RECORDS), BOTH),
+    "JSON Lines": ("\n".join(map(json.dumps, RECORDS)), BOTH),
+    "/etc/hosts": (pasted.HOSTS, OLD),
+    "--initial-cluster": (pasted.INITIAL, OLD),
+}  # fmt: skip
+
+
+def members_from(content: bytes, folder: Path, *options: str) -> list[tuple[str, str, str | None]]:
+    """Return the members that `init --from -` writes into the mapping."""
+    command(0, "init", folder, "--cluster", "a", "--from", "-", *options, stdin=content)
+    members = yaml.safe_load((folder / "mapping.yaml").read_text(encoding="utf-8"))["members"]
+    return [(member["name"], member["old"], member.get("new")) for member in members]
+
+
+@pytest.mark.parametrize("form", TABLES)
+def test_init_reads_a_form(form: str, tmp_path: Path) -> None:
+    text, members = TABLES[form]
+    assert members_from(text.encode(), tmp_path) == members
+
+
+@pytest.mark.parametrize(
+    ("encoding", "titles"),
+    [("utf-8-sig", "新IP,旧IP,主机名"), ("utf-16", "新IP,旧IP,主机名"), ("gbk", "新IP,旧IP,主机名"), ("cp1252", "Neu,Alt,Gerät")],
+)  # fmt: skip
+def test_init_reads_an_encoding(encoding: str, titles: str, tmp_path: Path) -> None:
+    assert members_from(pasted.table(titles, "won").encode(encoding), tmp_path) == BOTH
+
+
+def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -> None:
+    table = "name,old,new\nno,10.0.0.1,10.0.1.1\n1e3,10.0.0.2,10.0.1.2\n01,10.0.0.3,10.0.1.3\n"
+    assert [name for name, _, _ in members_from(table.encode(), tmp_path / "a")] == ["no", "1e3", "01"]
+    broken = table.replace("\n01,", "\nmaster\n01,").encode()
+    assert "table-name-numeric" in command(2, "init", tmp_path / "b", "--from", "-", stdin=broken).codes
+
+
+@pytest.mark.parametrize("columns", ["new,old,name", "name=c,old=b,new=a"])
+def test_init_takes_columns_by_order_and_by_title(columns: str, tmp_path: Path) -> None:
+    assert members_from(pasted.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH
+
+
+# ------------------------------------------------------------------------------------------------------ mapping.yaml
+
+KEYS: dict[str, tuple[object, ...]] = {
+    "method": ("rolling", "bridge", "restore"),
+    "addresses": ("both", "replace"),
+    "snapshots": ("one", "each", "none"),
+    "objects": ("list", "kubeadm"),
+    "certificates": ("wide", "narrow"),
+    "tools": ("/opt/etcd", None),
+    "endpoint": ("api.example",),
+    "hosts_file": (True, False),
+    "address_command": ("/root/hook", None),
+    "window": ("Saturday 22:00 to 23:00",),
+}
+KEYS_OF_RESTORE: dict[str, tuple[object, ...]] = {"accept_loss": (True, False), "bump_revision": (0, 1000000000)}
+DEFAULTS = {
+    "method": "rolling", "addresses": "both", "snapshots": "one", "objects": "list", "certificates": "wide", "tools": None,
+    "accept_loss": False, "bump_revision": 1000000000, "address_command": None, "hosts_file": False,
+}  # fmt: skip
+MEMBER = {"name": "m", "old": "10.0.0.1", "new": "10.0.1.1"}
+
+
+def mapping(tmp_path: Path, **keys: object) -> Path:
+    path = tmp_path / "mapping.yaml"
+    path.write_text(yaml.safe_dump({"cluster": "a", "change": "b", "members": [MEMBER], **keys}))
+    return path
+
+
+@pytest.mark.parametrize("key", [*KEYS, *KEYS_OF_RESTORE])
+def test_a_key_of_the_mapping_has_its_values(key: str, tmp_path: Path) -> None:
+    method = {"method": "restore"} if key in KEYS_OF_RESTORE else {}
+    for value in (KEYS | KEYS_OF_RESTORE)[key]:
+        assert getattr(load_mapping(mapping(tmp_path, **(method | {key: value}))), key) == value
+
+
+def test_the_nested_keys_of_the_mapping(tmp_path: Path) -> None:
+    path = mapping(
+        tmp_path,
+        facts="elsewhere",
+        contacts={"decides": "Ann", "on_call": "Bob"},
+        members=[
+            MEMBER | {"old_stays": True, "ssh": "root@m"},
+            {"name": "n", "old": "10.0.0.2", "stays": True, "ssh": ["n", "10.0.0.2"]},
+        ],
+        workers=[{"name": "w1", "calls": "m", "ssh": "root@10.0.0.9"}],
+        apiservers=[{"name": "a1", "address": "10.0.0.8", "calls_from": ["10.0.0.7"], "ssh": "a1"}],
+    )
+    found = load_mapping(path)
+    assert found.facts == tmp_path / "elsewhere"
+    assert found.contacts == {"decides": "Ann", "on_call": "Bob"}
+    members = [(m.stays, m.old_stays, m.ssh) for m in found.members]
+    assert members == [(False, True, ("root@m",)), (True, False, ("n", "10.0.0.2"))]
+    assert [(w.name, w.calls, w.ssh) for w in found.workers] == [("w1", "m", ("root@10.0.0.9",))]
+    servers = [(str(a.address), a.calls_from, a.ssh) for a in found.apiservers or ()]
+    assert servers == [("10.0.0.8", (ip_address("10.0.0.7"),), ("a1",))]
+
+
+def test_the_defaults_of_the_mapping(tmp_path: Path) -> None:
+    stays = {"name": "first", "old": "10.0.0.2", "stays": True}
+    found = load_mapping(mapping(tmp_path, members=[stays, MEMBER], workers=[{"name": "w1"}]))
+    assert {key: getattr(found, key) for key in DEFAULTS} == DEFAULTS
+    assert found.facts == tmp_path / "facts"
+    assert (found.members[1].stays, found.members[1].old_stays) == (False, False)
+    assert found.workers[0].calls == "m"
+
+
+@pytest.mark.parametrize("typo", ["old_stays:true", "w2"])
+def test_an_unknown_key_without_a_value_is_refused(typo: str, tmp_path: Path) -> None:
+    path = mapping(tmp_path, members=[MEMBER | {typo: None}])
+    assert command(2, "reconnect", path, "-o", tmp_path / "reconnect.sh").codes == ["unknown-key"]
+
+
+# ------------------------------------------------------------------------------------------------------------- facts
+
+HOST_TXT = """\
+collected\t2026-12-01T10:00:00Z
+reached\t192.168.100.10
+kubelet\tv1.20.2
+node-ip\t192.168.100.10
+address\t192.168.100.10/24\teth0\tlease
+route\tdefault via 192.168.100.1 dev eth0
+resolves\t192.168.100.10
+network\t192.168.100.10\t/etc/netplan/50.yaml
+server\t/etc/kubernetes/admin.conf\thttps://192.168.100.10:6443
+virtual\t192.168.100.100\t/etc/keepalived/keepalived.conf
+etcd\t3.4.13
+space\t9000000\t20000
+ca-key\telsewhere
+certificate\t/etc/kubernetes/pki/etcd/peer.crt\tIP Address:192.168.100.10
+member\tmaster1\thttps://192.168.100.10:2380
+caller\t192.168.100.30
+some-later-word\tis ignored
+"""
+
+
+def test_host_txt_has_its_lines_and_may_be_missing(example: Path) -> None:
+    (example / "facts/master1/host.txt").write_text(HOST_TXT)
+    (example / "facts/master2/host.txt").unlink()
+    facts = load(example).facts
+    about, old = facts["master1"].about, "192.168.100.10"
+    assert facts["master2"].about is None
+    assert about and about.collected and about.collected.year == 2026
+    assert (about.reached, about.resolves, about.kubelet, about.etcd) == (old, old, "1.20.2", "3.4.13")
+    assert about.node_ips == about.certificate_addresses == (ip_address(old),)
+    assert about.addresses == ((ip_interface(f"{old}/24"), True),)
+    assert [str(route.gateway) for route in about.default_routes] == ["192.168.100.1"]
+    assert (about.free, about.data, about.has_ca_key) == (9000000, 20000, False)
+    assert [len(found) for found in (about.networks, about.servers, about.virtual, about.members, about.callers)] == [
+        1
+    ] * 5
+
+
+def test_the_facts_have_their_files(tmp_path: Path) -> None:
+    source = unpack("0.3.0", "service", tmp_path)
+    (source / "facts/master1/kubelet.service").write_text("[Service]\nExecStart=/usr/bin/kubelet\n")
+    facts = load(source).facts["master1"]
+    assert facts.unit_files.keys() == {"etcd.service", "etcd.env"} and "kube-apiserver.yaml" in facts.manifests
+    assert load(unpack("0.3.0", "finished", tmp_path)).facts["master1"].ca_pem
+    assert load(unpack("0.3.0", "external", tmp_path)).apiservers.keys() == {"master1", "master2"}
+
+
+def test_collect_prints_a_bash_script() -> None:
+    """test_collect_script.py runs it as root and unpacks its archive."""
+    script = command(0, "collect", "--script").stdout
+    ran = subprocess.run(["bash", "-n"], input=script, text=True, check=False)
+    assert script.startswith("#!/usr/bin/env bash\n") and ran.returncode == 0

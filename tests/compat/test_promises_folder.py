@@ -1,0 +1,291 @@
+"""The change folder, its scripts and the Ansible export keep the names that releases 0.2.0 and 0.3.0 published.
+
+These tests need no root, so they cannot run a phase. The tests on real etcd check what the scripts do with these names.
+Names may be added to the lists in this file, but never removed.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+from dataclasses import fields
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from etcd_renumber.artifacts.sign import NAMESPACE
+from etcd_renumber.artifacts.verify import ALLOWED_SIGNERS, SIGNATURES_NEEDED
+from etcd_renumber.model import run
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.rehearsal.drills import drills
+from etcd_renumber.reports.run_report import reports
+from harness.paths import ROOT
+from harness.scenario import Scenario, hosts, scenario
+from tests.support.lib_call import call
+from tests.support.recorded import command, recorded_files, unpack
+from tests.support.topologies import files_of
+
+WORKERS, API_SERVERS = "rolling with workers and options", "external API servers"
+
+
+def write_folder(topology: str, top: Path) -> Path:
+    for name, text in files_of(topology).items():
+        (top / name).parent.mkdir(parents=True, exist_ok=True)
+        (top / name).write_text(text, encoding="utf-8")
+    return top
+
+
+def bash(*words: object, **environment: str) -> subprocess.CompletedProcess[str]:
+    env = os.environ | environment
+    return subprocess.run(["bash", *map(str, words)], input="", capture_output=True, text=True, env=env, check=False)
+
+
+def missing_words(words: str, text: str) -> list[str]:
+    return [word for word in words.split() if not re.search(rf"(?<![\w-]){re.escape(word)}(?![\w-])", text)]
+
+
+# ------------------------------------------------------------------------------------------------------------- files
+
+FILES = {
+    "rolling": (
+        "RUNBOOK.md RUNBOOK.html change.json run.sh reconnect.sh SHA256SUMS hosts/diff.txt hosts/master1/runbook.sh "
+        "hosts/master1/check.sh hosts/master1/reconnect.sh hosts/master1/manifests/etcd.yaml "
+        "hosts/master1/manifests.diff hosts/master1/SHA256SUMS"
+    ),
+    WORKERS: "workers/runbook.sh workers/SHA256SUMS",
+    API_SERVERS: (
+        "apiservers/runbook.sh apiservers/SHA256SUMS apiservers/master1/kube-apiserver.reviewed.yaml "
+        "apiservers/master1/kube-apiserver.widened.yaml apiservers/master1/kube-apiserver.switched.yaml "
+        "apiservers/master1/manifests.diff"
+    ),
+}
+
+
+@pytest.mark.parametrize("topology", FILES)
+def test_a_change_folder_has_its_files(topology: str) -> None:
+    assert set(FILES[topology].split()) - files_of(topology).keys() == set()
+
+
+def test_signatures_keep_their_namespace_and_their_lists() -> None:
+    paths = "/etc/etcd-renumber/allowed_signers /etc/etcd-renumber/signatures_needed"
+    assert f"{NAMESPACE} {ALLOWED_SIGNERS} {SIGNATURES_NEEDED}" == f"etcd-renumber {paths}"
+    assert missing_words(paths, files_of("rolling")["run.sh"]) == []
+
+
+def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json() -> None:
+    text = recorded_files("0.3.0")["finished/out/test/rehearsal/run.json"][0].decode()
+    assert (run.FOLDER, run.FILE, run.FORMAT) == ("rehearsal", "run.json", 1)
+    assert json.loads(text).keys() <= {field.name for field in fields(run.Run)}
+    assert {"REPORT.md", "REPORT.html", "COMMANDS.md"} <= reports(run.from_json(text)).keys()
+
+
+def test_rehearse_takes_both_kinds_of_failure(planned: Scenario) -> None:
+    none = drills([], planned.change)
+    assert drills(["master1:move:2"], planned.change) != none != drills(["master3:down"], planned.change)
+
+
+def key_paths(data: Any, above: str = "") -> set[str]:
+    """Return the dotted path of every key. The items of a list share one path."""
+    if isinstance(data, list):
+        return {path for item in data for path in key_paths(item, above)}
+    if isinstance(data, dict):
+        return {path for key, value in data.items() for path in (above + key, *key_paths(value, f"{above}{key}."))}
+    return set()
+
+
+@pytest.mark.parametrize("case", ["options", "external", "service"])
+def test_change_json_has_every_key_that_it_had(case: str, tmp_path: Path) -> None:
+    source = unpack("0.3.0", case, tmp_path)
+    then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
+    now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
+    assert now["format"] == 1
+    assert key_paths(then) - key_paths(now) == set()
+
+
+def test_the_digest_names_the_state_directory(planned: Scenario) -> None:
+    digest = sha256((planned.folder / "change.json").read_bytes())[:12]
+    ran = bash("-c", """trap 'echo "$STATE"' EXIT; cd "$0"; source runbook.sh phases""", planned.host_folder("master1"))
+    assert ran.stdout.splitlines()[-1] == f"/var/lib/etcd-renumber/test/CHG-1-{digest}"
+
+
+# ------------------------------------------------------------------------------------------------------------ phases
+
+# A topology, one of its hosts, and the phases and address changes that this host keeps, in their order.
+STEPS = [
+    ("rolling", "master1", "preflight prepare add move remove release finish"),
+    ("one address at a time", "master1", "preflight prepare leave replace move finish"),
+    (WORKERS, "master1", "preflight prepare move cluster release narrow"),
+    (WORKERS, "worker1", "preflight move"),
+    (API_SERVERS, "master1", "preflight widen switch"),
+    ("bridge", "master1", "reconnect preflight prepare move release finish"),
+    ("restore", "master1", "preflight prepare quiesce replace restore reopen"),
+]
+
+
+@pytest.mark.parametrize(("topology", "host", "kept"), STEPS)
+def test_a_host_has_its_steps(topology: str, host: str, kept: str) -> None:
+    order = json.loads(files_of(topology)["change.json"])["order"]
+    steps = iter(step["phase"] or step["action"] for step in order if step["host"] == host)
+    assert [name for name in kept.split() if name not in steps] == []
+
+
+def test_bridge_keeps_the_other_names_of_its_phases(tmp_path: Path) -> None:
+    host = scenario(tmp_path, hosts(3), method="bridge").host_folder("master1")
+    code = """trap 'for name in readdress settle unbridge; do select_phase $name; echo $PHASE; done' EXIT"""
+    ran = bash("-c", f'{code}; cd "$0"; source runbook.sh phases', host)
+    assert ran.stdout.split()[-3:] == ["reconnect", "move", "release"]
+
+
+# ----------------------------------------------------------------------------------------------------------- scripts
+
+VERBS = "status plan apply verify undo phases --without"
+HELP = [
+    ("rolling", "hosts/master1/runbook.sh", f"{VERBS} --accept-outage 0 1 2 3 4 5"),
+    ("restore", "hosts/master1/runbook.sh", f"{VERBS} SHA256 older 0 1 2 3 4 5"),
+    (WORKERS, "workers/runbook.sh", f"{VERBS} 0 1 2 3 4 5"),
+    (API_SERVERS, "apiservers/runbook.sh", f"{VERBS} 0 1 2 3 4 5"),
+    ("rolling", "hosts/master1/check.sh", "addresses ticket 0 2 4"),
+    ("rolling", "reconnect.sh", "status on off 0 1 2 3"),
+    (
+        "restore",
+        "run.sh",
+        "apply status collect --from --to --only --yes --wait --without --accept-outage --snapshot "
+        "ETCD_RENUMBER_SSH 0 1 2 3 4 5 255",
+    ),
+]
+
+
+@pytest.mark.parametrize(("topology", "script", "words"), HELP, ids=[f"{one[0]}: {one[1]}" for one in HELP])
+def test_a_script_has_its_verbs_options_and_statuses(topology: str, script: str, words: str, tmp_path: Path) -> None:
+    path = write_folder(topology, tmp_path) / script
+    ran = bash(path, "--help")
+    assert ran.returncode == 0 and missing_words(words, ran.stdout) == []
+    assert bash(path, "no-such-verb", "and", "more").returncode == 2
+
+
+def test_phases_lists_the_phases_of_change_json(planned: Scenario) -> None:
+    phases = bash(planned.host_folder("master1") / "runbook.sh", "phases").stdout.split()
+    assert phases == list(dict.fromkeys(s.phase for s in planned.change.order if s.host == "master1" and s.phase))
+
+
+@pytest.mark.parametrize(
+    "words", ["", "status", "plan", "plan move", "verify", "verify move", "undo move", "apply restore SHA256 older"]
+)
+def test_a_runbook_accepts_its_arguments(words: str, tmp_path: Path) -> None:
+    assert call(tmp_path, f"check_usage {words}", verb=(words or "status").split()[0]).returncode == 0
+
+
+@pytest.mark.parametrize(("signal", "status"), [("HUP", 129), ("INT", 130), ("TERM", 143)])
+def test_a_signal_gives_its_status(signal: str, status: int, tmp_path: Path) -> None:
+    assert call(tmp_path, f"kill -{signal} $$").returncode == status
+
+
+def test_the_journal_has_its_events_and_keys(tmp_path: Path) -> None:
+    call(tmp_path, "run true")
+    entries = [json.loads(line) for line in (tmp_path / "state/journal.jsonl").read_text().splitlines()]
+    assert [entry["event"] for entry in entries] == ["begin", "run", "end"]
+    assert all({"at", "verb", "phase", "step", "result", "exit", "ms"} <= entry.keys() for entry in entries)
+    assert (tmp_path / "state/lock").exists()
+
+
+def test_quiesce_prints_its_snapshot_line(tmp_path: Path) -> None:
+    database = tmp_path / "member/snap/db"
+    code = f"DATA_DIR={tmp_path}\nrevision_of() {{ cat $1 2>/dev/null || true; }}\nprint_database_line"
+    assert call(tmp_path, code).stdout == "snapshot master1 none\n"
+    database.parent.mkdir(parents=True)
+    database.write_text("7")
+    assert call(tmp_path, code).stdout == f"snapshot master1 revision=7 sha256={sha256(b'7')} file={database}\n"
+
+
+def test_the_block_for_the_ticket_keeps_its_form(tmp_path: Path) -> None:
+    code = """CLUSTER=a CHANGE=b DIGEST=c
+checksum_of() { echo d; }
+echo 'cluster 1' >"$STATE/before.txt"
+print_member_list() { echo 'cluster 2'; }
+show_ticket"""
+    assert call(tmp_path, code).stdout.splitlines() == [
+        "----- etcd-renumber a b, master1 -----",
+        "digest c, this folder sha256 d",
+        "before: cluster 1",
+        "after:  cluster 2",
+        "----- end -----",
+    ]
+
+
+def test_run_sh_calls_the_ssh_of_the_environment_and_exits_with_255(tmp_path: Path) -> None:
+    fake_ssh = tmp_path / "ssh.sh"
+    fake_ssh.write_text(f'echo "$# $1 $2" >>{tmp_path}/calls\nexit 255\n')
+    folder = write_folder("one member", tmp_path / "folder")
+    ran = bash(folder / "run.sh", "status", "--wait", "1", ETCD_RENUMBER_SSH=f"bash {fake_ssh} word")
+    assert ran.returncode == 255
+    assert "3 word 192.168.100.10" in (tmp_path / "calls").read_text().splitlines()
+
+
+def test_reconnect_sh_keeps_the_list_that_people_edit() -> None:
+    assert "MEMBERS=(\n  'master1 192.168.100.10 192.168.110.10'\n" in files_of("rolling")["reconnect.sh"]
+
+
+# Names that appear only on a running host, by the templates that must contain them.
+NAMES_ON_HOSTS = {
+    "lib": (
+        "$STATE/backup $STATE/before.txt $STATE/before.db $STATE/snapshot.db $STATE/configmaps $STATE/reissue "
+        "OUR_ROUTES=147 .etcd-renumber-%s"
+    ),
+    "reconnect": "NAT_NAME=etcd_renumber ROUTE_PROTOCOL=148 open closed waiting silent",
+    "run_sh": (
+        "$STATE/folder $STATE/output $EVIDENCE/run.jsonl journal.jsonl before.txt run.out run.err run.exit run.run "
+        '"at" "event" "line" "host" "what" "exit" "by"'
+    ),
+}
+
+
+@pytest.mark.parametrize("part", NAMES_ON_HOSTS)
+def test_the_scripts_keep_their_names_on_the_hosts(part: str) -> None:
+    text = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "templates" / part).iterdir())
+    assert missing_words(NAMES_ON_HOSTS[part], text) == []
+
+
+def test_a_restore_keeps_its_directory_of_stopped_manifests() -> None:
+    assert "stopped_manifests /etc/kubernetes/manifests.stopped\n" in files_of("restore")["hosts/master1/runbook.sh"]
+
+
+def test_address_command_gets_its_arguments_without_a_shell() -> None:
+    code = """source "$0"
+declare -A OLD_ADDRESS=([m]=10.0.0.1) NEW_ADDRESS=([m]=10.0.1.1)
+ADDRESS_COMMAND='printf <%s> $HOME'
+print_for() { :; }
+print_stream_for() { cat; }
+run_address_command m add"""
+    assert bash("-c", code, ROOT / "templates/run_sh/addresses.sh").stdout == "<$HOME><m><add><10.0.0.1><10.0.1.1>"
+
+
+# ----------------------------------------------------------------------------------------------------------- Ansible
+
+PLAYBOOK_NAMES = {
+    "clusters.yml": "jump_host waves run_options --check --limit ~/etcd-renumber fetched run.log",
+    "hosts.yml": "cluster from_line to_line address_tasks --check",
+    "tasks/address.yml": "address_tasks node line.what old new",
+}
+
+
+def test_the_export_keeps_its_files_groups_and_variables(planned: Scenario, tmp_path: Path) -> None:
+    own = [tmp_path / "group_vars/clusters.yml", tmp_path / "host_vars/test.yml"]
+    command(0, "export", "ansible", planned.folder, "-o", tmp_path)
+    for path in own:
+        path.parent.mkdir()
+        path.write_text("jump_host: mine\n")
+    command(0, "export", "ansible", planned.folder, "-o", tmp_path)
+    assert [path.read_text() for path in own] == ["jump_host: mine\n"] * 2
+    assert all((tmp_path / name).is_file() for name in ("changes/test.tar.gz", "changes/test.yml", "SHA256SUMS"))
+
+    inventory = yaml.safe_load((tmp_path / "inventory.yml").read_text())
+    assert list(inventory["clusters"]["hosts"]) == ["test"] and "master1@test" in inventory["nodes"]["hosts"]
+    assert inventory["clusters"]["vars"]["jump_host"] == "localhost"
+    for name, words in PLAYBOOK_NAMES.items():
+        assert missing_words(words, (tmp_path / name).read_text()) == []
+    assert "waves | default([1, 5])" in (tmp_path / "clusters.yml").read_text()
+    assert '"ansible-core>=2.16"' in (ROOT / "pyproject.toml").read_text(encoding="utf-8")

@@ -1,0 +1,44 @@
+"""Kubernetes 1.20 whose containers are Docker's, as in the article that this project began with."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.kubeadm.acceptance import accept
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from harness.lab_change import Real
+from tests.support import real_state as state
+from tests.support.lab_cluster import lab_cluster
+
+SPEC = Spec(version="1.20.3", docker=True)
+
+
+@pytest.mark.parametrize("method", ["rolling", "restore"])
+def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
+    with lab_cluster(SPEC) as cluster:
+        real = Real(cluster, tmp_path, method=method, objects="kubeadm")
+        with Load(cluster) as load:
+            load.wait_for(100)
+            if method == "restore":
+                real.follow_the_order(until="master1 replace")
+                load.tell("pause")
+                real.follow_the_order(start="master1 replace")
+                load.tell("resume")
+            else:
+                real.follow_the_order(until="master2 move")
+                assert real.killed("master2", "apply", "move", before="mv /etc/kubernetes/").exit == 137
+                real.follow_the_order(start="master2 move", until="master3 move")
+                real.apply("master3", "move")
+                real.undo("master3", "move")
+                real.follow_the_order(start="master3 move")
+            load.wait_for(100, 120)
+        print(load.summary(), real.seconds(), sep="\n")
+        assert load.lost() == []
+        state.the_change_is_whole(cluster, real)
+        state.a_deployment_gets_its_pods(cluster)
+        state.kubeadm_works(cluster, "master1")
+        state.old_addresses_are_off(cluster, real)
+        accept(cluster)

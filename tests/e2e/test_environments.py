@@ -1,0 +1,73 @@
+"""One lab cluster with intermediate CAs, Kubespray's etcd certificates, a noexec mount and wildcard peer listeners."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.rehearsal.kubeadm.acceptance import accept
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.replica import FOLDER
+from harness.lab_change import Real
+from tests.support import environments
+from tests.support import real_state as state
+
+
+def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: Cluster, tmp_path: Path) -> None:
+    hosts = list(cluster.hosts.values())
+    environments.convert(hosts, tmp_path / "pki")
+    cluster.reboot()
+    wait_for_control_plane(cluster)
+    for host in hosts:
+        environments.mount_state_with_noexec(host)
+        assert environments.has_wildcard_listener(host)
+    profiles = environments.certificate_profiles(hosts)
+
+    check_that_collect_lists_the_members(cluster)
+    check_that_quiesce_reads_the_database(Real(cluster, tmp_path / "restore", method="restore"))
+    wait_for_control_plane(cluster)
+
+    real = Real(cluster, tmp_path / "rolling")
+    check_that_a_missing_connection_is_noticed(real)
+    real.follow_the_order()
+    print(real.seconds())
+    assert environments.installed_tools(real, "master1") == {"etcdctl"}
+    assert environments.certificate_profiles(hosts) == profiles
+    assert all(environments.has_wildcard_listener(host) for host in hosts)
+    state.the_change_is_whole(cluster, real)
+    accept(cluster)
+
+
+def wait_for_control_plane(lab: Cluster) -> None:
+    lab.wait_healthy(180)
+    for node in lab.spec.nodes:
+        lab.must_kubectl("get", "--raw=/readyz", f"--server=https://{node.old}:6443", seconds=180)
+
+
+def check_that_collect_lists_the_members(lab: Cluster) -> None:
+    host = lab["master1"]
+    host.write_text("/root/collect.sh", script())
+    facts = host.must(["bash", "-c", "bash /root/collect.sh | tar -xO --wildcards '*host.txt'"], timeout=180)
+    assert {line.split("\t")[1] for line in facts.splitlines() if line.startswith("member\t")} == set(lab.hosts)
+
+
+def check_that_a_missing_connection_is_noticed(real: Real) -> None:
+    """Run this part of the health check for a member that is connected, and for one that does not exist."""
+    declarations = "".join(f"etcd_member {member.name} {member.old} {member.new}\n" for member in real.roster)
+    code = f"""cd {FOLDER}; source lib/all.sh
+        {declarations}etcd_member absent 192.168.100.99 192.168.110.99
+        this_member master1; etcd_ports 2379 2380
+        with_retries member_is_connected master2 && ! member_is_connected absent && echo "$problem_code"
+    """
+    assert real["master1"].must(["bash", "-c", code]) == "member-not-connected\n"
+
+
+def check_that_quiesce_reads_the_database(real: Real) -> None:
+    """Stop one member and start it again. The other two keep quorum."""
+    for phase in ("preflight", "prepare", "quiesce"):
+        real.apply("master1", phase)
+    assert environments.installed_tools(real, "master1") == {"etcdctl", "etcdutl"}
+    revision, _, _ = real.held["master1"]
+    assert revision > 0
+    real.undo("master1", "quiesce")
+    real.undo("master1", "prepare")

@@ -1,0 +1,110 @@
+"""What goes wrong on a host of a real control plane in the middle of its `move`: power, kubelet, kube-apiserver."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+import pytest
+
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.replica import commands
+from harness.lab_change import START, Real, under_load
+from tests.support import real_state as state
+from tests.support.lab_cluster import ON_BOTH_VERSIONS
+
+pytestmark = ON_BOTH_VERSIONS
+HOST = "master2"
+FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
+
+
+@pytest.fixture(scope="module")
+def real(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+    """Everything before the move of HOST is done; each test leaves it so, and nothing acknowledged is lost in any."""
+    with under_load(cluster, tmp_path_factory.mktemp("trouble"), f"{HOST} move") as (made, _):
+        yield made
+
+
+def goes_back(real: Real) -> None:
+    real.undo(HOST, "move")
+    state.leases_are_renewed(real.cluster)
+    state.nodes_have(real.cluster, "old", HOST)
+    assert state.files_with(real.cluster, "new", HOST) == []
+
+
+def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
+    """Up again on the old files: the member answers on its old address, and the same line goes on."""
+    assert real.killed(HOST, "apply", "move", before="kill -TERM").exit == 137
+    assert "kubelet: not running" in real.status(HOST)
+    real.cluster.reboot(HOST)
+    real.cluster.wait_healthy(120)
+    real.cluster.wait_ready([HOST])
+    assert state.files_with(real.cluster, "new", HOST) == []
+    real.apply(HOST, "move")
+    goes_back(real)
+
+
+def test_the_power_goes_when_everything_is_renamed(real: Real) -> None:
+    """Up again on the new files: the same line finds it done and asks the gates."""
+    assert real.killed(HOST, "apply", "move", before=START).exit == 137
+    real.cluster.reboot(HOST)
+    real.cluster.wait_healthy(120)
+    assert state.files_with(real.cluster, "old", HOST) == []
+    real.apply(HOST, "move")
+    goes_back(real)
+
+
+def test_the_power_goes_in_the_middle_of_the_renames(real: Real) -> None:
+    """Some files old and some new, each whole: with both addresses on the host everything runs, and the way back is open."""
+    rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"  # that of kubelet may call a load balancer
+    assert real.killed(HOST, "apply", "move", before=rename).exit == 137
+    assert state.files_with(real.cluster, "new", HOST) and state.files_with(real.cluster, "old", HOST)
+    real.cluster.reboot(HOST)
+    real.cluster.wait_healthy(120)
+    goes_back(real)
+    state.no_draft_is_left(real)
+
+
+def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> None:
+    """An unknown flag: kubelet ends at once. Nothing was stopped or recorded yet."""
+    machine = real[HOST]
+    before = machine.read_text(FLAGS)
+    machine.write_text(FLAGS, before.replace('="', '="--no-such-flag=yes '))
+    try:
+        ran = real.apply(HOST, "move", expect=5)
+        assert "[kubelet-down]" in ran.text
+        assert real.members(HOST)[HOST][1].startswith("https://192.168.100.")
+    finally:
+        now = machine.read_text(FLAGS)
+        machine.write_text(FLAGS, now.replace("--no-such-flag=yes ", ""))
+    assert state.files_with(real.cluster, "new", HOST) == []
+    goes_back(real)
+
+
+def test_so_is_one_whose_unit_was_broken_since_systemd_read_it(real: Real) -> None:
+    machine, drop_in = real[HOST], "/etc/systemd/system/kubelet.service.d/99-broken.conf"
+    pid = machine.etcd_pid()
+    machine.write_text(drop_in, "[Service]\nEnvironment=KUBELET_CONFIG_ARGS=--no-such-flag=yes\n")
+    try:
+        assert "[kubelet-down]" in real.apply(HOST, "move", expect=5).text
+        assert machine.etcd_pid() == pid
+    finally:
+        machine.path(drop_in).unlink()
+    goes_back(real)
+
+
+def test_an_apiserver_that_cannot_start_leaves_the_way_back(real: Real) -> None:
+    """A certificate that it needs cannot be read: exit 5, and the way back is named and works."""
+    machine = real[HOST]
+    ca = "/etc/kubernetes/pki/front-proxy-ca.crt"
+    good = machine.read_text(ca)
+    machine.write_text(ca, "broken\n")
+    try:
+        ran = real.apply(HOST, "move", expect=5)
+        assert "[api-not-ready]" in ran.text and "Rollback" in ran.text
+        refused = real.apply("master3", "move", expect=3)
+        assert re.search(r"192.168.110.11.*\[api-not-ready\]", refused.text) and commands(refused) == []
+    finally:
+        machine.write_text(ca, good)
+    goes_back(real)
+    assert commands(real.undo(HOST, "move")) == []

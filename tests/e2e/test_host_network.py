@@ -1,0 +1,219 @@
+"""`host_network: auto` under each network manager, on a booted node without Kubernetes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.lab.process import Ran
+from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, Worker, booted_worker
+
+FAMILIES = pytest.mark.parametrize("at", [IPV4, IPV6], ids=["IPv4", "IPv6"])
+TO_GATEWAY = ("preflight", "add-address", "test-paths")
+BACK = ("release", "remove-address", "confirm-gateway", "gateway", "add-address")
+
+
+def failure(ran: Ran) -> tuple[int, list[str]]:
+    return ran.exit, re.findall(r"\[([a-z-]+)\]$", ran.err, re.MULTILINE)
+
+
+@contextmanager
+def no_packet_lost(worker: Worker, *addresses: str) -> Iterator[None]:
+    """Send 100 pings per second from the router to each address."""
+    pings = [
+        worker.router.start(["bash", "-c", f"echo $$ >/run/ping-{address}; exec ping -i 0.01 {address}"])
+        for address in addresses
+    ]
+    yield
+    for address, ping in zip(addresses, pings, strict=True):
+        worker.router.must(["kill", "-INT", worker.router.read_text(f"/run/ping-{address}").strip()])
+        answered = {int(number) for number in re.findall(r"bytes from .* icmp_seq=(\d+)", ping.wait().out)}
+        assert len(answered) == max(answered) > 10, address
+
+
+@FAMILIES
+@pytest.mark.parametrize("manager", MANAGERS)
+def test_the_node_boots_in_every_state(manager: str, at: Addresses, tmp_path: Path) -> None:
+    with booted_worker(manager, at, tmp_path) as worker:
+        for phases, state in (
+            (TO_GATEWAY, ({at.old, at.new}, at.old_gateway, at.old)),
+            (("gateway", "confirm-gateway"), ({at.old, at.new}, at.new_gateway, at.new)),
+            (("check-references", "remove-address", "release"), ({at.new}, at.new_gateway, at.new)),
+        ):
+            worker.must("apply", *phases)
+            worker.expect(*state)
+            assert not worker.has_timer()
+            worker.reboot()
+            worker.expect(*state)
+
+        worker.must("undo", *BACK)
+        worker.expect({at.old}, at.old_gateway, at.old)
+        assert worker.node.read_text(worker.path) == worker.original
+        assert worker.undeclared_commands() == []
+
+
+@FAMILIES
+@pytest.mark.parametrize("manager", MANAGERS)
+def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
+    manager: str, at: Addresses, tmp_path: Path
+) -> None:
+    with booted_worker(manager, at, tmp_path) as worker:
+        node = worker.node
+        worker.must("apply", *TO_GATEWAY)
+        node.must(["ip", "address", "add", at.vip, "dev", "eth0", *(["nodad"] if at.version == 6 else [])])
+        node.must(["ip", "route", "add", at.remote, "via", at.old_gateway, "src", at.new, "proto", "147"])
+
+        with no_packet_lost(worker, at.new, at.vip):
+            output = worker.must("apply", "gateway", "confirm-gateway", "check-references", "remove-address")
+            output += worker.must("apply", "release", "finish")
+            worker.must("verify", "add-address", "gateway", "confirm-gateway", "remove-address", "release", "finish")
+            worker.expect({at.new, at.vip}, at.new_gateway, at.new)
+        assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
+        assert [route["gateway"] for route in worker.ip("route", "show", "proto", "147")] == [at.new_gateway]
+
+        # ifupdown does not react to the link, and the kernel keeps the addresses.
+        worker.unplug_briefly()
+        node.run(["ip", "address", "del", at.vip, "dev", "eth0"])
+        worker.expect({at.new}, at.new_gateway, at.new)
+
+        # Without its first step, to show that `undo remove-address` also reverts the files.
+        with no_packet_lost(worker, at.new):
+            output = worker.must("undo", "remove-address", "gateway")
+        assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
+        with no_packet_lost(worker, at.old):
+            worker.must("undo", "add-address")
+        worker.expect({at.old}, at.old_gateway, at.old)
+        assert node.read_text(worker.path) == worker.original
+        assert worker.undeclared_commands() == []
+
+
+@pytest.mark.parametrize("manager", ["netplan", "networkd", "NetworkManager", "ifupdown"])
+def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path) -> None:
+    at = IPV4
+    with booted_worker(manager, at, tmp_path) as worker:
+        router = worker.router
+        worker.must("apply", *TO_GATEWAY)
+        both = worker.node.read_text(worker.path)
+
+        router.remove_address(f"{at.new_gateway}/24")
+        assert failure(worker.run("apply", "gateway")) == (3, ["gateway-unreachable"])
+        assert not worker.has_timer()
+
+        # This machine answers ARP, but forwards nothing.
+        with worker.machine_that_forwards_nothing(at.new_gateway):
+            worker.must("apply", "gateway", TIMER=6)
+            assert worker.node.run(["ping", "-c", "1", "-w", "1", at.remote]).exit == 1
+            worker.expect({at.old, at.new}, at.old_gateway, at.old)
+        assert failure(worker.run("apply", "confirm-gateway")) == (5, ["rolled-back"])
+        assert worker.completed()[-1] == "test-paths"
+        assert worker.node.read_text(worker.path) == both
+
+        router.add_address(f"{at.new_gateway}/24")
+        worker.must("apply", "gateway", "confirm-gateway")
+        worker.expect({at.old, at.new}, at.new_gateway, at.new)
+
+
+@FAMILIES
+def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(at: Addresses, tmp_path: Path) -> None:
+    with booted_worker("networkd", at, tmp_path) as worker:
+        worker.must("apply", *TO_GATEWAY, "gateway")
+        worker.reboot()
+        worker.expect({at.old, at.new}, at.old_gateway, at.old)
+        assert failure(worker.run("apply", "confirm-gateway")) == (5, ["rolled-back"])
+        worker.must("apply", "gateway", "gateway", "confirm-gateway", "gateway", "confirm-gateway")
+        assert not worker.has_timer()
+
+        assert failure(worker.run("apply", "remove-address")) == (3, ["phase-not-completed"])
+        worker.must("apply", "check-references")
+        for revert in (lambda: None, worker.reboot):
+            worker.must("apply", "remove-address", TIMER=2)
+            revert()
+            worker.expect({at.old, at.new}, at.new_gateway, at.new)
+            assert failure(worker.run("apply", "release")) == (5, ["rolled-back"])
+            assert worker.completed()[-1] == "check-references"
+        for phase in ("add-address", "gateway"):
+            worker.must("apply", "remove-address")
+            assert failure(worker.run("undo", phase)) == (3, ["later-phase-applied"])
+        worker.must("undo", "remove-address")
+        assert not worker.has_timer()
+
+
+@pytest.mark.parametrize("manager", ["netplan", "networkd", "NetworkManager", "ifupdown"])
+def test_every_phase_is_killed_at_ever_later_commands_and_run_again(manager: str, tmp_path: Path) -> None:
+    at = IPV4
+    with booted_worker(manager, at, tmp_path) as worker:
+
+        def run_with_kills(verb: str, *phases: str) -> None:
+            for phase in phases:
+                for number in count(1):
+                    ran = worker.run(verb, phase, KILL_AT=number)
+                    if ran.exit == 0:
+                        break
+                    assert ran.exit in (-9, 137), ran.text
+
+        run_with_kills("apply", *TO_GATEWAY, "gateway", "confirm-gateway", "check-references")
+        run_with_kills("apply", "remove-address", "release", "finish")
+        worker.expect({at.new}, at.new_gateway, at.new)
+        assert not worker.has_timer()
+        run_with_kills("undo", *BACK)
+        worker.expect({at.old}, at.old_gateway, at.old)
+        assert worker.node.read_text(worker.path) == worker.original
+        assert worker.node.must(["find", "/etc", "/run", "-name", "*etcd-renumber*"]) == ""
+        assert worker.undeclared_commands() == []
+
+
+@pytest.mark.parametrize("with_vip", [False, True], ids=["alone", "behind a VIP"])
+@pytest.mark.parametrize("manager", ["netplan", "NetworkManager", "ifupdown"])
+def test_a_new_address_in_the_old_subnet_becomes_the_source(manager: str, with_vip: bool, tmp_path: Path) -> None:
+    at = SAME_SUBNET
+    with booted_worker(manager, at, tmp_path) as worker:
+        node, vips = worker.node, [at.vip] if with_vip else []
+
+        def sources() -> set[str]:
+            return {worker.ip("route", "get", to)[0]["prefsrc"] for to in (at.remote, at.branch, at.old_gateway)}
+
+        for name in ("all", "eth0"):
+            node.sysctl(f"net.ipv4.conf.{name}.promote_secondaries", "0")
+        for vip in vips:
+            node.must(["ip", "address", "add", f"{vip}/24", "dev", "eth0"])
+        worker.must("apply", *TO_GATEWAY, "check-references")
+        assert failure(worker.run("apply", "gateway")) == (2, ["unknown-phase"])
+
+        with no_packet_lost(worker, at.new, *vips):
+            worker.must("apply", "remove-address", "release", "finish")
+            worker.must("verify", "remove-address")
+        worker.expect({at.new, *vips}, at.old_gateway, at.new)
+        assert sources() == {at.new}
+
+        worker.must("undo", "remove-address", "add-address")
+        worker.expect({at.old, *vips}, at.old_gateway, at.old)
+        assert sources() == {at.old}
+        assert worker.undeclared_commands() == []
+
+
+def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> None:
+    with booted_worker("networkd", IPV4, tmp_path) as worker:
+        worker.node.write_text("/etc/resolv.conf", "nameserver 192.0.2.53\nnameserver 203.0.113.53\n")
+        worker.node.must(["ip", "route", "add", "10.9.0.0/16", "via", "192.0.2.254"])
+        assert failure(worker.run("apply", "preflight")) == (3, ["blocking-reference"])
+        ran = worker.run("apply", "preflight", "--allow-reference", "route:10.9.0.0/16")
+        assert ran.exit == 0, ran.text
+        assert re.findall(r"name server (\S+) .*\[old-name-server\]", ran.out) == ["192.0.2.53"]
+
+        before = worker.state()
+        worker.must("plan", "add-address", "gateway", "confirm-gateway", "remove-address", "release")
+        assert (worker.state(), worker.node.read_text(worker.path)) == (before, worker.original)
+        assert not worker.has_timer()
+
+
+def test_networkmanager_is_not_reloaded_if_that_would_remove_an_ipv6_vip(tmp_path: Path) -> None:
+    with booted_worker("NetworkManager", SAME_SUBNET, tmp_path) as worker:
+        worker.node.must(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
+        worker.must("apply", *TO_GATEWAY, "check-references", "remove-address", "release")
+        assert "[reload-due]" in worker.must("apply", "finish")
+        assert "fd00:9::5" in worker.node.must(["ip", "address", "show", "dev", "eth0"])

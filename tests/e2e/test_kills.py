@@ -1,0 +1,61 @@
+"""Kills `move` and its undo on a real control plane, in each state that matters to Kubernetes.
+
+test_plain_kills.py and test_kills_back.py kill them after every single command, on real etcd.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from harness.lab_change import Real, under_load
+from tests.support import real_state as state
+from tests.support.lab_cluster import ON_BOTH_VERSIONS
+
+pytestmark = ON_BOTH_VERSIONS
+HOST = "master2"
+OTHER = {"apply": "undo", "undo": "apply"}
+AT_THE_END = {"apply": "new", "undo": "old"}
+LAST_RENAME = "mv /etc/kubernetes/manifests/.etcd.yaml"
+# The phase is killed just before each of these commands.
+KILL_POINTS = [
+    "systemctl stop kubelet",  # The new address is registered, and everything still runs.
+    "kill -TERM",  # kubelet is stopped.
+    "mv /etc/kubernetes/",  # Everything is stopped, and all files are old.
+    LAST_RENAME,  # All files but etcd's manifest are new.
+    "systemctl start kubelet",  # All files are new.
+]
+
+
+@pytest.fixture(scope="module")
+def real(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+    """Everything before the move of HOST is done, and all is under load until the last kill."""
+    with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
+        yield made
+    assert load.unanswered == []
+
+
+def is_where(real: Real, verb: str) -> None:
+    """Everything on this host is as after a whole `move`, or as after a whole undo of it."""
+    here, there = AT_THE_END[verb], AT_THE_END[OTHER[verb]]
+    assert state.files_with(real.cluster, there, HOST) == []
+    state.nodes_have(real.cluster, here, HOST)
+    state.no_draft_is_left(real)
+
+
+@pytest.mark.parametrize("command", KILL_POINTS)
+def test_a_killed_move_goes_on_or_back_and_so_does_its_undo(real: Real, command: str) -> None:
+    for verb, then in (("apply", "undo"), ("apply", "apply"), ("undo", "undo")):
+        assert real.killed(HOST, verb, "move", before=command).exit == 137
+        assert "Next on " in real.status(HOST)
+        real.say(HOST, then, "move")
+        is_where(real, then)
+
+
+def test_a_killed_undo_goes_forward_again(real: Real) -> None:
+    real.apply(HOST, "move")
+    assert real.killed(HOST, "undo", "move", before=LAST_RENAME).exit == 137
+    real.apply(HOST, "move")
+    is_where(real, "apply")

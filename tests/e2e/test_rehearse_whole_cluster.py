@@ -1,0 +1,26 @@
+"""`rehearse` for a move of the whole cluster."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcd_renumber.artifacts.write import write
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.change import Change
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.render.change_folder import render
+from tests.support.cluster_facts import write_cluster
+from tests.support.rehearsing import rehearse
+
+
+def folder_of(tmp: Path) -> tuple[Change, Path]:
+    change = plan(load(write_cluster(tmp)))
+    write(tmp / "out/prod", render(change), change.digest)
+    return change, tmp / "out/prod"
+
+
+def test_every_step_passes_on_the_lab(tmp_path: Path) -> None:
+    change, folder = folder_of(tmp_path)
+    run, _ = rehearse(folder, "--control-plane")
+    assert run.passed and run.control_plane and not run.control_plane.own_bytes
+    assert {(line.host, line.what) for line in run.lines} == {(line.host, line.phase) for line in change.order}

@@ -1,0 +1,176 @@
+"""Moves of the whole cluster on the lab, over ssh: everything at once, and each part alone."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcd_renumber.rehearsal.kubeadm import acceptance
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.spec import Node
+from harness.lab_move import (
+    SINGLE,
+    WHOLE,
+    accept_without_old_subnet,
+    addresses_of,
+    assert_cluster_is_on,
+    collect,
+    join_newcomer,
+    unnoticed,
+    without_moves,
+)
+from harness.versions import NOW, OLD
+from tests.support import real_state
+from tests.support.lab_cluster import lab_cluster
+
+LOCAL_HAPROXY = """defaults
+  mode tcp
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+listen api
+  bind 127.0.0.1:7443
+  server master1 192.168.100.10:6443 check inter 500ms
+"""
+
+
+@pytest.mark.smoke
+def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
+    with lab_cluster(WHOLE) as cluster:
+        move = collect(cluster, tmp_path)
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        accept_without_old_subnet(cluster)
+        real_state.kubeadm_works(cluster, "master2")
+        join_newcomer(cluster)
+
+
+@pytest.mark.parametrize("version", [NOW, OLD])
+def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path: Path) -> None:
+    """A manifest that changes has a password, which must stay on its host."""
+    manifest, password = "/etc/kubernetes/manifests/kube-apiserver.yaml", "correct-horse"
+    with lab_cluster(replace(SINGLE, version=version)) as cluster:
+        cluster["master1"].must(["sed", "-i", f"$a # proxy_password: {password}", manifest])
+        move = collect(cluster, tmp_path)
+        assert [line.host for line in move.lines("switch")] == ["worker1", "worker2", "master1"]
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert password in cluster["master1"].read_text(manifest)
+        assert [
+            path for path in move.folder.rglob("*") if path.is_file() and password.encode() in path.read_bytes()
+        ] == []
+        accept_without_old_subnet(cluster)
+
+
+def test_only_the_workers_move_and_get_new_serving_certificates(tmp_path: Path) -> None:
+    spec = replace(SINGLE, nodes=without_moves(SINGLE.nodes), node_ip=False)
+    with lab_cluster(spec) as cluster:
+        request_serving_certificates(cluster)
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        assert not move.lines("move")
+        with unnoticed(cluster) as (probes, _):
+            move.run_sh("apply")
+        assert probes.traffic().failed == 0
+        move.report()
+        for node in spec.workers:
+            real_state.wait_for(f"a certificate for {node.new}", 60, lambda n=node: serves_certificate(cluster, n))
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+def test_only_the_vip_moves(tmp_path: Path) -> None:
+    spec = replace(
+        WHOLE, nodes=without_moves(WHOLE.nodes), workers=without_moves(WHOLE.workers), new_vip="192.168.100.6"
+    )
+    with lab_cluster(spec) as cluster:
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        with unnoticed(cluster) as (probes, _):
+            move.run_sh("apply")
+        assert probes.traffic().failed == 0
+        move.report()
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
+    """worker2 keeps its address, and shares its runbook with worker1, which moves."""
+    master1, worker1 = (replace(node, new=node.old + 100) for node in (SINGLE.nodes[0], SINGLE.workers[0]))
+    spec = replace(SINGLE, nodes=(master1,), workers=(worker1, *without_moves(SINGLE.workers[1:])))
+    with lab_cluster(spec) as cluster:
+        move = collect(cluster, tmp_path, addresses_of(spec))
+        assert not move.lines("gateway")
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert_cluster_is_on(cluster, "new")
+        acceptance.accept(cluster)
+
+
+def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_path: Path) -> None:
+    with lab_cluster(SINGLE) as cluster:
+        put_haproxy_on(cluster, "worker1")
+        use_nftables(cluster)
+        move = collect(cluster, tmp_path)
+        assert [line.host for line in move.lines("open-endpoint")] == ["worker1"]
+        with unnoticed(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert not kube_proxy_settings(cluster).get("nodePortAddresses")
+        accept_without_old_subnet(cluster)
+
+        # This is the state that a restart of kube-proxy 1.33 to 1.35 can leave.
+        worker = cluster["worker2"]
+        chain = re.findall(r"chain (endpoint-\S+/udp/dns__\S+)", worker.must(["nft", "list", "ruleset"]))[0]
+        worker.must(["nft", "flush", "chain", "ip", "kube-proxy", chain])
+        verified = worker.run(["bash", f"{move.change.state_directory}/folder/runbook.sh", "verify", "finish"])
+        assert verified.exit == 1 and chain.split("-", 2)[2] in verified.out, verified.text
+
+
+def put_haproxy_on(cluster: Cluster, name: str) -> None:
+    """Make kubelet connect to a load balancer on its own node, as Kubespray and kubeasz do."""
+    machine = cluster[name]
+    machine.write_text("/etc/haproxy/haproxy.cfg", LOCAL_HAPROXY)
+    machine.write_text("/etc/hosts", machine.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
+    machine.must(["systemctl", "enable", "--now", "haproxy"])
+    machine.must(["sed", "-i", "s#192.168.100.10:6443#kubernetes:7443#", "/etc/kubernetes/kubelet.conf"])
+    machine.must(["systemctl", "restart", "kubelet"])
+
+
+def kube_proxy_settings(cluster: Cluster) -> dict:
+    return yaml.safe_load(cluster.get("configmap", "kube-proxy", "--namespace=kube-system")["data"]["config.conf"])
+
+
+def use_nftables(cluster: Cluster) -> None:
+    """The reboot removes the rules of the other mode."""
+    settings = yaml.safe_dump(kube_proxy_settings(cluster) | {"mode": "nftables"})
+    patch = json.dumps({"data": {"config.conf": settings}})
+    cluster.must_kubectl("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
+    cluster.reboot()
+    acceptance.wait_until_working(cluster)
+    assert "kube-proxy" in cluster["worker2"].must(["nft", "list", "tables"])
+
+
+def request_serving_certificates(cluster: Cluster) -> None:
+    """Switch serverTLSBootstrap on for the workers, and approve their first requests."""
+    for node in cluster.spec.workers:
+        path = "/var/lib/kubelet/config.yaml"
+        cluster[node.name].write_text(path, cluster[node.name].read_text(path) + "serverTLSBootstrap: true\n")
+        cluster[node.name].must(["systemctl", "restart", "kubelet"])
+
+    def pending() -> list[str]:
+        return [item["metadata"]["name"] for item in cluster.get("csr")["items"] if not item.get("status")]
+
+    real_state.wait_for("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
+    cluster.must_kubectl("certificate", "approve", *pending())
+
+
+def serves_certificate(cluster: Cluster, node: Node) -> bool:
+    connect = ["openssl", "s_client", "-connect", f"{node.new}:10250", "-CAfile", "/etc/kubernetes/pki/ca.crt"]
+    return cluster["master1"].run([*connect, "-verify_return_error", "-verify_ip", str(node.new)], stdin="").exit == 0

@@ -1,0 +1,112 @@
+"""A move of the whole cluster that is killed, loses a node's power, has a wrong gateway, or is rolled back."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
+from etcd_renumber.rehearsal.kubeadm import acceptance
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from harness.lab_move import (
+    NEW_SUBNET,
+    NEWCOMER,
+    OLD_SUBNET,
+    SINGLE,
+    WHOLE,
+    accept_without_old_subnet,
+    assert_cluster_is_on,
+    collect,
+    unnoticed,
+)
+from tests.support.lab_cluster import lab_cluster
+
+OPERATOR = "203.0.113.7"
+# Where each new phase that changes something is killed.
+KILLED = {
+    "add-address": "worker1",
+    "open-endpoint": "master2",
+    "cluster": "master1",
+    "switch": "worker1",
+    "gateway": "worker1",
+    "confirm-gateway": "worker1",
+    "close-endpoint": "master2",
+    "remove-address": "worker1",
+    "release": "worker1",
+    "finish": "worker1",
+}
+
+
+@pytest.mark.parametrize("spec", [WHOLE, SINGLE], ids=["vip", "single"])
+def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(spec: Spec, tmp_path: Path) -> None:
+    with lab_cluster(spec) as cluster:
+        move = collect(cluster, tmp_path)
+        with unnoticed(cluster):
+            move.run_sh("apply", "--to", move.lines("check-references")[-1].line)
+            move.run_sh("undo", "--confirm", "check-references")
+        assert_cluster_is_on(cluster, "old")
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
+
+
+def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_path: Path) -> None:
+    """The old address comes back as the interface's second one, which kubelet would not choose by itself."""
+    with lab_cluster(replace(SINGLE, node_ip=False)) as cluster:
+        move = collect(cluster, tmp_path)
+        move.run_sh("apply")
+        with unnoticed(cluster):
+            move.run_sh("undo", "--confirm", "check-references")
+        assert_cluster_is_on(cluster, "old")
+        assert "--node-ip" not in cluster["worker1"].read_text("/var/lib/kubelet/kubeadm-flags.env")
+        assert "node-public-ip" not in cluster.must_kubectl(
+            "get", "nodes", "--output=yaml", "--show-managed-fields=false"
+        )
+
+        # A second attempt is rolled back between the control plane node's move and its switch.
+        with unnoticed(cluster):
+            move.run_sh("apply", "--to", move.lines("move")[0].line)
+            move.run_sh("undo")
+        assert "192.168.110." not in cluster.must_kubectl("get", "pods", "--all-namespaces", "--output=wide")
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
+
+
+def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: Path) -> None:
+    with lab_cluster(WHOLE) as cluster:
+        move = collect(cluster, tmp_path)
+        with Load(cluster, pause=0.1) as load:
+            for line in move.change.order:
+                if KILLED.get(line.phase) == line.host:
+                    # run.sh would run a confirming phase together with the one before it.
+                    if line.phase not in CONFIRMING_PHASE.values():
+                        move.run_sh("apply", "--to", line.line - 1)
+                    kills = move.kill_at_every_command(line)
+                    print(f"{line.phase} on {line.host} was killed {kills} times")
+                    assert kills > 0
+                if (line.phase, line.host) == ("switch", "worker1"):
+                    # master3 has moved, and worker2 has both addresses but has not switched.
+                    cluster.reboot("master3", "worker2")
+                    acceptance.wait_until_working(cluster)
+            move.run_sh("apply")
+        assert load.lost() == []
+        accept_without_old_subnet(cluster)
+
+
+def test_with_a_wrong_gateway_the_host_comes_back_by_itself(tmp_path: Path) -> None:
+    """The wrong gateway is a machine that answers but does not route, and the operator is in a third network."""
+    with lab_cluster(SINGLE) as cluster:
+        cluster[NEWCOMER.name].must(["sysctl", "-w", "net.ipv4.ip_forward=0"])
+        cluster.gateway.must(["ip", "address", "add", OPERATOR, "dev", "lo"])
+        for subnet in (OLD_SUBNET, NEW_SUBNET):
+            cluster.gateway.must(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR])
+        move = collect(cluster, tmp_path, lambda mapping: mapping["networks"][0].update(gateway=str(NEWCOMER.new)))
+
+        assert "[rolled-back]" in move.run_sh("apply", expect=5).text
+        master = cluster["master1"]
+        assert "via 192.168.100.1 " in master.must(["ip", "route", "show", "default"])
+        assert str(NEWCOMER.new) not in master.must(["grep", "-r", "", "/etc/netplan"])
+        move.run_sh("status")
+        acceptance.accept(cluster)

@@ -1,0 +1,120 @@
+"""A worker of a real cluster without an endpoint: it follows its only master, stays Ready, and its pods are not touched."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.kubeadm.acceptance import accept
+from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual, worker
+from harness.lab_change import Real
+from harness.versions import NOW, OLD
+from tests.support import real_state as state
+from tests.support.lab_cluster import named
+
+# Before, a kubelet said NotReady in its first report after each start (kubernetes/kubernetes, pull request 124430).
+SAYS_READY_AT_ONCE = (1, 31)
+CONF, WORKER = "/etc/kubernetes/kubelet.conf", "worker1"
+SHAPES = [Spec(version, nodes=usual(1, 1), workers=(worker(1),), endpoint="none") for version in (NOW, OLD)]
+BALANCED = Spec(NOW, nodes=usual(1, 1), workers=(worker(1),))
+POD = """apiVersion: v1
+kind: Pod
+metadata: {{name: stays}}
+spec:
+  nodeName: worker1
+  containers:
+  - {{name: stays, image: "{image}", imagePullPolicy: IfNotPresent}}
+"""
+
+
+def a_pod_runs_on_the_worker(made: Cluster) -> str:
+    """The id of its container."""
+    ran = made.kubectl("apply", "-f", "-", stdin=POD.format(image=made.programs.pause))
+    assert ran.exit == 0, ran.text
+    state.wait_for("a pod on the worker", 90, lambda: container(made) != "")
+    return container(made)
+
+
+def container(made: Cluster) -> str:
+    return state.field(made, "{.status.containerStatuses[0].containerID}", "pod", "stays")
+
+
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
+def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_path: Path) -> None:
+    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    old, new = (str(getattr(cluster.spec.nodes[0], which)) for which in ("old", "new"))
+    assert f"server: https://{old}:6443" in cluster[WORKER].read_text(CONF)
+    before, ready = a_pod_runs_on_the_worker(cluster), state.ready_since(cluster)[WORKER]
+    with Load(cluster) as load:
+        real.follow_the_order(until=f"{WORKER} move")
+        assert real.killed_at_every_command(WORKER, "apply", "move") > 3
+        real.say(WORKER, "verify", "move")
+        assert real.killed_at_every_command(WORKER, "undo", "move") > 3
+        real.apply(WORKER, "move")
+        real.undo(WORKER, "move")
+        assert f"server: https://{old}:6443" in cluster[WORKER].read_text(CONF)
+        real.follow_the_order(start=f"{WORKER} move")
+        load.wait_for(100)
+    print(load.summary(), real.seconds(), sep="\n")
+    assert load.lost() == []
+    assert f"server: https://{new}:6443" in cluster[WORKER].read_text(CONF)
+    state.the_change_is_whole(cluster, real)
+    state.old_addresses_are_off(cluster, real)
+    now = state.ready_since(cluster)[WORKER]
+    assert now and (now == ready or cluster.spec.minor < SAYS_READY_AT_ONCE), "it was Ready all through"
+    assert container(cluster) == before
+    accept(cluster)
+
+
+@pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named, scope="function")
+def test_with_an_endpoint_there_is_nothing_to_do(cluster: Cluster, tmp_path: Path) -> None:
+    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    conf = cluster[WORKER].read_text(CONF)
+    real.follow_the_order()
+    said = [ran.text for words, _, ran in real.told if words == f"{WORKER} apply move"]
+    assert len(said) == 1 and "api.cluster.test:6443" in said[0] and " 0 commands run" in said[0]
+    assert cluster[WORKER].read_text(CONF) == conf
+    accept(cluster)
+
+
+PROXY = """defaults
+  mode tcp
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+  default-server inter 500ms fall 2 rise 1
+listen api
+  bind 127.0.0.1:7443
+"""
+
+
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
+def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Cluster, tmp_path: Path) -> None:
+    """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
+    worker1, (master,) = cluster[WORKER], cluster.spec.nodes
+
+    def balance(*addresses: object) -> None:
+        servers = "".join(f"  server {n} {address}:6443 check\n" for n, address in enumerate(addresses))
+        worker1.write_text("/etc/haproxy/haproxy.cfg", PROXY + servers)
+        worker1.must(["systemctl", "restart", "haproxy"])
+
+    worker1.enable("haproxy")
+    balance(master.old)
+    worker1.write_text("/etc/hosts", worker1.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
+    worker1.must(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
+    worker1.must(["systemctl", "restart", "kubelet"])
+    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    with Load(cluster) as load:
+        real.follow_the_order(until=f"{WORKER} move")
+        refused = real.say(WORKER, "apply", "move", expect=3).text
+        assert "/etc/haproxy/haproxy.cfg" in refused and "[endpoint-not-updated]" in refused
+        balance(master.old, master.new)
+        real.follow_the_order(start=f"{WORKER} move")
+        load.wait_for(100)
+    assert load.lost() == []
+    state.the_change_is_whole(cluster, real)
+    state.old_addresses_are_off(cluster, real)
+    accept(cluster)

@@ -1,0 +1,106 @@
+"""Many clusters by the command line: planned, rendered, reviewed, exported, and on one page."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from harness.fleet import copy_example
+from tests.support.browser import look
+
+NAMES = ("c1", "c2", "c10")
+FOLDERS = [f"out/{name}" for name in NAMES]
+
+
+def run(program: str, *words: object, expect: int = 0) -> str:
+    env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
+    ran = subprocess.run([program, *map(str, words)], env=env, input="", capture_output=True, text=True, check=False)
+    assert ran.returncode == expect and "Traceback" not in ran.stderr, ran.stdout + ran.stderr
+    return ran.stderr + ran.stdout
+
+
+def tool(*words: object, expect: int = 0) -> str:
+    return run("etcd-renumber", *words, expect=expect)
+
+
+def edit(path: str, old: str, new: str) -> None:
+    assert old in Path(path).read_text()
+    Path(path).write_text(Path(path).read_text().replace(old, new))
+
+
+@pytest.fixture(autouse=True)
+def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name in NAMES:
+        copy_example(tmp_path / name, int(name[1:]))
+
+
+def fetched(name: str) -> Path:
+    digest = yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"][name]["digest"]
+    (folder := Path("fleet/fetched", name, digest)).mkdir(parents=True)
+    return folder
+
+
+@pytest.fixture
+def fleet() -> None:
+    edit("c1/mapping.yaml", "members:", "address_command: hook {{x}}\nmembers:")
+    tool("render", *NAMES)
+    tool("export", "ansible", *FOLDERS)
+    (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
+
+
+def test_the_page_sorts_in_a_browser_light_and_dark(fleet: None, tmp_path: Path) -> None:
+    tool("report", "fleet", expect=1)
+    (light, said), (dark, more) = (
+        look(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
+    )
+    assert said + more == [] and light.page != dark.page and light.text != dark.text and dark.wide <= dark.width
+    assert light.sorted["cluster"] == [["c1", "c2", "c10"], ["c10", "c2", "c1"]]
+    assert light.sorted["state"][0][0] == light.sorted["findings"][1][0] == "c2"
+
+
+def test_ansible_lint_has_nothing_to_say(fleet: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    tool("report", "fleet", expect=1)
+    monkeypatch.chdir("fleet")
+    assert "0 failure(s), 0 warning(s)" in run("ansible-lint", "--offline", "--nocolor", "--profile", "production")
+
+
+@pytest.mark.parametrize(
+    ("playbook", "values", "why"),
+    [
+        ("hosts.yml", "{}", "Name one cluster"),
+        ("hosts.yml", "cluster=c1,c2", "Name one cluster"),
+        ("hosts.yml", "cluster=c1 from_line=0", "numbers from 1 to "),
+        ("hosts.yml", '{"cluster": "c1", "needs_snapshot": true}', "Use clusters.yml"),
+        ("clusters.yml", '{"cluster_count": 6}', "Set job slicing to 1"),
+    ],
+)
+def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, values: str, why: str) -> None:
+    offline = ("unshare", "--map-root-user", "--net", "ansible-playbook", "-i", "fleet/inventory.yml")
+    assert why in run(*offline, f"fleet/{playbook}", "-e", values, expect=2).rpartition("fatal: ")[2]
+
+
+def test_hosts_yml_keeps_the_ssh_options_and_the_port_of_the_site() -> None:
+    """The fake ssh connects to nothing. It records its arguments, and the play ends at the unreachable host."""
+    tool("render", "c1")
+    tool("export", "ansible", "out/c1", "-o", "fleet")
+    ssh = Path("ssh").resolve()
+    ssh.write_text(f'#!/bin/sh\necho "$*" >>{ssh}.calls\nexit 255\n')
+    ssh.chmod(0o755)
+    settings = {
+        "ansible_ssh_executable": str(ssh),
+        "ansible_port": 2222,
+        "ansible_ssh_common_args": "-o ProxyJump=bastion.invalid",
+    }
+    Path("fleet/group_vars").mkdir()
+    Path("fleet/group_vars/nodes.yml").write_text(yaml.safe_dump(settings))
+    run("ansible-playbook", "-i", "fleet/inventory.yml", "fleet/hosts.yml", "-e", "cluster=c1", expect=4)
+    old = yaml.safe_load(Path("fleet/inventory.yml").read_text())["nodes"]["hosts"]["master1@c1"]["old_address"]
+    calls = [call for call in Path("ssh.calls").read_text().splitlines() if "/bin/sh" in call]
+    assert calls
+    assert all("ProxyJump=bastion.invalid" in call and f"HostKeyAlias=[{old}]:2222 " in call for call in calls)

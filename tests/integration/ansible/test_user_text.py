@@ -1,0 +1,34 @@
+"""Words from the mapping and the facts reach Ansible and Markdown unchanged, as text."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcd_renumber.export.ansible import export
+from harness.scenario import hosts, scenario
+from tests.cli.test_fleet import run
+
+WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
+PLAYBOOK = """\
+- hosts: localhost
+  connection: local
+  gather_facts: false
+  tasks:
+    - ansible.builtin.include_vars: changes/test.yml
+    - ansible.builtin.command:
+        argv: "{{ ['sh', 'record.sh'] + address_command }}"
+        expand_argument_vars: false
+"""
+
+
+def exported(tmp: Path) -> Path:
+    export([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+    return tmp / "fleet"
+
+
+def test_ansible_passes_the_words_on_unchanged(tmp_path: Path) -> None:
+    fleet = exported(tmp_path)
+    (fleet / "words.yml").write_text(PLAYBOOK)
+    (fleet / "record.sh").write_text("printf '%s\\n' \"$@\" >words.txt\n")
+    run("ansible-playbook", fleet / "words.yml")
+    assert (fleet / "words.txt").read_text(encoding="utf-8").splitlines() == WORDS

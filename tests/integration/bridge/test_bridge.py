@@ -1,0 +1,174 @@
+"""The method `bridge`: every address has changed and etcd is down. NAT revives it, then each member moves."""
+
+from __future__ import annotations
+
+import random
+import time
+from pathlib import Path
+
+import pytest
+
+from harness.kills import killed_at_every_command
+from harness.scenario import hosts, manifests, rendered, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.integration.rolling.test_topologies import SAME_SUBNET
+from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without, without_closing
+
+SHAPES = {
+    "3.7, IPv6": Shape("3.7", V6, bits=64),
+    "3.3, iptables alone, connections that cannot be closed": Shape("3.3", before=(NO_NFT, tracked, without_closing)),
+    "3.4, a router, nft alone": Shape("3.4", before=(tracked, without("iptables")), rig=across(hosts(3))),
+    "3.6, one host that has not changed, in one subnet": Shape("3.6", hosts(3, new=SAME_SUBNET), keeps="master3"),
+    "a default route elsewhere": Shape("3.5", rig=management(hosts(3))),
+    "nothing that tracks connections": Shape("3.5", before=()),
+    "five members": Shape("3.5", hosts(5)),
+    "two members": Shape("3.5", hosts(2)),
+    "one member": Shape("3.5", hosts(1)),
+    "IPv6 and iptables": Shape("3.5", V6, (NO_NFT, tracked), bits=64),
+    "a member that stays": Shape("3.5", [*hosts(2, new=SAME_SUBNET), STAYS]),
+}
+LEFT = r"""ip route show proto 148; ip -6 route show proto 148; nft list tables | grep etcd_
+ip -o address show dev lo | grep -v ' 127.0.0.1/8 \| ::1/128 '; true"""
+
+
+def carried_out(tmp: Path, shape: Shape, *, again: bool = False) -> None:
+    made = scenario(tmp, shape.members, ca_pem(), shape.version, method="bridge")
+    with Rig(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
+        for prepare in shape.before:
+            prepare(rig)
+        before, cluster = rig.members("master1"), rig.cluster_id("master1")
+        with rig.writer() as writer:
+            writer.wait_for(60)
+            time.sleep(random.random())
+            rig.everybody_crashes(shape.keeps)
+            rig.follow_the_order(until="master1 move")
+            if shape.keeps:
+                rig.follow_the_order(start="master1 move", until=f"{shape.keeps} move")
+                rig.add_new(shape.keeps)
+                rig.apply(shape.keeps, "move")
+                rig.remove_old(shape.keeps)
+            moving = time.monotonic()
+            rig.follow_the_order(start=f"{shape.keeps} release" if shape.keeps else "master1 move")
+        for name in before:
+            after = rig.members(name)
+            assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
+            assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
+            assert rig[name].must(["bash", "-c", LEFT]) == ""
+        assert rig.cluster_id(made.members[-1].name) == cluster
+        assert len(writer.acked) > 100 and writer.lost() == []
+        rig["master1"].wait_for(
+            lambda: rig.old_connections() == [], 30, "etcd calls no old address"
+        )  # some kernels close none
+        print(f"etcd {shape.version}: largest gap from the first move on {writer.largest_gap(moving):.3f} s")
+        if again:
+            rig.everything_again_changes_nothing()
+
+
+@pytest.mark.smoke
+def test_bridged_and_run_again(tmp_path: Path) -> None:
+    carried_out(tmp_path, Shape("3.5"), again=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", SHAPES)
+def test_bridged_with(name: str, tmp_path: Path) -> None:
+    carried_out(tmp_path, SHAPES[name])
+
+
+A_REBOOT = "nft flush ruleset; ip route flush proto 147; ip route flush proto 148; ip address flush dev lo to 192.168.0.0/16; true"
+MANIFESTS = "/etc/kubernetes/manifests"
+
+
+@pytest.mark.slow
+def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -> None:
+    """On a host that has moved, and on one that has not. The phases answer to the names that they had once."""
+    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
+        rig.everybody_crashes()
+        rig.follow_the_order(until="master1 release")
+        assert "bash runbook.sh apply move" in rig.status("master2"), "the next step according to its own journal"
+        for name in ("master1", "master2"):
+            rig[name].stop_kubelet()
+            rig[name].kill_etcd()
+            rig[name].must(["bash", "-c", A_REBOOT])
+            rig[name].start_kubelet()
+        for name in ("master1", "master2"):
+            rig.apply(name, "readdress")
+        rig.bed.wait_healthy(60)
+        rig.apply("master1", "unbridge")
+        rig.apply("master2", "settle")
+        rig.undo("master2", "move")
+        rig.follow_the_order(start="master2 move")
+        assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
+
+
+@pytest.mark.slow
+def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> None:
+    """The others have quorum, and the change is an ordinary one: it says which line helps, and goes on from there."""
+    with Rig(scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5"), "3.5", wide=True) as rig:
+        rig["master3"].kill_etcd()
+        rig.remove_old("master3")
+        rig.add_new("master3")
+        for name in ("master1", "master3"):
+            said = rig.apply(name, "preflight", expect=3).text
+            assert "192.168.100.12" in said and "bash reconnect.sh on" in said
+        for name in rig.bed.hosts:
+            rig[name].must(["bash", "/root/change/reconnect.sh", "on"])
+        rig.bed.wait_healthy(60)
+        with rig.writer() as writer:
+            rig.follow_the_order()
+        assert writer.lost() == []
+        assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
+        assert rig["master3"].must(["bash", "-c", LEFT]) == ""
+
+
+def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighbours(tmp_path: Path) -> None:
+    """By its ARP cache it reaches their old addresses, and their calls, which its etcd rejects, look like connections."""
+    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5", method="bridge")
+    with Rig(made, "3.5") as rig:
+        rig.everybody_crashes("master3")
+        rig.follow_the_order(until="master3 reconnect")
+        three = rig["master3"]
+        three.wait_for(lambda: ":2380 " in three.must(["ss", "-Hltn"]), 60, "its etcd listens")
+        for member in made.members[:2]:
+            mac = rig[member.name].must(["cat", "/sys/class/net/eth0/address"]).strip()
+            three.must(["ip", "neigh", "replace", member.old, "lladdr", mac, "dev", "eth0", "nud", "reachable"])
+            rig[member.name].start(["bash", "-c", "while cat </dev/tcp/192.168.100.12/2380; do :; done"])
+        rig.bed.wait_healthy(60)
+        assert "# bash /root/change/reconnect.sh on" in rig.apply("master3", "reconnect").text
+        rig.apply("master1", "preflight")
+
+
+@pytest.mark.slow
+def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
+        rig.everybody_crashes()
+        rig.follow_the_order(until="master1 move")
+        with rig.writer() as writer:
+            for verb, phase, least in (
+                ("apply", "move", 25), ("undo", "move", 25), ("apply", "move", 25), ("apply", "release", 0)
+            ):  # fmt: skip
+                assert killed_at_every_command(rig, "master1", verb, phase)[0] >= least
+            rig.follow_the_order(start="master2 move", until="master1 finish")
+            assert killed_at_every_command(rig, "master1", "apply", "finish")[0] >= 1
+            rig.follow_the_order(start="master2 finish")
+        assert writer.lost() == [] and rig.old_connections() == []
+
+
+@pytest.mark.slow
+def test_manifests_that_were_edited_on_every_host_are_bridged(tmp_path: Path) -> None:
+    """As after sed over /etc/kubernetes: the facts are on the new addresses, and etcd's record on the old ones."""
+    members = hosts(3)
+    old = {m.name: manifests(m, members, version="3.5") for m in members}
+    new = {n: {f: t.replace("192.168.100.", "192.168.110.") for f, t in of.items()} for n, of in old.items()}
+    made = rendered(tmp_path, members, new, ca_pem(), method="bridge")
+    made.facts = old  # with them the cluster is founded
+    with Rig(made, "3.5") as rig:
+        with rig.writer() as writer:
+            writer.wait_for(60)
+            rig.everybody_crashes()
+            for name, of in new.items():
+                for file, text in of.items():
+                    rig[name].write_text(f"{MANIFESTS}/{file}", text, 0o600)
+            rig.follow_the_order()
+        assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
+        assert writer.lost() == [] and rig.old_connections() == []

@@ -1,0 +1,40 @@
+"""Today's commands read the inputs, change folders and evidence that earlier releases wrote."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.run import last_rehearsal
+from tests.support.recorded import VERSIONS, command, unpack
+from tests.support.ssh import key
+
+METHODS = ("rolling", "bridge", "restore")
+CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
+EVERY_FOLDER = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
+every_release = pytest.mark.parametrize("version", VERSIONS)
+
+
+def change_folder(version: str, case: str, top: Path) -> Path:
+    return unpack(version, f"{case}/out/test", top)
+
+
+@every_release
+def test_its_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
+    folder, allowed = change_folder(version, "finished", tmp_path), unpack(version, "allowed_signers", tmp_path)
+    command(0, "verify", folder, "--allowed-signers", allowed)
+    allowed.write_text(f"{allowed.read_text()}bob {key(tmp_path, 'bob')[1]}")
+    assert command(0, "sign", folder, "--key", tmp_path / "bob").codes == []
+    command(0, "verify", folder, "--allowed-signers", allowed, "--needed", "2")
+
+
+@pytest.mark.slow
+@every_release
+def test_it_is_rehearsed_on_real_etcd(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
+    shutil.rmtree(folder / "rehearsal")
+    command(0, "rehearse", folder, "--writers", "1")
+    run = last_rehearsal(folder)
+    assert run and run.passed

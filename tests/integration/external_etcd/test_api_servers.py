@@ -1,0 +1,132 @@
+"""An etcd on hosts of its own, on the bed: apiservers on other hosts widen before the members move and switch after, and back."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.manifests.apiserver import servers_of
+from etcd_renumber.rehearsal.replica import commands
+from harness.simulated_change import Rig, ca_pem
+from tests.support.external import external
+
+MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+DRAFTS = ["find", "/etc/kubernetes", "-name", ".*.etcd-renumber"]
+OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
+NEWS = [f"https://192.168.110.{n}:2379" for n in (10, 11, 12)]
+# Waits 6 s instead of 180 s for the API servers to connect, and updates the checksums of the folder.
+SHORTEN_THE_WAIT = r"""
+set -o errexit
+export LC_ALL=C
+cd /root/change
+grep -q 'wait_for_stable 180' lib/external_api.sh
+sed -i 's/wait_for_stable 180/wait_for_stable 6/' lib/external_api.sh
+checksum=$(sha256sum lib/*.sh | sha256sum | cut -d ' ' -f 1)
+sed -i "s/^readonly LIBRARY_SHA256=.*/readonly LIBRARY_SHA256=$checksum/" runbook.sh
+checksums=$(cut -c 67- SHA256SUMS | xargs sha256sum)
+echo "$checksums" >SHA256SUMS
+"""
+
+
+def called(rig: Rig, host: str) -> list[str]:
+    """--etcd-servers of the kube-apiserver that runs there."""
+    (pid,) = rig[host].processes("kube-apiserver")
+    words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+    return next(w for w in words if w.startswith("--etcd-servers=")).partition("=")[2].split(",")
+
+
+@pytest.mark.slow
+def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
+    with Rig(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
+        before = rig["master1"].read_text(MANIFEST)
+        with rig.writer() as writer:
+            rig.follow_the_order(until="etcd1 move")
+            assert called(rig, "master1") == called(rig, "master2") == OLDS + NEWS
+            assert "widened" in rig.status("master1")
+            rig.follow_the_order(start="etcd1 move")
+        assert writer.lost() == []
+        assert called(rig, "master1") == called(rig, "master2") == NEWS
+        assert rig["master1"].read_text(MANIFEST) == before.replace(",".join(OLDS), ",".join(NEWS))
+        assert {urls[1] for _, *urls in rig.members("etcd1").values()} == {*NEWS}
+        for host, phase in (("etcd1", "move"), ("etcd3", "release"), ("master1", "widen"), ("master2", "switch")):
+            assert commands(rig.apply(host, phase)) == []
+            rig.verify(host, phase)
+        for host in ("master1", "master2"):
+            assert rig[host].must(DRAFTS) == ""
+            assert "[member-unreachable]" in rig.undo(host, "widen", expect=3).err
+
+
+@pytest.mark.slow
+def test_without_widen_a_move_ends_with_5_and_can_be_taken_back(tmp_path: Path) -> None:
+    with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master1 widen")
+        rig["etcd1"].must(["bash", "-c", SHORTEN_THE_WAIT])
+        ran = rig.apply("etcd1", "move", expect=5)
+        assert all(value in ran.err for value in ("[api-not-connected]", "master1", "192.168.110.10")), ran.err
+        rig.undo("etcd1", "move")
+        assert commands(rig.undo("etcd1", "move")) == []
+        assert "192.168.100.30" in rig["etcd1"].must(["ss", "-Htn", "state", "established", "src 192.168.100.10:2379"])
+        rig.apply("master1", "widen")
+        rig.apply("etcd1", "move")
+        rig.verify("etcd1", "move")
+
+
+FEW = (3, 5, 6)  # before kubelet is stopped, between the end of the process and the file, before kubelet's start
+EACH = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="each")
+
+
+@pytest.mark.parametrize("points", [pytest.param(FEW, id="few"), EACH])
+def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
+    tmp_path: Path, points: tuple[int, ...]
+) -> None:
+    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master1 widen")
+        before = rig["master1"].read_text(MANIFEST)
+        for after in points:
+            ran = rig.start_killed("master1", "apply", "widen", after=after).wait(300)
+            if ran.exit == 0:
+                rig.undo("master1", "widen")
+                break
+            assert ran.exit == 137, ran.text
+            if after % 2 == 0:
+                rig.apply("master1", "widen")
+                assert called(rig, "master1") == [OLDS[0], NEWS[0]]
+            rig.undo("master1", "widen")
+            assert rig["master1"].read_text(MANIFEST) == before and called(rig, "master1") == OLDS[:1]
+            assert rig["master1"].must(DRAFTS) == ""
+        assert commands(rig.undo("master1", "widen")) == []
+        rig.apply("master1", "widen")
+        assert commands(rig.apply("master1", "widen")) == []
+        rig.verify("master1", "widen")
+
+
+@pytest.mark.slow
+def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tmp_path: Path) -> None:
+    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master1 switch")
+        ran = rig.start_killed("master2", "apply", "switch", before="systemctl start").wait(300)
+        assert ran.exit == 137
+        ran = rig.apply("master1", "switch", expect=3)
+        assert "[api-not-ready]" in ran.err and "192.168.100.31" in ran.err
+        assert servers_of(rig["master1"].read_text(MANIFEST)) == [OLDS[0], NEWS[0]]
+        rig.undo("master2", "switch")
+        assert called(rig, "master2") == [OLDS[0], NEWS[0]]
+        rig.apply("master1", "switch")
+        assert called(rig, "master1") == NEWS[:1]
+        assert commands(rig.apply("master1", "widen")) == []
+        rig.verify("master1", "widen")
+        rig.undo("master1", "switch")
+        assert commands(rig.undo("master1", "switch")) == []
+        rig.follow_the_order(start="master1 switch")
+
+
+def test_what_is_not_as_it_was_reviewed_is_refused(tmp_path: Path) -> None:
+    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+        rig.apply("master1", "preflight")
+        ran = rig.apply("master1", "switch", expect=3)
+        assert "[member-unreachable]" in ran.err and "192.168.110.10" in ran.err
+        host = rig["master1"]
+        host.write_text(MANIFEST, host.read_text(MANIFEST) + "# by hand\n", 0o600)
+        assert "[file-changed]" in rig.apply("master1", "widen", expect=4).err
+        assert "unknown" in rig.status("master1")

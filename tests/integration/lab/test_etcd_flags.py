@@ -1,0 +1,36 @@
+"""The flags of etcd by class: what check() says of one, and the table beside what etcd itself says."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.validation.etcd_flags import IGNORED, TABLE, classify, out_of_place
+from harness.etcd import MINORS
+
+# Flags that `--help` leaves out, in whichever minor.
+HIDDEN = {*IGNORED.split(), "config-file", "version", "help", "enable-grpc-gateway", "log-output", "unsafe-no-fsync"}
+# Those that came with a later patch than the one that is tried.
+LATER = {
+    "3.3": set(),
+    "3.4": {"listen-client-http-urls", "tls-min-version", "tls-max-version", "next-cluster-version-compatible"},
+    "3.5": {"experimental-snapshot-catchup-entries"},
+    "3.6": set(),
+    "3.7": set(),
+}
+
+
+@pytest.mark.parametrize("minor", MINORS)
+def test_the_table_has_the_flags_that_etcd_has(minor: str, etcds: Callable[[str], Path]) -> None:
+    ran = subprocess.run([etcds(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
+    said = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", ran.stdout + ran.stderr))
+    ours = {name for name in TABLE if not out_of_place(name, minor)}
+    said -= {"discovery", "discovery-proxy"} if minor == "3.7" else set()  # its help has them still, and it does not
+    assert said - ours == set()
+    hidden = {*HIDDEN, "experimental-enable-lease-checkpoint-persist"} if minor == "3.4" else HIDDEN
+    assert ours - said - hidden - LATER[minor] == set()
+    assert classify("experimental-initial-corrupt-check") and out_of_place("experimental-initial-corrupt-check", "3.7")

@@ -1,0 +1,52 @@
+"""What `make dist` builds renders the same bytes without the checkout, and pip installs it where nothing is."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.paths import ROOT
+
+
+def build(to: Path, umask: int = -1) -> Path:
+    """`make dist` into that folder, with the packages of this environment."""
+    words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
+    subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
+    return to
+
+
+@pytest.fixture(scope="module")
+def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build(tmp_path_factory.mktemp("built") / "dist")
+
+
+@pytest.fixture(scope="module")
+def site(dist: Path) -> Path:
+    """The source archive, installed into a folder of its own; what it depends on comes from this environment."""
+    (archive,) = dist.glob("*.tar.gz")
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-index", "--no-build-isolation"]
+    subprocess.run([*pip, "--target", str(dist.parent / "site"), str(archive)], check=True, capture_output=True)
+    return dist.parent / "site"
+
+
+@pytest.mark.parametrize("source", ["wheel", "git"])
+def test_pip_installs_it_into_an_empty_environment(source: str, request: pytest.FixtureRequest, tmp_path: Path) -> None:
+    """With all that it depends on, from the package index. From git it is the last commit."""
+    what = f"git+{ROOT.as_uri()}" if source == "git" else str(*request.getfixturevalue("dist").glob("*.whl"))
+    subprocess.run([sys.executable, "-m", "venv", str(tmp_path / "venv")], check=True)
+    env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    pip = [tmp_path / "venv" / "bin" / "pip", "install", "--quiet", "--retries", "1", what]
+    ran = subprocess.run(pip, env=env, capture_output=True, text=True, check=False)
+    if lacks := re.search("No matching distribution found for .*", ran.stderr):
+        pytest.skip(f"pip install was not tried, no package index answers: {lacks[0]}")
+    assert ran.returncode == 0, ran.stderr
+
+    cwd = tmp_path / "empty"
+    cwd.mkdir()
+    for line in ("init e --example", "plan e/mapping.yaml", "render e/mapping.yaml", "review out/three-masters"):
+        command = [tmp_path / "venv" / "bin" / "etcd-renumber", *line.split()]
+        ran = subprocess.run(command, cwd=cwd, env={"PATH": os.defpath}, capture_output=True, text=True, check=False)
+        assert ran.returncode == 0, f"{line}: {ran.stderr}"

@@ -1,0 +1,141 @@
+"""`rehearse --control-plane`: which version it takes, and what it refuses before anything is built."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.rehearsal.build_record import Options
+from etcd_renumber.rehearsal.control_plane.rehearse import rehearse
+from etcd_renumber.rehearsal.control_plane.wanted import (
+    choose,
+    endpoint,
+    is_same_minor,
+    refuse_what_cannot_be,
+    versions,
+    workers,
+)
+from etcd_renumber.rehearsal.replica_hosts import without_workers
+from harness.scenario import Host, Scenario, hosts, manifests, rendered, scenario
+from tests.support.ordinary import WHOEVER_TESTS
+
+EVERY = ("1.37.2", "1.34.3", "1.24.3", "1.20.3")
+
+
+def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
+    return [p.code for p in refused.value.problems]
+
+
+# --- the version ---
+
+
+@pytest.mark.parametrize(
+    ("tags", "version", "same_minor", "named"),
+    [
+        (["v1.37.0"], "1.37.2", True, {"1.37"}),
+        (["v1.24.1", "v1.24.3"], "1.24.3", True, {"1.24"}),
+        (["v1.20.2"], "1.20.3", True, {"1.20"}),
+        (["v1.23.2"], "1.24.3", False, {"1.23"}),
+        (["v1.32.4"], "1.34.3", False, {"1.32"}),
+        (["v1.30.0", "v1.29.9"], "1.34.3", False, {"1.29", "1.30"}),
+        (["latest"], "1.37.2", False, set()),
+    ],
+)
+def test_the_version_is_the_users_minor_or_the_nearest(
+    tags: list[str], version: str, same_minor: bool, named: set[str]
+) -> None:
+    images = [f"registry.k8s.io/kube-apiserver:{tag}" for tag in tags]
+    chosen, why = choose(images, EVERY)
+    assert (chosen, is_same_minor(images, chosen)) == (version, same_minor)
+    assert set(re.findall(r"1\.\d+", why)) == named
+
+
+def test_the_versions_that_this_machine_can_have() -> None:
+    assert versions() == EVERY
+
+
+# --- what is refused ---
+
+
+ENDPOINTS = {
+    "api": "invalid-endpoint-option",
+    "api:x": "invalid-endpoint-option",
+    "Api.example:6443": "invalid-endpoint-option",
+    "api.example:0": "invalid-endpoint-option",
+    "master1:6443": "endpoint-name-unusable",
+    "192.0.2.1:6443": "endpoint-name-unusable",
+    "none": "endpoint-required",
+}
+
+
+@pytest.mark.parametrize("text", ENDPOINTS)
+def test_an_endpoint_that_cannot_be_is_refused(text: str, planned: Scenario) -> None:
+    with pytest.raises(Refused) as refused:
+        endpoint(text, planned.change)
+    assert codes(refused) == [ENDPOINTS[text]] and f"--endpoint {text}" in str(refused.value)
+
+
+def test_an_endpoint_is_a_name_of_ours_or_none_of_one_host(planned: Scenario, tmp_path: Path) -> None:
+    assert endpoint(None, planned.change) == {"endpoint": "lb"}
+    assert endpoint("k8s.example.com:443", planned.change) == {
+        "endpoint": "lb",
+        "name": "k8s.example.com",
+        "port": 443,
+    }
+    assert endpoint("none", scenario(tmp_path, hosts(1)).change) == {"endpoint": "none"}
+
+
+def test_two_workers_of_the_mapping_are_there_on_addresses_that_nobody_has(tmp_path: Path) -> None:
+    names = ("worker1", "worker2", "worker3")
+    change = scenario(tmp_path, hosts(3), workers=[{"name": name} for name in names]).change
+    found = workers(change)
+    assert [node.name for node in found] == ["worker1", "worker2"]
+    addresses = {str(node.old) for node in found}
+    assert addresses == {str(node.new) for node in found} == {"192.168.100.253", "192.168.100.254"}
+    on = {line.host for line in change.order_with(*(node.name for node in found))}
+    assert on & set(names) == {"worker1", "worker2"}
+    assert without_workers(change, ["worker1", "worker2"]) == (
+        "workers: worker1, worker2; the steps of worker3 were not rehearsed",
+    )
+    assert without_workers(change) == ("workers: none; the steps of worker1, worker2, worker3 were not rehearsed",)
+
+
+def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path: Path) -> None:
+    members = [Host("Master_1", "fd00:a::1", "fd00:b::1")]
+    of = {"Master_1": {f: t for f, t in manifests(members[0], members).items() if f == "etcd.yaml"}}
+    with pytest.raises(Refused) as refused:
+        refuse_what_cannot_be(rendered(tmp_path, members, of, method="bridge").change)
+    assert codes(refused) == ["invalid-node-name", "control-plane-ipv6-unsupported", "control-plane-needs-apiserver"]
+    assert all("Master_1" in p.fact for p in refused.value.problems)
+
+
+def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
+    with pytest.raises(Refused) as refused:
+        rehearse(
+            planned.folder,
+            Options(etcd="3.5", snapshot=Path("x"), crash=True, control_plane=True),
+            lambda p: None,
+        )
+    assert codes(refused) == [*["control-plane-option-unsupported"] * 2, "crash-removes-quorum"]
+    assert [re.findall(r"--[a-z-]+", p.fact)[-1] for p in refused.value.problems] == ["--etcd", "--snapshot", "--crash"]
+
+
+def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    with pytest.raises(Refused, match="1000") as refused:
+        rehearse(planned.folder, Options(control_plane=True), lambda p: None)
+    assert codes(refused) == ["root-required"] and refused.value.problems[0].hint
+    assert not (planned.folder / "rehearsal").exists()
+
+
+def test_an_endpoint_alone_is_wrong_usage(planned: Scenario) -> None:
+    argv = WHOEVER_TESTS.command(
+        "from etcd_renumber.cli.main import main; main()", "rehearse", str(planned.folder), "--endpoint", "none"
+    )
+    ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
+    assert ran.returncode == 2 and "--endpoint needs --control-plane" in ran.stderr

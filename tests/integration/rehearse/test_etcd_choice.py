@@ -1,0 +1,58 @@
+"""What a rehearsal is asked for, and what it refuses before anything is built; no bed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.rehearsal.binaries.etcd_choice import choose
+from etcd_renumber.rehearsal.build_record import Options
+from etcd_renumber.rehearsal.rehearse import rehearse as rehearse_of
+from harness.scenario import hosts, manifests, rendered
+
+
+def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
+    return [p.code for p in refused.value.problems]
+
+
+# --- drills ---
+
+
+# --- the folder ---
+
+
+# --- etcd ---
+
+
+def test_the_etcd_is_the_one_that_was_asked_for_else_the_clusters_own(etcd35: Path) -> None:
+    given = choose(str(etcd35), ["registry/etcd:3.4.13-0"])
+    assert (given.minor, given.folder) == ("3.5", etcd35.resolve())
+    assert "3.5.7" in choose("3.5.7", []).why, "the minor is what can be had; the report has both"
+    for minor in ("3.6", "3.7"):
+        assert choose(None, [f"registry.k8s.io/etcd:{minor}.1-0@sha256:{'3a' * 32}"]).minor == minor
+    assert "registry/etcd:3.5.9-0" in choose(None, ["registry/etcd:3.5.9-0"]).why
+
+
+def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_with_them(
+    tmp_path: Path, etcd35: Path
+) -> None:
+    today = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
+    members = hosts(3)
+    facts_of = {m.name: manifests(m, members, today, "3.6") for m in members}
+    folder = rendered(tmp_path, members, facts_of).folder
+    with pytest.raises(Refused) as refused:
+        rehearse_of(folder, Options(etcd=str(etcd35)), lambda progress: None)
+    assert codes(refused) == ["flag-unsupported-in-rehearsal"] * 2
+    assert [p.fact.split()[0] for p in refused.value.problems] == [flag.partition("=")[0] for flag in today]
+    assert all("master1" in p.fact and "3.6" in p.fact for p in refused.value.problems)
+
+
+# --- what is assumed of the network ---
+
+
+# --- what the machine lets us have ---
+
+
+# --- the folder of the results ---

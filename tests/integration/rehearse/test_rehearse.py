@@ -1,0 +1,145 @@
+"""Whole rehearsals, as a user has them: the command line, a change folder, a real etcd, and what is left afterwards."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.cli.messages import rehearsed
+from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.rehearsal.lab.namespaces import gone
+from etcd_renumber.rehearsal.lab.process import children
+from etcd_renumber.rehearsal.open_change import opened
+from etcd_renumber.rehearsal.output_folder import SCRATCH
+from etcd_renumber.reports.run_report import verdict, what_was_real
+from harness.scenario import hosts, manifests, rendered, scenario
+from tests.support.browser import look
+from tests.support.ordinary import WHOEVER_TESTS
+from tests.support.rehearsing import EXAMPLE, command, edited, hash_again, lines_of, machine, rehearse
+
+# --- it passes ---
+
+
+def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path: Path) -> None:
+    folder = tmp_path / "three-masters"
+    shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
+    run, said = rehearse(folder)
+    assert said.splitlines()[0] == verdict(run)
+    assert len(said.splitlines()) == 2, "no progress where nobody watches"
+    assert all(d.exit == 0 for d in run.lines)
+    # The first move is rolled back and run again.
+    order = opened(folder).order
+    assert len(lines_of(run)) == len(order) + 2
+    runs_of_phases = sum(line.kind == "phase" for line in order) + 2
+    moves = [d.note for d in run.lines if (d.host, d.what) == ("master1", "move")]
+    assert len(moves) == len(set(moves)) == 3 and moves[0] == "", "run, rolled back and run again"
+    assert f"passed: {what_was_real(run)}" in (folder / "rehearsal" / "REPORT.html").read_text()
+    assert run.load and run.load.lost_count == 0 and run.load.back == () and run.load.gap < 5
+    assert [s.id for s in run.after] == [s.id for s in run.before]
+    assert [s.peer for s in run.after] == [f"https://192.168.110.{10 + n}:2380" for n in range(3)]
+    for width, dark in ((390, False), (390, True), (1100, False)):
+        seen, console = look(folder / "rehearsal" / "REPORT.html", tmp_path, width, dark)
+        assert seen.wide <= seen.width == width and seen.blocks == [runs_of_phases], (
+            "one picture, with a block for every run of a phase"
+        )
+        assert console == []
+        assert (brightness(seen.page) < 60 and brightness(seen.text) > 180) is dark
+    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-passed"
+    with (folder / "RUNBOOK.md").open("a") as runbook:
+        runbook.write("One more word.\n")
+    hash_again(folder)
+    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-outdated"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("image", "version"), [(f"3.6.10-0@sha256:{'3a' * 32}", "3.6."), ("3.7.1-0", "3.7.")], ids=["1.36", "1.37"]
+)
+def test_a_master_of_kubeadm_of_today_passes_with_its_own_etcd(image: str, version: str, tmp_path: Path) -> None:
+    flags = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
+    members = hosts(1)
+    facts = {m.name: manifests(m, members, flags) for m in members}
+    facts = {
+        name: {f: t.replace("/etcd:mirrored", f"/etcd:{image}") for f, t in of.items()} for name, of in facts.items()
+    }
+    run, _ = rehearse(rendered(tmp_path, members, facts).folder)
+    assert run.versions["etcd"].startswith(f"{version}")
+    assert f"k8s.gcr.io/etcd:{image}" in run.versions["etcd"]
+
+
+def brightness(colour: str) -> float:
+    """0 to 255 of "rgb(1, 2, 3)"."""
+    return sum(map(int, re.findall(r"\d+", colour)[:3])) / 3
+
+
+@pytest.mark.slow
+def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_killed(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(3), version="3.5", method="bridge").folder
+    run, _ = rehearse(folder, "--crash", "--fail", "master2:move:3", ordinary=True)
+    assert run.load and run.load.lost_count == 0 and run.cluster_ids[0] == run.cluster_ids[1]
+    assert run.lines[0].kind == "event" and "killed" in run.lines[0].what
+    drill = [(d.exit, d.expected) for d in run.lines if (d.host, d.what) == ("master2", "move")]
+    assert drill == [(137, 137), (0, 0)]
+    assert run.options == ("--fail master2:move:3", "--crash")
+
+
+# --- it fails, and says where ---
+
+
+@pytest.mark.slow
+def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(1), version="3.5").folder
+    edited(folder, "  install_staged_certificates\n", "")
+    run, said = rehearse(folder, expect=1)
+    last = run.lines[-1]
+    assert (last.line, last.host, last.exit, last.expected) == (2, "master1", 5, 0)
+    assert "2, prepare on master1" in run.faults[0]
+    assert run.faults[0] in said and run.faults[0] in (folder / "rehearsal" / "REPORT.md").read_text()
+    assert run.lines[-1].what == "prepare", "nothing is carried out after it"
+    assert rehearsed(run, folder).code == "rehearsal-failed"
+
+
+def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(2), version="3.5").folder
+    edited(folder, "require_ready() {\n", "require_ready() {\n  refuse 3\n")
+    run, _ = rehearse(folder, expect=1)
+    assert [(d.line, d.host, d.what, d.exit) for d in run.lines] == [(n, f"master{n}", "preflight", 3) for n in (1, 2)]
+    assert [re.findall(r"master\d", fault)[0] for fault in run.faults] == ["master1", "master2"]
+
+
+# --- nothing is left ---
+
+
+def test_whoever_ends_it_nothing_is_left_and_the_next_one_clears_away_what_a_killed_one_wrote(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(1), version="3.5").folder
+    before = machine()
+    for number, exit_, left in ((signal.SIGKILL, -signal.SIGKILL, [SCRATCH]), (signal.SIGINT, 130, [])):
+        process = subprocess.Popen(command(folder), stderr=subprocess.PIPE, env=WHOEVER_TESTS.environment, text=True)
+        with process:
+            below = everything_below(process.pid)
+            process.send_signal(number)
+            process.wait(30)
+        assert process.returncode == exit_
+        assert all(gone(pid, 5) for pid in below)
+        rest = folder / "rehearsal"
+        assert [p.name for p in rest.iterdir()] == left if left else not rest.exists()
+        assert machine() == before
+
+
+def everything_below(pid: int) -> set[int]:
+    """The processes that a rehearsal has, once a runbook is among them."""
+    deadline = time.monotonic() + 90
+    while time.monotonic() < deadline:
+        found, new = set(), {pid}
+        while new := {child for parent in new for child in children(parent)} - found:
+            found |= new
+        if any(b"runbook.sh" in Path(f"/proc/{p}/cmdline").read_bytes() for p in found if Path(f"/proc/{p}").exists()):
+            return found
+        time.sleep(0.05)
+    pytest.fail("no runbook was run")

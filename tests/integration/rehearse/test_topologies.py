@@ -1,0 +1,106 @@
+"""Rehearsals of further shapes of clusters, and of what goes wrong beside the change."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.run import last_rehearsal
+from harness.scenario import Host, hosts, scenario
+from tests.support.ordinary import WHOEVER_TESTS
+from tests.support.rehearsing import command, edited, lines_of, rehearse
+
+
+@dataclass(frozen=True)
+class Case:
+    """A change folder, and the words after `rehearse`."""
+
+    version: str
+    method: str
+    words: tuple[str, ...] = ()
+    ordinary: bool = False
+    members: tuple[Host, ...] = tuple(hosts(3))
+    addresses: str = "both"
+
+
+MORE = {
+    "rolling, 3.3": Case("3.3", "rolling"),
+    "rolling, 3.5, ordinary user": Case("3.5", "rolling", ordinary=True),
+    "rolling, addresses replaced": Case("3.5", "rolling", addresses="replace"),
+    "rolling, the move killed half-way": Case("3.5", "rolling", ("--fail", "master1:move:4")),
+    "rolling, another member down": Case("3.5", "rolling", ("--fail", "master3:down")),
+    "rolling, five members": Case("3.5", "rolling", members=tuple(hosts(5))),
+    "rolling, IPv6": Case("3.5", "rolling", members=tuple(hosts(3, "fd00:a::{}", "fd00:b::{}"))),
+    "bridge, 3.4": Case("3.4", "bridge"),
+    "bridge, another member down": Case("3.4", "bridge", ("--crash", "--fail", "master3:down")),
+    "restore, 3.3": Case("3.3", "restore"),
+    "restore, 3.4, ordinary user": Case("3.4", "restore", ordinary=True),
+    "rolling, 3.6": Case("3.6", "rolling"),
+    "bridge, 3.7": Case("3.7", "bridge", ("--crash",)),
+    "restore, 3.7, ordinary user": Case("3.7", "restore", ordinary=True),
+    "restore, another member down": Case("3.5", "restore", ("--fail", "master3:down")),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", MORE)
+def test_it_passes_with(name: str, tmp_path: Path) -> None:
+    case = MORE[name]
+    mapping = (
+        {"method": case.method, "addresses": case.addresses} if case.method == "rolling" else {"method": case.method}
+    )
+    folder = scenario(tmp_path, list(case.members), version=case.version, **mapping).folder
+    run, _ = rehearse(folder, *case.words, ordinary=case.ordinary)
+    assert run.load and run.load.lost_count == 0
+    ids = {s.name: s.id for s in run.before} == {s.name: s.id for s in run.after}
+    assert ids is (case.method != "restore")
+
+
+@pytest.mark.slow
+def test_after_a_crash_a_restore_goes_as_it_should_and_the_report_says_what_it_lost(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(3), version="3.5", method="restore", accept_loss=True).folder
+    subprocess.run(command(folder, "--crash"), capture_output=True, env=WHOEVER_TESTS.environment, check=False)
+    run = last_rehearsal(folder)
+    assert run is not None and run.load is not None
+    assert [f for f in run.faults if not f.startswith(f"{run.load.lost_count} acknowledged ")] == []
+    assert bool(run.faults) is (run.load.lost_count > 0)
+    assert "reopen" in [line[2] for line in lines_of(run)]
+
+
+@pytest.mark.slow
+def test_what_a_runbook_does_not_notice_is_seen_from_outside(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(1), version="3.5").folder
+    edited(
+        folder,
+        "  show_ticket\n",
+        '  printf "#" >>"$MANIFESTS/kube-apiserver.yaml"\n  show_ticket\n',
+    )
+    run, _ = rehearse(folder, expect=1)
+    assert any("kube-apiserver.yaml" in fault for fault in run.faults), run.faults
+
+
+@pytest.mark.slow
+def test_it_begins_with_the_data_of_a_snapshot(tmp_path: Path, etcd35: Path) -> None:
+    folder = scenario(tmp_path, hosts(3), version="3.5").folder
+    run, _ = rehearse(folder, "--snapshot", str(saved(etcd35, tmp_path)))
+    assert run.options == ("--snapshot mine.db",)
+    assert any("mine.db" in text for text in run.assumed)
+
+
+def saved(etcd: Path, tmp: Path) -> Path:
+    """A snapshot of an etcd of somebody's own."""
+    urls = ("http://127.0.0.1:23790", "http://127.0.0.1:23800")
+    words = [f"--data-dir={tmp}/data", f"--listen-client-urls={urls[0]}", f"--advertise-client-urls={urls[0]}"]
+    words += [f"--listen-peer-urls={urls[1]}", f"--initial-advertise-peer-urls={urls[1]}"]
+    words += [f"--initial-cluster=default={urls[1]}"]
+    ctl = [str(etcd / "etcdctl"), f"--endpoints={urls[0]}"]
+    with subprocess.Popen([etcd / "etcd", *words], stderr=subprocess.DEVNULL) as process:
+        try:
+            subprocess.run([*ctl, "put", "mine", "1", "--dial-timeout=20s"], check=True, capture_output=True)
+            subprocess.run([*ctl, "snapshot", "save", str(tmp / "mine.db")], check=True, capture_output=True)
+        finally:
+            process.kill()
+    return tmp / "mine.db"

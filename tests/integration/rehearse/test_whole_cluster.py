@@ -1,0 +1,84 @@
+"""`rehearse` for a move of the whole cluster."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcd_renumber.artifacts.write import write
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.rehearsal.control_plane import cluster_move, wanted
+from etcd_renumber.rehearsal.etcd_steps import describe, etcd_steps, skipped_steps
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.render.change_folder import render
+from etcd_renumber.validation.cluster import check
+from tests.support.cluster_facts import write_cluster
+from tests.support.cluster_moves import only_workers_in_their_subnet
+from tests.support.rehearsing import rehearse
+from tests.support.whole_cluster import complete
+
+
+def lab_for(change: Change) -> Spec:
+    return cluster_move.with_moving_vip(Spec(nodes=wanted.nodes(change), workers=wanted.workers(change)))
+
+
+def folder_of(tmp: Path) -> tuple[Change, Path]:
+    change = plan(load(write_cluster(tmp)))
+    write(tmp / "out/prod", render(change), change.digest)
+    return change, tmp / "out/prod"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host_network", ["auto", "manual"])
+def test_fakes_run_the_steps_of_etcd_and_all_others_are_listed(tmp_path: Path, host_network: str) -> None:
+    whole = complete(tmp_path, host_network=host_network)
+    part = etcd_steps(whole)
+    assert [(line.phase or line.action, line.host) for line in part.order] == [
+        (step, f"master{number}") for step in ("prepare", "add", "move", "remove") for number in (1, 2, 3)
+    ]
+    skipped = skipped_steps(whole, part)
+    assert len(whole.order) - len(skipped) == (6 if host_network == "auto" else 12)
+    assert describe(skipped).startswith("preflight (1-5), ")
+
+
+def test_a_move_of_workers_alone_cannot_be_rehearsed_on_fakes(tmp_path: Path) -> None:
+    with pytest.raises(Refused) as refused:
+        etcd_steps(only_workers_in_their_subnet(tmp_path))
+    assert [problem.code for problem in refused.value.problems] == ["nothing-to-rehearse"]
+
+
+def test_the_labs_mapping_gives_the_same_steps_on_facts_like_the_labs(tmp_path: Path) -> None:
+    path = write_cluster(tmp_path)
+    yours = plan(load(path))
+    path.write_text(yaml.safe_dump(cluster_move.lab_mapping(yours, lab_for(yours))))
+    cluster = load(path)
+    assert [problem for problem in check(cluster) if problem.severity == "error"] == []
+    assert plan(cluster).order == yours.order and cluster.mapping.api_address == yours.cluster.mapping.api_address
+
+
+def test_the_new_vip_is_free_if_the_nodes_stay_in_their_subnet(tmp_path: Path) -> None:
+    change = only_workers_in_their_subnet(tmp_path)
+    mapping = cluster_move.lab_mapping(change, lab_for(change))
+    assert mapping["api_address"] == {"old": "192.168.100.5", "new": "192.168.100.6"} and "networks" not in mapping
+
+
+def test_steps_that_the_lab_lacks_are_named(tmp_path: Path) -> None:
+    yours = complete(tmp_path)
+    ours = replace(yours, order=tuple(line for line in yours.order if line.phase != "open-endpoint"))
+    (added,) = set(cluster_move.differences(yours, ours)) - set(cluster_move.differences(yours, yours))
+    assert added.endswith(": open-endpoint")
+
+
+@pytest.mark.slow
+def test_the_steps_of_etcd_pass_on_fakes(tmp_path: Path) -> None:
+    change, folder = folder_of(tmp_path)
+    run, _ = rehearse(folder)
+    assert run.passed and {line.what for line in run.lines} == {"prepare", "add", "move", "remove"}
+    assert run.skipped_steps == len(change.order) - 6
+    assert run.assumed[0] in (folder / "rehearsal/REPORT.md").read_text()

@@ -1,0 +1,78 @@
+"""One database becomes the data of every member: a new cluster on the new addresses, with all that was acknowledged."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from harness.scenario import Host, hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.support.networks import V6, Shape
+
+DATA, OWNER = "/var/lib/etcd", "1234:1234"
+STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
+
+
+def mounted(rig: Rig) -> None:
+    """The data folder is a mount point, and belongs to another user: nobody can rename or remove it."""
+    for member in rig.made.members:
+        host = rig[member.name]
+        rig.watch.excused.add(member.name)
+        host.down()
+        host.must(["bash", "-c", f"mv {DATA} /root/was; mkdir {DATA}; mount -t tmpfs -o mode=700 tmpfs {DATA}"])
+        host.must(["bash", "-c", f"cp -a /root/was/. {DATA}/; rm -rf /root/was; chown -R {OWNER} {DATA}"])
+        host.up()
+    rig.bed.wait_healthy()
+    rig.watch.excused.clear()
+
+
+SHAPES = {
+    "3.5": Shape("3.5", before=()),
+    "3.3, data on a disk of its own and of another owner": Shape("3.3", before=(mounted,)),
+    "3.4, IPv6": Shape("3.4", V6, bits=64, before=()),
+    "3.6": Shape("3.6", before=()),
+    "3.7, a member that stays": Shape("3.7", [*hosts(2, new="192.168.100.1{}"), STAYS], before=()),
+    "one member": Shape("3.5", hosts(1), before=()),
+    "five members": Shape("3.5", hosts(5), before=()),
+}
+
+
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(n, marks=pytest.mark.smoke if n == "3.5" else pytest.mark.slow) for n in SHAPES],
+)
+def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, tmp_path: Path) -> None:
+    shape = SHAPES[name]
+    made = scenario(tmp_path, shape.members, ca_pem(), shape.version, method="restore")
+    with Rig(made, shape.version, bits=shape.bits, wide=name != "3.5") as rig:
+        for prepare in shape.before:
+            prepare(rig)
+        before, cluster = rig.ids("master1"), rig.cluster_id("master1")
+        rig.follow_the_order(until="master1 quiesce")
+        with rig.writer(16, 300) as writer:
+            writer.wait_for(200)
+            rig.follow_the_order(start="master1 quiesce", until="master1 restore")
+        print({name: held[0] for name, held in rig.held.items()}, len(writer.acked), "acknowledged")
+        rig.follow_the_order(start="master1 restore")
+        assert writer.lost() == []
+        ended_well(rig, before, cluster)
+        for member in made.members:
+            old = rig[member.name].must(["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"])
+            assert old, "the old data is kept"
+            owner = rig[member.name].must(["stat", "-c", "%u:%g %a", f"{DATA}/member"]).strip()
+            assert owner == (f"{OWNER} 700" if shape.before else "0:0 700")
+        if name == "3.5":
+            rig.everything_again_changes_nothing()
+
+
+def ended_well(rig: Rig, before: dict[str, str], cluster: str) -> None:
+    """As the article checks it: new client and peer addresses everywhere, all healthy; and it is another cluster."""
+    rig.bed.wait_healthy()
+    for member in rig.made.members:
+        after = rig.members(member.name)
+        assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
+        assert not {m[0] for m in after.values()} & set(before.values())
+        assert rig.cluster_id(member.name) != cluster
+        assert rig[member.name].processes("kube-apiserver")
+    assert rig.old_connections() == []

@@ -1,0 +1,42 @@
+"""With --wal-dir, `restore` and its undo swap the write-ahead log together with the data."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from harness import simulated_change
+from harness.scenario import hosts, manifests, rendered
+from tests.integration.restore.test_restore import ended_well
+
+# Exits before the command with this number. Waiting for the disk would only make the test slow.
+
+
+@pytest.mark.slow
+def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
+    """The log is beside the data, inside `member`, and in its default place."""
+    members = hosts(3)
+    places = ("/var/lib/etcd/wal", "/var/lib/etcd/member/log", "/var/lib/etcd/member/wal")
+    facts = {
+        member.name: manifests(member, members, (f"--wal-dir={place}",), "3.5")
+        for member, place in zip(members, places, strict=True)
+    }
+    with simulated_change.Rig(
+        rendered(tmp_path, members, facts, simulated_change.ca_pem(), method="restore"), "3.5", wide=True
+    ) as lab:
+        before, cluster = lab.ids("master1"), lab.cluster_id("master1")
+        with lab.writer() as writer:
+            writer.wait_for(60)
+        lab.follow_the_order(until="master1 reopen")
+        for member in members:
+            lab.undo(member.name, "restore")
+            lab.remove_new(member.name)
+            lab.add_old(member.name)
+        for member in members:
+            lab.undo(member.name, "quiesce")
+        lab.bed.wait_healthy()
+        assert lab.ids("master1") == before and writer.lost() == []
+        lab.follow_the_order(start="master1 quiesce")
+        ended_well(lab, before, cluster)
+        assert writer.lost() == []

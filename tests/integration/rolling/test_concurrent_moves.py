@@ -1,0 +1,32 @@
+"""Two people who move two hosts at the same moment."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.support.patience import apply_patiently
+
+
+@pytest.mark.slow
+def test_two_moves_in_the_same_moment_never_cost_quorum_and_the_later_one_is_told(
+    tmp_path: Path,
+) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        with rig.writer() as writer:
+            both = [rig.start(name, "apply", "move") for name in ("master1", "master2")]
+            exits = [run.wait(200).exit for run in both]
+            texts = [run.text for run in both]
+            assert set(exits) <= {0, 3, 5}, texts  # both may go back
+            for name, code, text in zip(("master1", "master2"), exits, texts, strict=True):
+                if code:
+                    assert "runbook.sh: hint:" in text
+                    apply_patiently(rig, name, "move")
+            apply_patiently(rig, "master3", "move")
+        assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("new")
+        assert writer.largest_gap() < 1, "nobody ever lost quorum"
+        assert writer.lost() == []

@@ -1,0 +1,124 @@
+"""SIGKILL between any two commands of a runbook, on and back; the same line again goes on to the same end."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.replica import commands
+from harness.kills import killed_at_every_command
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.support.patience import apply_patiently
+
+KEPT = ("etc/kubernetes", "var/lib/kubelet")
+# What a phase has at least: each phase is killed that often, or the test does not test it.
+LEAST = {
+    "apply prepare": 15,
+    "undo prepare": 10,
+    "apply move": 25,
+    "undo move": 25,
+    "apply release": 0,
+    "apply finish": 1,
+}
+
+
+def files(rig: Rig, host: str) -> dict[str, bytes]:
+    """Every file of kubelet and the control plane, drafts too."""
+    root = rig[host].path("/")
+    return {str(p.relative_to(root)): p.read_bytes() for top in KEPT for p in (root / top).rglob("*") if p.is_file()}
+
+
+def killed(rig: Rig, verb: str, phase: str) -> None:
+    times, _ = killed_at_every_command(rig, "master1", verb, phase)
+    least = (
+        0 if len(rig.made.members) == 1 and phase == "finish" else LEAST[f"{verb} {phase}"]
+    )  # alone it has no routes
+    assert times >= least, f"{verb} {phase} was killed {times} times"
+    assert commands(rig.runbook("master1", verb, phase)) == [], "once more it has nothing to do"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("version", "count"), [("3.4", 1), ("3.5", 3), ("3.3", 2)])
+def test_killed_after_every_command_each_phase_ends_as_if_it_was_not(tmp_path: Path, version: str, count: int) -> None:
+    with Rig(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
+        rig.follow_the_order(until="master1 prepare")
+        before = files(rig, "master1")
+        killed(rig, "apply", "prepare")
+        killed(rig, "undo", "prepare")
+        assert files(rig, "master1") == before
+        with rig.writer() as writer:
+            rig.prepare_all()
+            prepared = files(rig, "master1")
+            killed(rig, "apply", "move")
+            assert rig.members("master1")["master1"][1] == rig.urls("new")["master1"][0]
+            killed(rig, "undo", "move")
+            assert files(rig, "master1") == prepared
+            assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("old")
+            rig.follow_the_order(start="master1 move", until="master1 release")
+            killed(rig, "apply", "release")
+            rig.follow_the_order(start="master2 move" if count > 1 else "master1 finish", until="master1 finish")
+            killed(rig, "apply", "finish")
+        assert writer.lost() == []
+        assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
+
+
+@pytest.mark.parametrize("way_on", ["apply", "undo"])
+def test_no_new_file_that_nobody_used_is_left_behind(tmp_path: Path, way_on: str) -> None:
+    """Killed when all of them are written and none is in use; that of a kubeconfig holds a private key."""
+    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        before = files(rig, "master1")
+        assert rig.killed("master1", "move", before="systemctl stop kubelet").exit == 137
+        assert "etc/kubernetes/.admin.conf.etcd-renumber" in files(rig, "master1")
+        rig.runbook("master1", way_on, "move")
+        now = files(rig, "master1")
+        assert sorted(now) == sorted(before) and (now == before) is (way_on == "undo")
+
+
+def test_half_of_the_files_and_a_reboot_go_back_whole(tmp_path: Path) -> None:
+    """kubelet has started the old etcd again, while kubeconfigs and the API's manifest are new."""
+    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        before = files(rig, "master1")
+        assert rig.killed("master1", "move", before="mv /etc/kubernetes/manifests/.etcd.yaml").exit == 137
+        rig["master1"].start_kubelet(at_once=True)
+        rig.bed.wait_healthy(60)
+        rig.undo("master1", "move")
+        assert files(rig, "master1") == before
+
+
+@pytest.mark.slow
+def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.prepare_all()
+        for recorded in ("old", "new"):
+            running = rig.start("master1", "apply", "move")
+            rig["master1"].wait_for(lambda now=running: "# systemctl stop kubelet" in now.text, 60, "it stops kubelet")
+            rig["master3"].stop_kubelet()
+            rig["master3"].kill_etcd()
+            ran = running.wait(120)
+            assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
+            rig["master3"].start_kubelet(at_once=True)
+            rig.bed.wait_healthy(60)
+            assert rig.members("master2")["master1"][1:] == rig.urls(recorded)["master1"]
+            apply_patiently(rig, "master1", "move")
+            # Somebody puts an old file back: the same line exchanges it once more.
+            text = rig["master1"].read_text("/etc/kubernetes/scheduler.conf")
+            rig["master1"].write_text(
+                "/etc/kubernetes/scheduler.conf", text.replace("192.168.110.10", "192.168.100.10"), 0o600
+            )
+
+
+@pytest.mark.slow
+def test_a_new_etcd_that_never_comes_up_goes_back_in_a_cluster_of_two(tmp_path: Path) -> None:
+    """After `member update` nobody has quorum once this etcd is down: it starts on the old address, then the update back."""
+    with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
+        rig.prepare_all()
+        assert rig.killed("master1", "move", before="systemctl start kubelet").exit == 137
+        assert rig["master1"].etcd_pid() == 0
+        assert "etcd: not running" in rig.status("master1")
+        assert "[no-quorum]" in rig.status("master2")
+        rig.undo("master1", "move")
+        assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("old")

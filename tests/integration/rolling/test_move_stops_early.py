@@ -1,0 +1,66 @@
+"""A `move` or its undo that stops before etcd does: the host works on as it did."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from harness.command_audit import strange
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+
+DROP_IN = "/etc/systemd/system/kubelet.service.d/99-later.conf"
+
+
+def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+        rig.prepare_all()
+        one = rig["master1"]
+        one.write_text(DROP_IN, '[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--max-pods=77"\n')
+        pid = one.etcd_pid()
+        assert rig.killed("master1", "move", before="systemctl stop kubelet").exit == 137
+        assert "--max-pods=77" in Path(f"/proc/{one.processes('kubelet')[0]}/cmdline").read_text()
+        assert one.etcd_pid() == pid
+        rig.apply("master1", "move")
+
+
+@pytest.mark.slow
+def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master2 move")
+        one, three = rig["master1"], rig["master3"]
+        rig.add_old("master1")
+        three.must(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
+        assert "[member-unreachable]" in rig.undo("master1", "move", expect=3).text
+        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.12"])
+        rig.remove_old("master1")
+        rig.verify("master1", "release")
+
+
+@pytest.mark.slow
+def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Path) -> None:
+    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+        rig.follow_the_order(until="master2 move")
+        one = rig["master1"]
+        rig.add_old("master1")
+        running = rig.start("master1", "undo", "move")
+        one.wait_for(lambda: "# systemctl stop kubelet" in running.text, 60, "it stops kubelet")
+        rig["master3"].stop_kubelet()
+        rig["master3"].kill_etcd()
+        ran = running.wait(120)
+        assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
+        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.11"])
+        assert strange(rig.made.change, "master1", ("undo", "move"), ran) == []
+
+
+@pytest.mark.slow
+def test_after_finish_the_way_back_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
+    """With no router the others have no way to an old address any more. RUNBOOK.md says so."""
+    with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:
+        rig.follow_the_order()
+        rig.add_old("master2")
+        rig.undo("master2", "move", expect=3)
+        rig.add_old("master1")
+        rig.undo("master2", "move")
+        assert "After `finish`, first add the old address on **every** host" in (rig.folder / "RUNBOOK.md").read_text()

@@ -1,0 +1,124 @@
+"""A whole change that ends with `narrow`: what every port shows afterwards, what is refused before, and kills in between."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.replica import commands
+from harness.kills import killed_at_every_command
+from harness.scenario import Host, hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.integration.rolling.test_topologies import way_to_the_new_network
+
+MEMBERS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
+PORTS = (2379, 2380, 6443)
+CERTIFICATES = ("etcd/server.crt", "etcd/peer.crt", "apiserver.crt")
+
+
+def shown(rig: Rig, host: str) -> dict[int, str]:
+    """The SANs of the certificate on each port, by openssl on the host itself."""
+    peer = "/etc/kubernetes/pki/etcd/peer"
+    found = {}
+    for port in PORTS:
+        own = f"-cert {peer}.crt -key {peer}.key" if port != 6443 else ""
+        ask = f"openssl s_client -connect {rig.member(host).new}:{port} {own} </dev/null 2>/dev/null"
+        found[port] = rig[host].must(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
+    return found
+
+
+def next_step(rig: Rig) -> int:
+    return int(re.findall(r"Next on master1: step (\d+):", rig.status("master1"))[0])
+
+
+def narrowing(tmp: Path, members: list[Host]) -> Rig:
+    return Rig(scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide=True)
+
+
+def certificates(rig: Rig, host: str) -> list[bytes]:
+    return [rig[host].path(f"/etc/kubernetes/pki/{c}").read_bytes() for c in CERTIFICATES]
+
+
+def keys(rig: Rig, host: str) -> list[bytes]:
+    return [rig[host].path(f"/etc/kubernetes/pki/{c}").with_suffix(".key").read_bytes() for c in CERTIFICATES]
+
+
+@pytest.mark.slow
+def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: Path) -> None:
+    made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
+    with Rig(made, "3.5", wide=True) as rig:
+        way_to_the_new_network(rig)
+        own = [line for line in made.change.order if line.host == "master1"]
+        steps = {line.phase: [other.line for other in own if other.phase == line.phase] for line in own}
+        with rig.writer() as writer:
+            rig.follow_the_order(until="master1 cluster")
+            assert next_step(rig) == steps["cluster"][0]
+            rig.follow_the_order(start="master1 cluster", until="master2 move")
+            assert next_step(rig) == steps["cluster"][1]
+            rig.follow_the_order(start="master2 move", until="master1 finish")
+            assert next_step(rig) == steps["finish"][0]
+            refused = rig.apply("master1", "narrow", expect=3)
+            assert "[phase-not-completed]" in refused.text
+            rig.follow_the_order(start="master1 finish", until="master1 narrow")
+            assert "192.168.100.10" in shown(rig, "master1")[6443]
+            assert next_step(rig) == steps["narrow"][0]
+            pids, secrets = {m.name: rig[m.name].etcd_pid() for m in MEMBERS}, keys(rig, "master1")
+            rig.follow_the_order(start="master1 narrow")
+        for member in MEMBERS:
+            for port, names in shown(rig, member.name).items():
+                assert set(re.findall(r"192\.168\.1[01]0\.1[012]", names)) == {member.new}, (member.name, port)
+        assert {m.name: rig[m.name].etcd_pid() for m in MEMBERS} == pids and keys(rig, "master1") == secrets
+        assert (writer.lost(), rig.old_connections()) == ([], [])
+        for member in MEMBERS:
+            assert commands(rig.apply(member.name, "narrow")) == []
+        assert "Nothing is left to do on master3." in rig.status("master3")
+
+
+@pytest.mark.slow
+def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
+    with narrowing(tmp_path, hosts(1)) as rig:
+        rig.follow_the_order(until="master1 narrow")
+        before = certificates(rig, "master1")
+        rig.add_old("master1")
+        assert "[address-still-present]" in rig.apply("master1", "narrow", expect=3).text
+        rig.remove_old("master1")
+        rig.apply("master1", "narrow")
+        rig.add_old("master1")
+        said = rig.undo("master1", "move", expect=3)
+        assert "bash runbook.sh undo narrow" in said.text and commands(said) == []
+        rig.undo("master1", "narrow")
+        assert certificates(rig, "master1") == before
+        rig.undo("master1", "move")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["rolling", "bridge"])
+def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str) -> None:
+    made = scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
+    with Rig(made, "3.5", wide=method == "rolling") as rig:
+        if method == "bridge":
+            rig.everybody_crashes()
+        rig.follow_the_order(until="master1 narrow")
+        before = certificates(rig, "master1")
+        for verb, least in (("apply", 12), ("undo", 8), ("apply", 12)):
+            times, _ = killed_at_every_command(rig, "master1", verb, "narrow")
+            assert times >= least and commands(rig.runbook("master1", verb, "narrow")) == []
+            if verb == "undo":
+                assert certificates(rig, "master1") == before
+            else:
+                for port, names in shown(rig, "master1").items():
+                    assert "192.168.110.10" in names and "192.168.100" not in names, port
+
+
+@pytest.mark.slow
+def test_a_restore_ends_with_it_too(tmp_path: Path) -> None:
+    with Rig(
+        scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),
+        "3.5",
+        wide=True,
+    ) as rig:
+        rig.follow_the_order()
+        for port, names in shown(rig, "master1").items():
+            assert "192.168.110.10" in names and "192.168.100" not in names, port

@@ -1,0 +1,131 @@
+"""Whole changes with run.sh from a jump host, through a real sshd on every host, as root and as a user with sudo."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.reports.change_report import change_report
+from harness.scenario import hosts, scenario
+from harness.simulated_change import Rig, ca_pem
+from tests.support.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, OUT, Jump, jump, people
+from tests.support.stub import error_code, step_states
+
+pytestmark = AS_ROOT
+
+
+def apply_all(j: Jump, *words: str) -> str:
+    """Run all steps with --yes. Without an address_command, a simulated operator changes the addresses."""
+    running = j.start("apply", "--yes", "--wait", "180", *words)
+    with people(j.rig, running):
+        ran = running.wait(600)
+    assert ran.exit == 0, ran.text
+    return ran.text
+
+
+def evidence_is_there(j: Jump) -> None:
+    digest = j.rig.made.change.digest
+    for member in j.rig.made.members:
+        folder = j.host.path(f"{OUT}/evidence/{digest}/{member.name}")
+        assert (folder / "journal.jsonl").stat().st_size > 0
+        outputs = sorted(p.name for p in (folder / "output").glob("*.out"))
+        assert re.fullmatch(rf"[0-9]{{17}}-apply-{j.rig.made.change.order[0].phase}\.out", outputs[0])
+        for path in (folder / "output").glob("*.out"):
+            there = j.rig[member.name].path(f"{j.rig.made.state}/output/{path.name}")
+            assert there.read_bytes() == path.read_bytes()
+
+
+def report(j: Jump) -> tuple[str, list[Problem]]:
+    """Return the result of `etcd-renumber report` for the evidence on the jump host."""
+    shutil.copytree(j.host.path(f"{OUT}/evidence"), j.rig.made.folder / "evidence", dirs_exist_ok=True)
+    return change_report(j.rig.made.folder)
+
+
+def assert_complete(j: Jump, rig: Rig) -> None:
+    """Check that only new addresses are in use, that all steps are done, and that repeating them changes nothing."""
+    for member in rig.made.members:
+        assert {n: m[1:] for n, m in rig.members(member.name).items()} == rig.urls("new")
+        assert rig[member.name].path(f"{j.rig.made.state}/folder").stat().st_mode & 0o777 == 0o700
+    assert rig.old_connections() == []
+    evidence_is_there(j)
+    text, problems = report(j)
+    assert [p.fact for p in problems if p.severity != "note"] == [], text
+    assert step_states(j.run()) == {step.line: "done" for step in rig.made.change.order}
+    events = j.host.path(f"{OUT}/evidence/{rig.made.change.digest}/run.jsonl")
+    before = events.read_text()
+    j.run("apply", "--yes")
+    assert events.read_text() == before
+    if j.user == "root":
+        again = j.run("apply", "--yes", "--from", "1")
+        assert re.findall(r"^\S+ +\|     # .*", again.text, re.M) == [], again.text
+
+
+@pytest.mark.slow
+def test_rolling_as_root_while_people_change_the_addresses(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(3), ca_pem())
+    with jump(made, "3.5", tmp_path / "keys", wide=True) as j:
+        assert step_states(j.run()) == {step.line: "open" for step in made.change.order}
+        with j.rig.writer() as writer:
+            text = apply_all(j)
+        assert "answers on 192.168.100.10" in text
+        table = j.run("status").text
+        assert len(re.findall(r"^master1 +\|   master[123] +new +yes", table, re.M)) == 3, table
+        assert table.count("Nothing is left to do on master") == 3, table
+        assert_complete(j, j.rig)
+        assert len(writer.acked) > 200 and writer.lost() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("addresses", "bits"), [("both", 24), ("replace", 16)])
+def test_rolling_by_sudo_with_a_hook_that_changes_the_addresses(tmp_path: Path, addresses: str, bits: int) -> None:
+    made = scenario(tmp_path, hosts(3), ca_pem(), addresses=addresses, address_command=HOOK)
+    with jump(made, "3.4", tmp_path / "keys", ADMIN, wide=True, bits=bits) as j:
+        j.host.write_text(HOOK, HOOK_TEXT.replace("/BITS", f"/{bits}"), 0o755)
+        if addresses == "replace":
+            line = next(n.line for n in made.change.order if n.action == "replace")
+            ran = j.run("apply", "--yes", "--from", str(line), "--confirm", "check-balancers", expect=3)
+            assert error_code(ran) == "etcd-not-stopped"
+        apply_all(j)
+        asked = j.host.read_text("/root/hook.calls").splitlines()
+        if addresses == "both":
+            assert asked[:4] == [
+                *(f"master{n} add 192.168.100.{9 + n} 192.168.110.{9 + n}" for n in (1, 2, 3)),
+                "master1 remove 192.168.100.10 192.168.110.10",
+            ]
+        else:
+            assert asked == [f"master{n} replace 192.168.100.{9 + n} 192.168.110.{9 + n}" for n in (1, 2, 3)]
+        assert_complete(j, j.rig)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("user", ["root", ADMIN])
+def test_bridge_after_every_address_has_changed(tmp_path: Path, user: str) -> None:
+    made = scenario(tmp_path, hosts(3), ca_pem(), version="3.5", method="bridge")
+    with jump(made, "3.5", tmp_path / "keys", user, wide=True) as j:
+        with j.rig.writer() as writer:
+            j.rig.everybody_crashes()
+            text = apply_all(j)
+        assert "answers on 192.168.110.10" in text
+        assert_complete(j, j.rig)
+        assert writer.lost() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("user", ["root", ADMIN])
+def test_restore_with_the_snapshot_carried_from_its_source(tmp_path: Path, user: str) -> None:
+    made = scenario(tmp_path, hosts(3), ca_pem(), version="3.5", method="restore")
+    with jump(made, "3.5", tmp_path / "keys", user, wide=True) as j:
+        before = j.rig.ids("master1")
+        with j.rig.writer() as writer:
+            writer.wait_for(60)
+        text = apply_all(j)
+        copies = [j.rig[m.name].path(f"{made.state}/snapshot.db") for m in made.members]
+        assert len({copy.read_bytes() for copy in copies}) == 1
+        assert {(copy.stat().st_uid, copy.stat().st_mode & 0o777) for copy in copies} == {(0, 0o600)}
+        assert text.count("Copying the database of") == 2 and writer.lost() == []
+        assert_complete(j, j.rig)
+        assert not set(j.rig.ids("master1").values()) & set(before.values())

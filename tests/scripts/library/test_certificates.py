@@ -1,0 +1,238 @@
+"""One address more in a certificate, or old ones less, by the bash library, on files alone."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+from datetime import date
+from pathlib import Path
+
+import pytest
+
+from tests.support import lib_call
+from tests.support.pki import (
+    KUBEADM,
+    KUBESPRAY,
+    NAMES,
+    RICH,
+    RICH_NAMES,
+    cross_sign,
+    make_ca,
+    make_leaf,
+    openssl,
+    text_of,
+    x509,
+)
+
+OLD_KUBEADM = KUBEADM.replace("authorityKeyIdentifier = keyid\n", "authorityKeyIdentifier = none\n")  # up to 1.18
+MORE_NAMES = f"{NAMES}, IP:192.168.110.10"
+PEER = 'host_certificate "$STATE/../pki/etcd/peer.crt"\n'
+PREPARE = 'stage_certificate_with_ip "${CERTIFICATES[0]}" "$NEW"; install_staged_certificates'
+UNDO_PREPARE = "stage_certificates_from_before_prepare; install_staged_files"
+NARROW = 'stage_certificate_without_ips "${CERTIFICATES[0]}" 192.168.100.10 fd00:a::b; install_staged_certificates'
+UNDO_NARROW = "stage_certificates_from_before_narrow; install_staged_files"
+
+
+def call(root: Path, code: str, **options: str) -> subprocess.CompletedProcess[str]:
+    return lib_call.call(root, PEER + code, **options)
+
+
+def add(root: Path, **options: str) -> subprocess.CompletedProcess[str]:
+    return call(root, PREPARE, **options)
+
+
+def without_names(cert: Path) -> str:
+    return "\n".join(sorted(re.sub(r" *X509v3 Subject Alternative Name: .*\n.*\n", "", text_of(cert)).splitlines()))
+
+
+@pytest.fixture
+def peer(tmp_path: Path) -> Path:
+    return make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"))
+
+
+@pytest.mark.parametrize("extensions", [KUBEADM, OLD_KUBEADM], ids=["kubeadm", "kubeadm up to 1.18"])
+@pytest.mark.parametrize("kind", ["EC", "RSA"])
+@pytest.mark.parametrize("new", ["192.168.110.10", "fd00::a"])
+def test_it_has_one_address_more_and_all_else_is_as_it_was(
+    tmp_path: Path, extensions: str, kind: str, new: str
+) -> None:
+    peer = make_leaf(
+        tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd", kind=kind), kind=kind, extensions=extensions
+    )
+    chain = peer.read_text() + (tmp_path / "pki/etcd/ca.crt").read_text()
+    peer.write_text(chain)
+    peer.chmod(0o644)
+    before, end = without_names(peer), x509(peer, "-enddate")
+    ran = add(tmp_path, new=new)
+    assert ran.returncode == 0, ran.stderr
+    assert (without_names(peer), x509(peer, "-enddate")) == (before, end)
+    names = [
+        n.replace("IP Address:", "IP:")
+        for n in x509(peer, "-ext", "subjectAltName").splitlines()[1].strip().split(", ")
+    ]
+    assert names[:-1] == [n if n != "IP:::1" else "IP:0:0:0:0:0:0:0:1" for n in NAMES.split(", ")]
+    assert "does match" in x509(peer, "-checkip", new)
+    assert openssl("verify", "-CAfile", tmp_path / "pki/etcd/ca.crt", peer).endswith("OK\n")
+    assert peer.read_text().count("BEGIN") == 2 and peer.stat().st_mode & 0o777 == 0o644
+    again = add(tmp_path, new=new)
+    assert (again.returncode, again.stdout) == (0, "")
+
+
+@pytest.mark.parametrize(
+    ("extensions", "names"),
+    [
+        (KUBESPRAY, NAMES),
+        (RICH + "authorityInfoAccess = OCSP;URI:http://ca.example/\n", f"critical, {RICH_NAMES}"),
+        ("extendedKeyUsage = clientAuth\nauthorityKeyIdentifier = none\n", NAMES),
+    ],
+    ids=["Kubespray", "company PKI", "minimal"],
+)
+def test_every_extension_is_copied(tmp_path: Path, extensions: str, names: str) -> None:
+    ca = make_ca(tmp_path / "pki/etcd")
+    cross_sign(ca, make_ca(tmp_path / "root", "root"))
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", ca, extensions=extensions, names=names)
+    before, old_names = without_names(peer), x509(peer, "-ext", "subjectAltName")
+    ran = add(tmp_path)
+    assert ran.returncode == 0, ran.stderr
+    assert without_names(peer) == before
+    assert x509(peer, "-ext", "subjectAltName") == f"{old_names.rstrip()}, IP Address:192.168.110.10\n"
+
+
+def test_another_ca_with_the_same_name_does_not_replace_the_issuer(tmp_path: Path, peer: Path) -> None:
+    make_ca(peer.parent)
+    before = peer.read_bytes()
+    ran = add(tmp_path)
+    assert ran.returncode == 3 and "[certificate-not-signed]" in ran.stderr
+    assert peer.read_bytes() == before
+
+
+def test_a_certificate_that_never_expires_needs_no_gnu_date(tmp_path: Path) -> None:
+    days = (date(9999, 12, 30) - date.today()).days
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), days=days)
+    end = x509(peer, "-enddate")
+    ran = call(tmp_path, 'date() { [[ $* != *" 9999 GMT"* ]] && command date "$@"; }\n' + PREPARE)
+    assert ran.returncode == 0, ran.stderr
+    assert x509(peer, "-enddate") == end
+
+
+@pytest.mark.parametrize(
+    ("printed", "expected"),
+    [("Jan  8 03:04:05 2030", "20300108030405Z"), ("Dec 31 23:59:59 9999", "99991231235959Z")],
+)
+def test_dates_of_openssl_are_converted(tmp_path: Path, printed: str, expected: str) -> None:
+    ran = call(tmp_path, f"openssl() {{ echo 'notAfter={printed} GMT'; }}; date_of file -enddate")
+    assert ran.stdout == f"{expected}\n"
+
+
+def test_where_the_ca_key_is_elsewhere_it_is_asked_for_and_taken(tmp_path: Path, peer: Path) -> None:
+    (tmp_path / "pki/etcd/ca.key").rename(tmp_path / "elsewhere.key")
+    before, work = peer.read_bytes(), tmp_path / "state/reissue/peer.crt"
+    ran = add(tmp_path)
+    assert ran.returncode == 3 and f"{work}/crt is missing" in ran.stderr and "[certificate-not-signed]" in ran.stderr
+    assert peer.read_bytes() == before
+    assert "CN = master1" in openssl("req", "-noout", "-subject", "-in", work / "csr")
+    shutil.copy(tmp_path / "pki/etcd/ca.crt", tmp_path / "elsewhere.crt")
+    lesser = KUBEADM.replace(", clientAuth", "")
+    new = "IP:192.168.110.10"
+    for names, extensions, code in (
+        (NAMES, KUBEADM, 3),
+        (new, KUBEADM, 3),
+        (MORE_NAMES, lesser, 3),
+        (MORE_NAMES, KUBEADM, 0),
+    ):
+        signed = make_leaf(
+            tmp_path / "signed.crt", tmp_path / "elsewhere.crt", names=names, extensions=extensions,
+            key=peer.with_suffix(".key"), days=700,
+        )  # fmt: skip
+        shutil.copy(signed, work / "crt")
+        ran = add(tmp_path)
+        assert ran.returncode == code, ran.stderr
+        assert (work / "crt").read_bytes() == signed.read_bytes(), "what the operator has supplied is never deleted"
+    assert "does match" in x509(peer, "-checkip", "192.168.110.10")
+
+
+@pytest.mark.parametrize("fault", ["expired", "forged"])
+def test_a_supplied_certificate_that_peers_would_reject_is_not_installed(tmp_path: Path, fault: str) -> None:
+    without_key_id = KUBEADM.replace("keyid", "none")
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), extensions=without_key_id)
+    shutil.copytree(tmp_path / "pki/etcd", tmp_path / "elsewhere")
+    (tmp_path / "pki/etcd/ca.key").unlink()
+    ca = make_ca(tmp_path / "same name") if fault == "forged" else tmp_path / "elsewhere/ca.crt"
+    signed = make_leaf(
+        tmp_path / "signed.crt", ca, names=MORE_NAMES, extensions=without_key_id, key=peer.with_suffix(".key"), days=1
+    )
+    assert add(tmp_path).returncode == 3
+    shutil.copy(signed, tmp_path / "state/reissue/peer.crt/crt")
+    before = peer.read_bytes()
+    in_two_days = 'date() { if [[ $2 == +* ]]; then set -- "$@" -d "2 days"; fi; command date "$@"; }\n' * (
+        fault == "expired"
+    )
+    ran = call(tmp_path, in_two_days + PREPARE)
+    assert ran.returncode == 3 and {"expired": "is not valid now", "forged": "is not signed by"}[fault] in ran.stderr
+    assert peer.read_bytes() == before
+
+
+def test_one_that_was_renewed_since_is_not_put_back_under_its_new_key(tmp_path: Path, peer: Path) -> None:
+    backup, former = tmp_path / "state/backup", peer.read_bytes()
+    backup.mkdir(parents=True)
+    shutil.copy(peer, backup)
+    assert add(tmp_path).returncode == 0
+    widened = peer.read_bytes()
+    assert call(tmp_path, UNDO_PREPARE, verb="undo").returncode == 0
+    assert peer.read_bytes() == former != widened
+    make_leaf(peer, tmp_path / "pki/etcd/ca.crt")  # with a new key, as kubeadm does
+    renewed = peer.read_bytes()
+    assert call(tmp_path, UNDO_PREPARE, verb="undo").returncode == 0
+    assert peer.read_bytes() == renewed
+
+
+def test_it_goes_on_when_nobody_reads_what_it_says_any_more(tmp_path: Path, peer: Path) -> None:
+    ran = call(tmp_path, f"exec 1> >(:); wait; {PREPARE}")
+    assert ran.returncode == 0 and "does match" in x509(peer, "-checkip", "192.168.110.10"), ran.stderr
+    assert '"event":"end"' in (tmp_path / "state/journal.jsonl").read_text()
+
+
+def test_plan_and_verify_write_nothing(tmp_path: Path, peer: Path) -> None:
+    before = peer.read_bytes()
+    planned = add(tmp_path, verb="plan")
+    assert planned.returncode == 0 and "would run: openssl ca " in planned.stdout
+    assert "[command-pending]" in add(tmp_path, verb="verify").stdout
+    assert peer.read_bytes() == before and list((tmp_path / "state").iterdir()) == []
+
+
+def names_of(cert: Path) -> list[str]:
+    return re.findall(r"IP Address:([^,\s]+)", text_of(cert))
+
+
+def test_narrow_takes_out_the_old_addresses_of_every_member_and_its_undo_puts_them_back(tmp_path: Path) -> None:
+    names = f"{NAMES}, IP:192.168.100.12, IP:192.168.100.100, IP:fd00:a::b, IP:fd00:a::bb, IP:192.168.110.10"
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), names=names)
+    before, wide, held = without_names(peer), peer.read_bytes(), names_of(peer)
+    assert "would run: openssl ca " in call(tmp_path, NARROW, verb="plan").stdout and peer.read_bytes() == wide
+    ran = call(tmp_path, NARROW)
+    assert ran.returncode == 0, ran.stderr
+    assert names_of(peer) == [a for a in held if a not in ("192.168.100.10", "FD00:A:0:0:0:0:0:B")] != held[1:]
+    assert without_names(peer) == before
+    assert "# " not in call(tmp_path, NARROW).stdout
+    assert "# " not in add(tmp_path).stdout, "prepare adds no old address"
+    assert call(tmp_path, UNDO_NARROW, verb="undo").returncode == 0
+    assert peer.read_bytes() == wide
+
+
+def test_narrow_asks_for_a_signature_where_the_ca_key_is_elsewhere_and_takes_no_old_address(tmp_path: Path) -> None:
+    peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), names=MORE_NAMES)
+    (tmp_path / "pki/etcd/ca.key").rename(tmp_path / "elsewhere.key")
+    shutil.copy(tmp_path / "pki/etcd/ca.crt", tmp_path / "elsewhere.crt")
+    work = tmp_path / "state/reissue/peer.crt"
+    right = MORE_NAMES.replace("IP:192.168.100.10, ", "")
+    for names, code in (("", 3), (MORE_NAMES, 3), (right, 0)):
+        if names:
+            signed = make_leaf(
+                tmp_path / "signed.crt", tmp_path / "elsewhere.crt", names=names, key=peer.with_suffix(".key")
+            )
+            shutil.copy(signed, work / "crt")
+        ran = call(tmp_path, NARROW)
+        assert ran.returncode == code, ran.stderr
+        assert code == 0 or f"{work}/crt " in ran.stderr
+    assert "192.168.100.10" not in names_of(peer)

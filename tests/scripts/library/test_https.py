@@ -1,0 +1,189 @@
+"""The HTTPS requests of the library and of collect.sh, against a TLS server on loopback."""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import ssl
+import subprocess
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from harness.paths import TEMPLATES
+from tests.support import lib_call
+from tests.support.library_source import SETTINGS
+from tests.support.pki import cross_sign, make_ca, make_leaf
+
+MEMBERS = '[{"id":1,"peerURLs":["https://127.0.0.1:2380"],"name":"master1"}]'
+ONLY_LOOPBACK = """sleep() { :; }
+own_addresses() { echo 127.0.0.1; }
+addresses_of_other_members() { :; }
+api_server_addresses() { echo 127.0.0.1; }
+"""
+STRICT_POLICY = """openssl_conf = init
+[init]
+ssl_conf = ssl
+[ssl]
+system_default = policy
+[policy]
+CipherString = DEFAULT:@SECLEVEL=4
+"""
+
+
+@dataclass(frozen=True)
+class Pki:
+    """`leaf` is signed by `intermediate`. `chain` contains both."""
+
+    root: Path
+    intermediate: Path
+    leaf: Path
+    chain: Path
+    key: Path
+    other_ca: Path
+
+
+@pytest.fixture(scope="module")
+def pki(tmp_path_factory: pytest.TempPathFactory) -> Pki:
+    folder = tmp_path_factory.mktemp("pki")
+    root, intermediate = make_ca(folder / "root", "root"), make_ca(folder / "intermediate")
+    cross_sign(intermediate, root)
+    leaf = make_leaf(folder / "leaf.crt", intermediate)
+    chain = folder / "chain.crt"
+    chain.write_text(leaf.read_text() + intermediate.read_text())
+    return Pki(root, intermediate, leaf, chain, leaf.with_suffix(".key"), make_ca(folder / "other", "other"))
+
+
+@contextmanager
+def server(pki: Pki, ca: Path, status: str = "200 OK") -> Iterator[int]:
+    """Yield the port of a server that, like a Go program, accepts clients with a chain to any certificate in `ca`."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pki.chain, pki.key)
+    context.load_verify_locations(ca)
+    context.verify_mode = ssl.CERT_REQUIRED
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+
+    def serve() -> None:
+        with suppress(OSError):
+            while True:
+                with listener.accept()[0] as plain, suppress(OSError), context.wrap_socket(plain, True) as connection:
+                    connection.recv(4096)
+                    connection.sendall(f"HTTP/1.0 {status}\r\n\r\n{MEMBERS}".encode())
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        thread = threading.Thread(target=serve)
+        thread.start()
+        try:
+            yield listener.getsockname()[1]
+        finally:
+            listener.shutdown(socket.SHUT_RDWR)
+            thread.join()
+
+
+def call(tmp: Path, port: int, certificate: Path, key: Path, ca: Path, code: str) -> subprocess.CompletedProcess[str]:
+    """Run library code on a host whose etcd and API server are both on this port."""
+    declarations = f"""etcd_ports {port} {port}; etcd_peer_tls {certificate} {key} {ca}; api_server {port} {ca}
+        admin_credential() {{ if [[ $1 == client-key ]]; then cat {key}; else cat {certificate}; fi; }}
+        kubelet_credential() {{ admin_credential "$1"; }}
+        API_CERTIFICATE[$HOST]={certificate} API_KEY[$HOST]={key} API_ETCD_CA[$HOST]={ca}
+        OLD_ADDRESS[master1]=127.0.0.1 NEW_ADDRESS[master1]=127.0.0.1 OLD=127.0.0.1 NEW=127.0.0.1
+        declare -A MEMBER_OF=([master1]=master1)
+    """
+    return lib_call.call(tmp, ONLY_LOOPBACK + declarations + code)
+
+
+def collect_members(tmp: Path, port: int, certificate: Path, key: Path, ca: Path) -> subprocess.CompletedProcess[str]:
+    (tmp / "archive").mkdir()
+    script = f"""{SETTINGS}source {TEMPLATES}/collect/output.sh; source {TEMPLATES}/collect/etcd.sh
+        etcd_flag() {{ echo https://127.0.0.1:{port}; }}
+        etcd_path() {{ if [[ $2 == peer-key-file ]]; then echo {key}; else echo {certificate}; fi; }}
+        print_etcd_members {tmp}/archive {ca}
+    """
+    return subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False, timeout=60)
+
+
+@pytest.mark.parametrize("trusted", ["intermediate", "root"])
+def test_every_client_works_under_an_intermediate_ca(tmp_path: Path, pki: Pki, trusted: str) -> None:
+    ca, certificate = (pki.root, pki.chain) if trusted == "root" else (pki.intermediate, pki.leaf)
+    code = "members_at 127.0.0.1; api_get 127.0.0.1 /; kubelet_api_get 127.0.0.1 /; node_api GET /"
+    with server(pki, ca) as port:
+        ran = call(tmp_path, port, certificate, pki.key, ca, code)
+        collected = collect_members(tmp_path, port, certificate, pki.key, ca)
+    assert ran.stdout.splitlines() == ["1 https://127.0.0.1:2380 master1", MEMBERS, MEMBERS, MEMBERS], ran.stderr
+    assert (collected.stdout, collected.stderr) == ("member\tmaster1\thttps://127.0.0.1:2380\n", "")
+
+
+@pytest.mark.parametrize(
+    ("check", "code"),
+    [
+        ("read_member_list", "no-member-answers"),
+        ("etcd_runs_on 127.0.0.1", "etcd-not-answering"),
+        ("restored_etcd_runs_on 127.0.0.1", "etcd-not-answering"),
+        ("etcd_presents_ip 127.0.0.1", "certificate-not-served"),
+        ("member_is_reachable master1 either", "member-unreachable"),
+        ("api_is_ready 127.0.0.1", "api-not-ready"),
+        ("api_answers_kubelet 127.0.0.1", "api-not-ready"),
+        ("api_answers_at localhost 127.0.0.1 $API_PORT", "api-not-ready"),
+        ("no_node_reports_an_old_address", "not-checked"),
+        ("require_tls_to_own_servers", "tls-failed"),
+    ],
+)
+def test_a_check_reports_the_error_of_openssl(tmp_path: Path, pki: Pki, check: str, code: str) -> None:
+    with server(pki, pki.root) as port:
+        ran = call(tmp_path, port, pki.chain, pki.key, pki.other_ca, f"{check} || fail 3")
+    assert ran.returncode == 3 and f"[{code}]" in ran.stderr, ran.stderr
+    assert "unable to get local issuer certificate" in ran.stderr
+
+
+def test_collect_reports_the_error_of_openssl(tmp_path: Path, pki: Pki) -> None:
+    with server(pki, pki.root) as port:
+        ran = collect_members(tmp_path, port, pki.chain, pki.key, pki.other_ca)
+    assert ran.stdout == "" and "unable to get local issuer certificate" in ran.stderr
+
+
+def test_a_refused_connection_is_reported_and_forgotten_after_a_success(tmp_path: Path, pki: Pki) -> None:
+    with server(pki, pki.root) as port, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        code = f"""PEER_PORT={closed.getsockname()[1]}; members_at 127.0.0.1; request_error
+            PEER_PORT={port}; members_at 127.0.0.1 >/dev/null; request_error"""
+        refused, afterwards = call(tmp_path, port, pki.chain, pki.key, pki.root, code).stdout.splitlines()
+    assert "Connection refused" in refused and afterwards == ""
+
+
+def test_a_wrong_address_is_rejected_even_if_openssl_needs_the_verify_option(tmp_path: Path, pki: Pki) -> None:
+    """Before OpenSSL 1.1.1b, -verify_return_error has no effect without -verify."""
+    old_openssl = tmp_path / "openssl"
+    old_openssl.write_text(
+        '#!/bin/bash\n[[ " $* " == *" -verify "* ]] || set -- "${@/#-verify_return_error/-quiet}"\n'
+        f'exec {shutil.which("openssl")} "$@"\n'
+    )
+    old_openssl.chmod(0o755)
+    code = f"PATH={tmp_path}:$PATH; members_at 127.0.0.1 192.0.2.1; request_error"
+    with server(pki, pki.root) as port:
+        ran = call(tmp_path, port, pki.chain, pki.key, pki.root, code)
+    assert "IP address mismatch" in ran.stdout and "master1" not in ran.stdout
+
+
+def test_a_strict_crypto_policy_is_reported_and_can_have_an_exception(tmp_path: Path, pki: Pki) -> None:
+    (tmp_path / "strict.cnf").write_text(STRICT_POLICY)
+    (tmp_path / "exception.cnf").write_text(STRICT_POLICY.replace("SECLEVEL=4", "SECLEVEL=2"))
+    code = f"""export OPENSSL_CONF={tmp_path}/strict.cnf
+        use_openssl_configuration {tmp_path}/missing.cnf; members_at 127.0.0.1; request_error
+        use_openssl_configuration {tmp_path}/exception.cnf; members_at 127.0.0.1"""
+    with server(pki, pki.root) as port:
+        error, member = call(tmp_path, port, pki.chain, pki.key, pki.root, code).stdout.splitlines()
+    assert "key too small" in error and member.endswith(" master1")
+
+
+@pytest.mark.parametrize(("status", "exit_status"), [("401 Unauthorized", 3), ("403 Forbidden", 0), ("500 Error", 0)])
+def test_preflight_refuses_rejected_credentials_but_not_an_api_without_etcd(
+    tmp_path: Path, pki: Pki, status: str, exit_status: int
+) -> None:
+    with server(pki, pki.root, status) as port:
+        ran = call(tmp_path, port, pki.chain, pki.key, pki.root, "probe_etcd() { :; }; require_tls_to_own_servers")
+    assert ran.returncode == exit_status
+    assert (status in ran.stderr) == bool(exit_status)

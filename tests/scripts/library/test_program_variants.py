@@ -1,0 +1,209 @@
+"""Programs that are not as those of the bed: what our bash makes of them, with stand-ins that answer as they do."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.methods import METHODS
+from etcd_renumber.rehearsal.binaries.etcd_download import _run
+from harness.scenario import hosts, manifests, rendered, scenario
+from tests.support.external import external
+from tests.support.library_source import SETTINGS, library_source
+
+LIBRARY = library_source()
+
+
+def bash(script: str, tmp: Path, **programs: str) -> str:
+    """What it prints. `programs` stand before those of this machine."""
+    for name, text in programs.items():
+        (tmp / name).write_text(f"#!/bin/bash\n{text}\n")
+        (tmp / name).chmod(0o755)
+    env = {**os.environ, "PATH": f"{tmp}:{os.environ['PATH']}"}
+    (tmp / "script.sh").write_text(SETTINGS + script)
+    ran = subprocess.run(["bash", tmp / "script.sh"], env=env, capture_output=True, text=True, check=False)
+    assert ran.returncode == 0, ran.stderr
+    return ran.stdout
+
+
+SCRIPTS = ("run.sh", "reconnect.sh", "hosts/master1/runbook.sh", "hosts/master1/check.sh", "workers/runbook.sh")
+
+
+@pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
+def test_every_script_says_how_it_is_used(method: str, tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(3), version="3.5", method=method, workers=[{"name": "worker1"}])
+    for name in SCRIPTS:
+        if not (made.folder / name).exists():
+            assert (method, name) == ("restore", "reconnect.sh")
+            continue
+        said = {bash(f"bash {made.folder / name} {word}", tmp_path) for word in ("help", "-h", "--help")}
+        assert len(said) == 1 and f"Usage:  bash {Path(name).name}" in said.pop()
+
+
+def test_the_script_of_apiservers_says_it_too(tmp_path: Path) -> None:
+    script = external(tmp_path).folder / "apiservers/runbook.sh"
+    for word in ("help", "-h", "--help"):
+        assert "Usage:  bash runbook.sh" in bash(f"bash {script} {word}", tmp_path)
+
+
+UUTILS = """[[ "$*" == "-u +%FT%T %N" ]] && echo '2030-01-02T03:04:05 97839160' # 0.097 s, as uutils 0.8.0 prints it"""
+
+
+def test_a_date_that_leaves_out_zeros_is_read_right(tmp_path: Path) -> None:
+    assert bash(LIBRARY + "timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+    journal = f"{LIBRARY}VERB=apply PHASE=move STATE={tmp_path}/state\nbegin_journal; cat $STATE/journal.jsonl"
+    assert bash(journal, tmp_path, date=UUTILS).startswith('{"at":"2030-01-02T03:04:05.097Z","event":"begin",')
+
+
+def test_run_sh_reads_such_a_date_right_too(tmp_path: Path) -> None:
+    run_sh = (scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
+    functions = re.findall(r"(?ms)^(timestamp|there_now)(\(\) \{(?:[^\n]*; \}|.*?^\}))", run_sh)
+    assert functions
+    for name, body in functions:
+        assert bash(f"{name}{body}\n{name}", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+
+
+@pytest.mark.parametrize("date", ["exec /bin/date +%s%N", "echo 1893553445%3N"], ids=["uutils", "busybox"])
+def test_a_time_limit_does_not_depend_on_date(date: str, tmp_path: Path) -> None:
+    script = f"{LIBRARY}VERB=apply n=0\nis_late() {{ ((++n > 1)); }}\nwait_for 60 'it came' is_late"
+    assert bash(script, tmp_path, date=date) == "    ok: it came\n"
+
+
+@pytest.mark.parametrize("level", ["", "4.2"], ids=["this bash", "with the quoting of 4.2"])
+def test_a_printed_command_with_a_quote_can_be_pasted(level: str, tmp_path: Path) -> None:
+    said = bash(f'BASH_COMPAT={level}\n{LIBRARY}VERB=plan\nrun echo "it\'s so"', tmp_path)
+    assert bash(said.partition("would run: ")[2], tmp_path) == "it's so\n"
+
+
+@pytest.mark.parametrize(
+    ("flag", "chooses"),
+    [("--v=2", True), ("--node-ip=::", True), ("--node-ip=0.0.0.0", True), ("--node-ip=192.0.2.1", False)],
+)
+def test_check_says_where_kubelet_chooses_its_address(flag: str, chooses: bool, tmp_path: Path) -> None:
+    (tmp_path / "cmdline").write_text(f"kubelet\0{flag}\0")
+    values = f"""OLD=192.0.2.1 NEW=192.0.2.2 API_PORT=6443 STEPS=(1:preflight)
+        pids_of() {{ echo ..{tmp_path}; }}
+        is_reconnected() {{ false; }}
+    """
+    said = bash(LIBRARY + values + "show_address_warnings", tmp_path, grep="exit 0")
+    assert ("[node-ip-missing]" in said) == chooses
+
+
+def test_of_a_download_that_fails_one_line_is_said(tmp_path: Path) -> None:
+    with pytest.raises(RuntimeError, match=r"^bash: E: second$"):
+        _run(["bash", "-c", "printf 'E: %s\\n' first second >&2; exit 100"], tmp_path)
+
+
+GO = r"""read -r _ _ version # more than 2,048 bytes go out in chunks, unless the caller speaks HTTP/1.0
+members='[{"id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"a","clientURLs":[]}]'
+if [[ $version == HTTP/1.0* ]]; then printf 'HTTP/1.0 200 OK\r\n\r\n%s\n' "$members"
+else printf 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\n\r\n0\r\n\r\n' 80 "$members"; fi"""
+
+
+def test_a_long_list_of_members_has_no_chunks(tmp_path: Path) -> None:
+    script = f"{LIBRARY}PEER_PORT=2380 PEER_TLS=(/dev/null b c)\nmembers_at 192.0.2.1"
+    assert bash(script, tmp_path, openssl=GO) == "1 https://192.0.2.1:2380 a\n"
+
+
+def test_no_pipeline_reads_what_a_caller_has_substituted() -> None:
+    """bash 4.2 closes `<(...)` for it: the certificate of admin.conf never reached openssl."""
+    assert "openssl s_client" in LIBRARY
+    assert not re.search(r"\|\s+timeout [^\n]* openssl s_client", LIBRARY)
+
+
+def test_the_files_of_kubesprays_kubelet_are_its_own(tmp_path: Path) -> None:
+    """Its unit names the one with --node-ip, and that names the one with `address`."""
+    unit, flags, config = (tmp_path / name for name in ("kubelet.service", "kubelet.env", "kubelet-config.yaml"))
+    unit.write_text(f"[Service]\nEnvironmentFile=-{flags}\nExecStart=/usr/local/bin/kubelet \\\n\t\t$KUBELET_ARGS\n")
+    flags.write_text(f'KUBELET_ADDRESS="--node-ip=192.0.2.1"\nKUBELET_ARGS="--config={config} \\\n--v=2"\n')
+    config.write_text('address: "192.0.2.1"\n')
+    shown = f"printf 'FragmentPath=%s\\nDropInPaths=\\n' {unit}"
+    found = bash(LIBRARY + "kubelet_files", tmp_path, systemctl=shown)
+    assert sorted(found.split()) == sorted(map(str, (unit, flags, config)))
+
+
+LISTS = {  # by which workers, or pods, reach the API or etcd
+    "/etc/nginx/nginx.conf:21": "Load balancers",
+    "/etc/kubernetes/manifests/nginx-proxy.yml:9": "Load balancers",
+    "/etc/kube-lb/conf/kube-lb.conf:9": "Load balancers",
+    "/etc/kubekey/haproxy/haproxy.cfg:40": "Load balancers",
+    "/etc/kubernetes/manifests/kube-sealyun-lvscare.yaml:17": "Load balancers",
+    "ConfigMap kube-system/calico-config": "Network plugin",
+    "Deployment kube-system/calico-kube-controllers": "Network plugin",
+    "/etc/cni/net.d/10-calico.conflist:9": "Network plugin",
+    "/etc/calico/calicoctl.cfg:5": "Network plugin",
+}
+
+
+@pytest.mark.parametrize(("place", "whose"), LISTS.items())
+def test_a_list_of_addresses_is_work_before_one_of_them_goes(place: str, whose: str, tmp_path: Path) -> None:
+    values = "ROLE=member OLD=192.0.2.9 HERE=/nonexistent STEPS=(1:preflight)\nshopt -s nocasematch\n"
+    said = bash(f"{LIBRARY}{values}report_matches '192[.]0[.]2[.]1' '{place}' 'server 192.0.2.1:6443'", tmp_path)
+    assert said.startswith(f"now\t{whose}")
+
+
+OLD_TOOL = "[[ $* != 'snapshot restore --help' ]] || echo '  --data-dir'"
+
+
+@pytest.mark.parametrize(
+    ("etcdctl", "etcdutl", "can"),
+    [(OLD_TOOL, "", True), ("echo help of snapshot", "", False), ("echo help of snapshot", OLD_TOOL, True)],
+    ids=["etcdctl 3.5", "the image of 3.6.4", "3.6.5"],
+)
+def test_restore_asks_for_a_tool_that_can_before_anything_stops(
+    etcdctl: str, etcdutl: str, can: bool, tmp_path: Path
+) -> None:
+    tools = {"etcdctl": etcdctl} | ({"etcdutl": etcdutl} if etcdutl else {})
+    script = f"{LIBRARY}VERB=plan STATE={tmp_path}\nfind_etcdctl; require_restore_tool"
+    said = bash(script, tmp_path, **tools)
+    assert said == "" if can else "[etcdutl-missing]" in said
+
+
+WORDS = "3.5.26 or later"
+
+
+@pytest.mark.parametrize(
+    ("tag", "is_said"),
+    [("3.4.13-0", False), ("3.5.0-0", False), ("3.5.1-0", True), ("v3.5.19", True), ("3.5.20-0", False), ("", True)],
+)
+def test_a_minor_that_forgets_new_addresses_is_on_the_page(tag: str, is_said: bool, tmp_path: Path) -> None:
+    members = hosts(1)
+    facts = {m.name: manifests(m, members) for m in members}
+    facts["master1"]["etcd.yaml"] = facts["master1"]["etcd.yaml"].replace("/etcd:mirrored", f"/etcd:{tag or 'own'}")
+    page = (rendered(tmp_path, members, facts).folder / "RUNBOOK.md").read_text()
+    assert (WORDS in page) == is_said
+
+
+@pytest.mark.parametrize(
+    ("version", "is_said"), [("3.4.23", False), ("3.5.0", False), ("3.5.6", True), ("3.5.19", True), ("3.5.20", False)]
+)
+def test_and_in_the_summary_for_the_ticket(version: str, is_said: bool, tmp_path: Path) -> None:
+    assert (WORDS in ticket(tmp_path, version)) == is_said
+
+
+def ticket(tmp: Path, version: str, declarations: str = "") -> str:
+    values = f"HERE={tmp} STATE={tmp}\nprint_member_list() {{ :; }}\n{declarations}\n"
+    etcdctl = f"printf 'etcdctl version: %s\\nAPI version: 3.5\\n' {version}"
+    return bash(f"{LIBRARY}{values}show_ticket", tmp, etcdctl=etcdctl)
+
+
+def test_after_a_restore_plan_and_ticket_say_it_always(tmp_path: Path) -> None:
+    assert WORDS in METHODS["restore"].meaning(3)
+    assert WORDS in ticket(tmp_path, "3.5.20", "stopped_manifests /etc/kubernetes/manifests.stopped")
+
+
+def test_programs_that_lie_in_opt_bin_are_found(tmp_path: Path) -> None:
+    """Where /usr cannot be written, as on Flatcar, kubectl and crictl are there."""
+    folder = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
+    for name in ("hosts/master1/lib/all.sh", "workers/lib/all.sh"):
+        assert ":/bin:/opt/bin\n" in (folder / name).read_text()
+
+
+def test_rules_of_iptables_are_seen_beside_an_nft_that_could_not_take_them(tmp_path: Path) -> None:
+    script = LIBRARY + "FAMILY=4; is_reconnected && echo on || echo off"
+    assert bash(script, tmp_path, ip="", nft="", iptables="echo '-A OUTPUT --comment etcd_renumber -j DNAT'") == "on\n"
+    assert bash(script, tmp_path, ip="", nft="", iptables="exit 1") == "off\n"

@@ -1,0 +1,32 @@
+"""The example of three masters, changed here and there, and what check() says of it."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from etcd_renumber.assets import folder
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.validation.cluster import check
+
+EXAMPLE = folder("examples") / "three-masters"
+MAPPING = "mapping.yaml"
+ETCD = "facts/master1/manifests/etcd.yaml"
+FLAG = "    - --snapshot-count=10000\n"
+
+
+def found(tmp: Path, *changes: tuple[str, str, str]) -> list[Problem]:
+    """What check() says of the example after (file, old text, new text) replacements."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    for file, old, new in changes:
+        path = tmp / "e" / file
+        assert old in path.read_text(), (file, old)
+        path.write_text(path.read_text().replace(old, new))
+    return check(load(tmp / "e" / "mapping.yaml"))
+
+
+def pod(name: str, command: str, more: str = "") -> str:
+    """A static pod of one container; `command` are its words, `more` further keys of the container."""
+    container = f"{{name: {name}, image: '{name}:1', command: [{command}]{more and f', {more}'}}}"
+    return f"apiVersion: v1\nkind: Pod\nmetadata: {{name: {name}}}\nspec: {{containers: [{container}]}}\n"

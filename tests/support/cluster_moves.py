@@ -1,0 +1,112 @@
+"""Moves of a whole cluster that together take every branch of the templates. Each costs a ShellCheck run per host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
+from pathlib import Path
+
+from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.change import ApiAddress, Change, Network
+from etcd_renumber.model.nodes import ConfigFile, Node
+from tests.support.whole_cluster import (
+    CHECKSUM,
+    FLANNEL,
+    HOSTS,
+    NETPLAN,
+    VIP,
+    complete,
+    masters,
+    node,
+    planned,
+    workers,
+)
+
+NETWORKD = ConfigFile(
+    "networkd", "/etc/systemd/network/10-eth0.network", CHECKSUM, ("Address=192.168.100.10/24", "Gateway=192.168.100.1")
+)
+NETWORK_MANAGER = ConfigFile(
+    "networkmanager",
+    "/etc/NetworkManager/system-connections/Wired connection 1.nmconnection",
+    CHECKSUM,
+    ("address1=192.168.100.51/24,192.168.100.1",),
+)
+IFUPDOWN = ConfigFile(
+    "ifupdown", "/etc/network/interfaces", CHECKSUM, ("address 192.168.100.10/24", "gateway 192.168.100.1")
+)
+NGINX = ConfigFile("nginx", "/etc/nginx/nginx.conf", CHECKSUM, ("server 192.168.100.10:6443;",))
+UNICAST = ConfigFile("keepalived", "/etc/keepalived/keepalived.conf", CHECKSUM, ("unicast_src_ip 192.168.100.10",))
+KUBE_VIP = ConfigFile("kube-vip", "/etc/kubernetes/manifests/kube-vip.yaml", CHECKSUM, ("value: 192.168.100.5",))
+
+CALICO = replace(FLANNEL, plugin="calico", plugin_selector="k8s-app=calico-node", flannel_takes_annotation=False)
+CILIUM = replace(CALICO, plugin="cilium", plugin_selector="k8s-app=cilium", kube_proxy_mode="")
+
+
+def one_member_with_addons(tmp: Path) -> Change:
+    addons = replace(
+        CALICO,
+        calico_operator=True,
+        kube_proxy_mode="nftables",
+        limits_node_ports=True,
+        server_tls_bootstrap=True,
+        pods_with_node_address=("monitoring/agent-x7k2p",),
+    )
+    return planned(tmp, masters(1, NETWORKD), workers(2, NETWORKD, NGINX), addons, certificates="narrow")
+
+
+def by_hand(tmp: Path) -> Change:
+    addons = replace(FLANNEL, flannel_takes_annotation=False, external_endpoint=True)
+    keys = {"api_address": VIP, "host_network": "manual", "objects": "list", "hosts_file": False}
+    return planned(tmp, masters(1), workers(2), addons, **keys)
+
+
+def only_workers_in_their_subnet(tmp: Path) -> Change:
+    moving = [
+        replace(one, new=one.old + 100, old_gateway=None, new_gateway=None) for one in workers(2, NETWORK_MANAGER)
+    ]
+    return planned(tmp, masters(1, moves=False), [*moving, node("worker3", 53, moves=False)], CILIUM, networks=())
+
+
+def only_the_vip(tmp: Path) -> Change:
+    vip = ApiAddress(VIP.old, VIP.old + 1)
+    return planned(tmp, masters(1, KUBE_VIP, moves=False), workers(1, NGINX, moves=False), api_address=vip, networks=())
+
+
+def only_one_member(tmp: Path) -> Change:
+    members = [node("master1", 10, HOSTS, IFUPDOWN, UNICAST), *masters(3, HOSTS, moves=False)[1:]]
+    return planned(tmp, members, [], CALICO)
+
+
+def other_interface(tmp: Path) -> Change:
+    """Return a plan in which every host already has both addresses, and keeps them."""
+    both = {"new_link": Link(24, "eth1"), "has_new_address": True, "old_stays": True}
+    member, worker = (
+        node(name, number, old_gateway=None, new_gateway=None, **both)
+        for name, number in (("master1", 10), ("worker1", 51))
+    )
+    return planned(tmp, [member], [worker], replace(FLANNEL, plugin="unknown", plugin_selector=""), networks=())
+
+
+def with_ipv6(tmp: Path) -> Change:
+    network = Network(ip_network("fd00:100::/64"), ip_network("fd00:110::/64"), ip_address("fd00:110::1"))
+
+    def on_ipv6(name: str, number: int) -> Node:
+        old, new, link = network.old[number], network.new[number], Link(64, "eth0")
+        netplan = replace(NETPLAN, lines=(f'- "{old}/64"', 'via: "fd00:100::1"'))
+        return Node(name, name, old, new, link, link, network.old[1], network.gateway, files=(netplan,))
+
+    addons = replace(FLANNEL, service_address=ip_address("fd00:96::1"))
+    return planned(tmp, [on_ipv6("master1", 0x10)], [on_ipv6("worker1", 0x51)], addons, networks=(network,))
+
+
+PLANS: dict[str, Callable[[Path], Change]] = {
+    "whole cluster": complete,
+    "whole cluster with one member and add-ons": one_member_with_addons,
+    "whole cluster by hand": by_hand,
+    "whole cluster with IPv6": with_ipv6,
+    "only workers, in their subnet": only_workers_in_their_subnet,
+    "only the VIP": only_the_vip,
+    "only one member": only_one_member,
+    "another interface": other_interface,
+}

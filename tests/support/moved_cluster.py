@@ -1,0 +1,141 @@
+"""The facts of a cluster whose nodes have booted with other addresses, as `recover` collects them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from etcd_renumber.cli.checked import planned
+from etcd_renumber.inputs.collect import Files
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.recovery.addresses import candidates
+from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
+from etcd_renumber.recovery.folders import write_input
+from etcd_renumber.recovery.hosts import Host, Survey
+from harness import scenario
+from tests.support.cluster_facts import HAPROXY, KEEPALIVED, NODES, VIP, facts, file_facts, moved
+from tests.support.unit_shapes import SHAPES
+from tests.support.unit_shapes import facts as unit_facts
+
+CLUSTER_CA = "A1" * 32
+TIME = "2030-01-02T03:04:05Z"
+
+
+@dataclass
+class MovedCluster:
+    """By default, every file has the addresses of NODES, every node is in 192.168.110.0/24, and the API is down.
+
+    `present` replaces a node's address, and `configured` the one in all files. `more` adds lines to a node's host.txt.
+    """
+
+    names: tuple[str, ...] = ("master1", "worker1", "worker2")
+    present: dict[str, str] = field(default_factory=dict)
+    configured: dict[str, str] = field(default_factory=dict)
+    more: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    edit: Callable[[str, str, str], str] = lambda node, path, text: text
+    vip: str = ""
+    is_up: bool = False
+    etcd_service: bool = False
+
+    @property
+    def members(self) -> list[str]:
+        return [name for name in self.names if name.startswith("master")]
+
+    def address(self, name: str) -> str:
+        return self.present.get(name, moved(NODES[name]))
+
+    def in_files(self, name: str) -> str:
+        return self.configured.get(name, NODES[name])
+
+    def files(self, name: str) -> Files:
+        texts = {"host.txt": self._host_text(name) + facts(*self.more.get(name, ()))}
+        if name in self.members:
+            every = [scenario.Host(one, self.in_files(one), self.address(one)) for one in self.members]
+            own = every[self.members.index(name)]
+            if self.etcd_service:
+                found = unit_facts(SHAPES["Kubespray"], own, every)
+            else:
+                found = scenario.manifests(own, every, version="3.6")
+            texts |= {f"manifests/{file}" if file.endswith(".yaml") else file: text for file, text in found.items()}
+            texts["pki/etcd/ca.crt"] = (scenario.EXAMPLE.parent / "pki/etcd/ca.crt").read_text()
+        return {path: self.edit(name, path, text).encode() for path, text in texts.items()}
+
+    def at(self, target: str) -> Files:
+        """Return the files of the node that has the address of this SSH target."""
+        for name in self.names:
+            if target.rpartition("@")[2] == self.address(name):
+                return self.files(name)
+        raise Refused(unreachable(target))
+
+    def survey(self, *names: str) -> Survey:
+        return Survey(tuple(Host(f"admin@{self.address(name)}", self.files(name)) for name in names or self.names))
+
+    def diagnosis(self, *names: str) -> Diagnosis:
+        survey = self.survey(*names)
+        return diagnose(survey, {host.name: candidates(survey, host)[0] for host in survey.hosts}, None)
+
+    def change(self, directory: Path) -> Change:
+        return planned(write_input(directory, self.diagnosis()), None)[0]
+
+    def _host_text(self, name: str) -> str:
+        server = f"{self.vip}:8443" if self.vip else f"{self.in_files('master1')}:6443"
+        text = facts(
+            f"role | {'control-plane' if name in self.members else 'worker'}",
+            f"node-name | {name}",
+            f"host-name | {name}",
+            f"configured-node-ip | {self.in_files(name)}",
+            f"cluster-ca | {CLUSTER_CA}",
+            f"ssh-key | ssh-ed25519 | AAAA{name}",
+            f"address | {self.address(name)}/24 | eth0 | stays",
+            "address | 10.244.0.1/24 | cni0 | stays",
+            f"route | default via {self.address(name).rpartition('.')[0]}.1 dev eth0",
+            f"server | /etc/kubernetes/kubelet.conf | https://{server}",
+            "cni | flannel",
+        )
+        text += file_facts("hosts", "/etc/hosts", *(f"{self.in_files(one)} {one}" for one in self.names))
+        return text + (self._member_text(name, server) if name in self.members else "")
+
+    def _member_text(self, name: str, server: str) -> str:
+        names = ", ".join(f"IP Address:{one}" for one in dict.fromkeys((NODES[name], "127.0.0.1", self.in_files(name))))
+        text = facts(*(f"certificate | /etc/kubernetes/pki/etcd/{one}.crt | {names}" for one in ("server", "peer")))
+        kind = "member" if self.is_up else "stored-member"
+        text += facts(*(f"{kind} | {one} | https://{self.in_files(one)}:2380" for one in self.members))
+        if self.vip:
+            backends = (f"server ... {self.in_files(one)}:6443 check" for one in self.members)
+            text += file_facts("haproxy", HAPROXY, *backends) + file_facts("keepalived", KEEPALIVED, self.vip)
+            text += facts(f"virtual | {self.vip} | {KEEPALIVED}")
+        if not self.is_up:
+            return text + facts("not-checked | api | The connection was refused")
+        return text + facts(
+            *(f"node | {one} | {self.in_files(one)} | True | worker |  | linux" for one in self.names),
+            *(f"lease | {one} | {TIME}" for one in self.names),
+            f"leases-read | {TIME}",
+            f"kube-proxy-server | https://{server}",
+            *(f"checked | {query}" for query in ("nodes", "leases", "kube-proxy")),
+        )
+
+
+def unreachable(target: str) -> Problem:
+    return Problem("no route to host", target, code="ssh-failed")
+
+
+def recovered(names: tuple[str, ...] = MovedCluster.names, **options: object) -> MovedCluster:
+    """Return the same cluster after its recovery. Only the certificates still have the old addresses."""
+    return MovedCluster(names, configured={name: moved(NODES[name]) for name in names}, is_up=True, **options)
+
+
+WITH_VIP = MovedCluster(tuple(NODES), vip=VIP)
+PLANS: dict[str, Callable[[Path], Change]] = {
+    "recovery of one member and workers": MovedCluster(more={"worker1": ("server-tls-bootstrap | true",)}).change,
+    "recovery of three members and a VIP": WITH_VIP.change,
+    "recovery of etcd as a service": MovedCluster(("master1",), etcd_service=True).change,
+    "recovery of edited manifests and an earlier address": MovedCluster(
+        edit=lambda node, path, text: text.replace("192.168.100.10", "192.168.105.10") if "manifests" in path else text
+    ).change,
+    "recovery of a worker": MovedCluster(present={"master1": NODES["master1"]}).change,
+    "recovery after kubeadm init": MovedCluster(
+        edit=lambda node, path, text: text.replace("192.168.100.10", "192.168.110.10") if "manifests" in path else text
+    ).change,
+}

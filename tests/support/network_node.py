@@ -1,0 +1,262 @@
+"""A booted worker without Kubernetes, with a router beside it, for the phases of `host_network: auto`."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
+from ipaddress import ip_address
+from pathlib import Path
+
+from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.nodes import Addons, ConfigFile, Node
+from etcd_renumber.planning.command_values import is_allowed
+from etcd_renumber.rehearsal.kubeadm import lab
+from etcd_renumber.rehearsal.kubeadm.machine import Machine
+from etcd_renumber.rehearsal.kubeadm.node_image import node_image
+from etcd_renumber.rehearsal.lab.namespaces import ip
+from etcd_renumber.rehearsal.lab.process import Ran
+from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.render.change_folder import render
+from tests.support.whole_cluster import masters, planned
+
+
+@dataclass(frozen=True)
+class Addresses:
+    """`remote` is behind the default route, and `branch` behind a static route that starts from the node's address."""
+
+    old: str
+    new: str
+    old_gateway: str
+    new_gateway: str
+    vip: str
+    remote: str
+    branch: str
+    prefix: int
+    version: int
+
+
+IPV4 = Addresses(
+    "192.0.2.10", "198.51.100.10", "192.0.2.1", "198.51.100.1", "198.51.100.5", "203.0.113.1", "203.0.113.2", 24, 4
+)
+IPV6 = Addresses("fd00:1::a", "fd00:2::a", "fd00:1::1", "fd00:2::1", "fd00:2::5", "fd00:3::1", "fd00:3::2", 64, 6)
+SAME_SUBNET = replace(IPV4, new="192.0.2.110", new_gateway=IPV4.old_gateway, vip="192.0.2.5")
+
+NETPLAN = """network:
+  version: 2
+  renderer: {renderer}
+  ethernets:
+    eth0:
+      addresses: ["{old}/{prefix}"]
+      routes:
+        - to: default
+          via: "{old_gateway}"
+        - {{to: "{branch}/{host_prefix}", via: "{old_gateway}", from: "{old}"}}
+"""
+NETWORKD = """[Match]
+Name=eth0
+[Network]
+Address={old}/{prefix}
+Gateway={old_gateway}
+IPv6AcceptRA=no
+[Route]
+Destination={branch}
+Gateway={old_gateway}
+PreferredSource={old}
+"""
+KEYFILE = """[connection]
+id=eth0
+uuid=0b5e4c0e-7a53-4c58-9d0b-3d1f2a6c9e11
+type=ethernet
+interface-name=eth0
+[ipv{version}]
+method=manual
+address1={old}/{prefix},{old_gateway}
+route1={branch}/{host_prefix},{old_gateway}
+route1_options=src={old}
+[ipv{other_version}]
+method={other_method}
+"""
+IFUPDOWN = """auto eth0
+iface eth0 {inet} static
+    address {old}
+    netmask {netmask}
+    gateway {old_gateway}
+    up ip route add {branch} via {old_gateway} src {old}
+"""
+# The kind, the path and the text of each manager's file, and its service.
+MANAGERS = {
+    "netplan": ("netplan", "/etc/netplan/50-node.yaml", NETPLAN, "systemd-networkd"),
+    "netplan with NetworkManager": ("netplan", "/etc/netplan/50-node.yaml", NETPLAN, "NetworkManager"),
+    "networkd": ("networkd", "/etc/systemd/network/10-eth0.network", NETWORKD, "systemd-networkd"),
+    "NetworkManager": (
+        "networkmanager",
+        "/etc/NetworkManager/system-connections/Wired connection 1.nmconnection",
+        KEYFILE,
+        "NetworkManager",
+    ),
+    "ifupdown": ("ifupdown", "/etc/network/interfaces", IFUPDOWN, "networking"),
+}
+SERVICES = {"systemd-networkd", "NetworkManager", "networking"}
+
+# These replace what needs Kubernetes. KILL_AT kills the run after that many commands.
+WITHOUT_KUBERNETES = """
+certified_node_name() { echo worker1; }
+for name in show_references save_baseline require_place_for_node_ip_flag wait_for_working_node \\
+  test_paths check_references in_kubeconfigs in_connections in_node_and_pods in_network_plugin \\
+  require_api_servers_on_new_addresses require_endpoint; do
+  eval "$name() { :; }"
+done
+ROLLBACK_SECONDS=${TIMER:-120}
+eval "real_$(declare -f journal_command)"
+journal_command() {
+  real_journal_command "$@"
+  if ((commands_run == ${KILL_AT:-0})); then kill -KILL $$; fi
+}
+main "$@"
+"""
+
+
+class Worker:
+    """The node, its router, and the rendered runbook on it."""
+
+    def __init__(self, node: Machine, router: Machine, manager: str, addresses: Addresses, tmp: Path) -> None:
+        self.node, self.router, self.addresses = node, router, addresses
+        kind, self.path, template, service = MANAGERS[manager]
+        is_ipv4 = addresses.version == 4
+        self.original = template.format(
+            **vars(addresses),
+            renderer="NetworkManager" if service == "NetworkManager" else "networkd",
+            host_prefix=32 if is_ipv4 else 128,
+            other_version=6 if is_ipv4 else 4,
+            other_method="link-local" if is_ipv4 else "disabled",
+            inet="inet" if is_ipv4 else "inet6",
+            netmask="255.255.255.0" if is_ipv4 else 64,
+        )
+        _select_service(node, service)
+        node.write_text(self.path, self.original, 0o600 if service == "NetworkManager" or kind == "netplan" else 0o644)
+
+        gateways = [ip_address(addresses.old_gateway), ip_address(addresses.new_gateway)]
+        link = Link(addresses.prefix, "eth0")
+        file = ConfigFile(kind, self.path, hashlib.sha256(self.original.encode()).hexdigest())
+        worker = Node("worker1", "worker1", ip_address(addresses.old), ip_address(addresses.new), link, link)
+        if gateways[0] != gateways[1]:
+            worker = replace(worker, old_gateway=gateways[0], new_gateway=gateways[1])
+        member = masters(1, moves=False)[0]
+        if not is_ipv4:
+            member = replace(member, old=ip_address("fd00:1::64"), new=ip_address("fd00:1::64"))
+        self.change = planned(tmp, [member], [replace(worker, files=(file,))], Addons(), hosts_file=False)
+        for name, text in render(self.change).items():
+            if name.startswith("workers/"):
+                node.write_text(f"/opt/{name}", text)
+        runbook = node.read_text("/opt/workers/runbook.sh")
+        node.write_text("/opt/workers/test.sh", runbook.replace('main "$@"\n', WITHOUT_KUBERNETES))
+
+    def run(self, *words: str, **environment: object) -> Ran:
+        return self.node.run(["bash", "/opt/workers/test.sh", *words], {k: str(v) for k, v in environment.items()}, 120)
+
+    def must(self, verb: str, *phases: str, **environment: object) -> str:
+        output = ""
+        for phase in phases:
+            ran = self.run(verb, phase, **environment)
+            assert ran.exit == 0, ran.text
+            output += ran.text
+        return output
+
+    def ip(self, *words: str) -> list[dict]:
+        return json.loads(self.node.must(["ip", "-json", f"-{self.addresses.version}", *words]))
+
+    def state(self) -> tuple[set[str], set[str], str]:
+        """Return the addresses, the gateways of all routes, and the source address of the static route."""
+        listed = self.ip("address", "show", "dev", "eth0", "scope", "global", "-tentative")
+        routes = self.ip("route", "show")
+        sources = [route.get("prefsrc", "") for route in routes if route["dst"] == self.addresses.branch]
+        return (
+            {one["local"] for link in listed for one in link["addr_info"] if one},
+            {route["gateway"] for route in routes if "gateway" in route},
+            " ".join(sources),
+        )
+
+    def expect(self, addresses: set[str], gateway: str, source: str) -> None:
+        """Wait until the node has this state, and reaches the networks behind its router."""
+        wanted = (addresses, {gateway}, source)
+        try:
+            self.node.wait_for(lambda: self.state() == wanted, 40, "the network is configured")
+        finally:
+            assert self.state() == wanted
+        for address in (self.addresses.remote, self.addresses.branch):
+            self.node.must(["ping", "-c", "1", "-w", "10", address])
+
+    def reboot(self) -> None:
+        self.node.down()
+        self.node.up()
+
+    def unplug_briefly(self) -> None:
+        """Take the carrier away for longer than NetworkManager ignores it."""
+        ip(self.node.lab.place, "link", "set", f"h{self.node.number}", "down")
+        time.sleep(8)
+        ip(self.node.lab.place, "link", "set", f"h{self.node.number}", "up")
+        time.sleep(3)
+
+    @contextmanager
+    def machine_that_forwards_nothing(self, address: str) -> Iterator[None]:
+        """Give this address to the lab's bridge, which has no route to the networks behind the router."""
+        words = (f"{address}/{self.addresses.prefix}", "dev", "wire")
+        ip(self.node.lab.place, "address", "add", *words)
+        yield
+        ip(self.node.lab.place, "address", "del", *words)
+
+    def has_timer(self) -> bool:
+        return bool(self.node.must(["systemctl", "list-units", "--no-legend", "etcd-renumber-rollback*"]).strip())
+
+    def completed(self) -> list[str]:
+        script = f"source /opt/workers/lib/progress.sh; completed_phases {self.change.state_directory}/journal.jsonl"
+        return self.node.must(["bash", "-c", script]).split()
+
+    def undeclared_commands(self) -> list[str]:
+        """Return the commands in the journal that `report` would not allow."""
+        entries = map(json.loads, self.node.read_text(f"{self.change.state_directory}/journal.jsonl").splitlines())
+        (host,) = self.change.cluster.mapping.workers
+        return [
+            f"{entry['verb']} {entry['phase']}: {entry['step']}"
+            for entry in entries
+            if entry["event"] == "run"
+            and not is_allowed(self.change, host, entry["verb"], entry["phase"], entry["step"], completed=True)
+        ]
+
+
+def _select_service(node: Machine, service: str) -> None:
+    """Mask the other network managers. Without udev, NetworkManager must be told to manage a veth device."""
+    node.write_text("/etc/NetworkManager/conf.d/lab.conf", "[main]\nno-auto-default=*\n[device]\nmanaged=1\n")
+    key = node.path("/etc/ssh/ssh_host_ed25519_key")
+    node.write_text("/etc/ssh/authorized_keys", "")
+    node.write_text("/etc/systemd/system/.keep", "")
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+    waiting = {"systemd-networkd-wait-online", "NetworkManager-wait-online"}
+    for other in (SERVICES - {service}) | waiting:
+        node.path(f"/etc/systemd/system/{other}.service").symlink_to("/dev/null")
+
+
+@contextmanager
+def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[Worker]:
+    """Provide a worker with its old address. The router has both gateways."""
+    image = node_image(docker=False, tell=lambda line: None, more_packages=("ifupdown", "network-manager"))
+    with closing(lab.create()) as namespaces:
+        (namespaces.directory / "programs").mkdir()
+        router = Machine(HostSpec("router"), namespaces, 1, image.root, Path())
+        _select_service(router, "none")
+        router.up()
+        router.must(["ip", "link", "set", "eth0", "up"])
+        for gateway in {addresses.old_gateway, addresses.new_gateway}:
+            router.add_address(f"{gateway}/{addresses.prefix}")
+        for address in (addresses.remote, addresses.branch):
+            router.must(["ip", "address", "add", address, "dev", "lo"])
+
+        worker = Worker(Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp)
+        worker.node.up()
+        worker.expect({addresses.old}, addresses.old_gateway, addresses.old)
+        yield worker

@@ -1,0 +1,70 @@
+"""Networks and kernels of clusters that lost their addresses: routers, missing tools, hosts that stay."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, Leg
+from harness.scenario import Host, hosts
+from harness.simulated_change import Rig
+
+ROUTER = HostSpec("router", addresses=("192.168.100.1/24",), also=(Leg("new", ("192.168.110.1/24",)),), forwards=True)
+
+
+def without(*tools: str) -> Callable[[Rig], None]:
+    """Hosts on which these commands cannot be used, for whatever reason."""
+
+    def take(rig: Rig) -> None:
+        for member in rig.made.members:
+            for tool in tools:
+                rig[member.name].write_text(f"/usr/local/sbin/{tool}", "#!/bin/bash\nexit 1\n", 0o755)
+
+    return take
+
+
+def without_closing(rig: Rig) -> None:
+    """Hosts whose kernel was built without the call that closes a connection: ss says nothing and closes nothing."""
+    text = '#!/bin/bash\nfor word; do case $word in -K*) exit 0 ;; esac; done\nexec /usr/bin/ss "$@"\n'
+    for member in rig.made.members:
+        rig[member.name].write_text("/usr/local/sbin/ss", text, 0o755)
+
+
+def tracked(rig: Rig) -> None:
+    """A rule as kube-proxy makes it: connections are tracked, with our rules and without them."""
+    for member in rig.made.members:
+        tool = "ip6tables" if ":" in member.old else "iptables"
+        rule = "-w -A INPUT -m conntrack --ctstate INVALID -j DROP"
+        rig[member.name].must([f"/usr/sbin/{tool}", *rule.split()])
+
+
+@dataclass(frozen=True)
+class Shape:
+    """One cluster, its network, and what its hosts lack. `keeps`: the one host whose address has not changed yet."""
+
+    version: str
+    members: list[Host] = field(default_factory=lambda: hosts(3))
+    before: tuple[Callable[[Rig], None], ...] = (tracked,)
+    keeps: str = ""
+    bits: int = 24
+    rig: Mapping[str, object] = field(default_factory=dict)
+
+
+def management(members: list[Host]) -> dict[str, object]:
+    """The default route is on an interface that etcd has nothing to do with."""
+    legs = {
+        m.name: [Leg("wire", (f"{m.old}/24",)), Leg("mgmt", (f"10.0.0.{n}/24",), "10.0.0.254")]
+        for n, m in enumerate(members, 1)
+    }
+    return {"legs": legs}
+
+
+def across(members: list[Host]) -> dict[str, object]:
+    """Old and new addresses are on two networks with a router between them."""
+    legs = {m.name: [Leg("wire", (f"{m.old}/24",), "192.168.100.1"), Leg("new")] for m in members}
+    return {"legs": legs, "extra": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
+
+
+STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
+V6 = hosts(3, "fd00:a::{}", "fd00:b::{}")
+NO_NFT = without("nft")

@@ -1,0 +1,58 @@
+"""Unpacks what earlier releases wrote (see releases/README.md), and runs today's commands."""
+
+from __future__ import annotations
+
+import re
+import tarfile
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+from typer.testing import CliRunner
+
+from etcd_renumber.cli.main import app
+from etcd_renumber.model.problem import Refused
+from harness.paths import ROOT
+
+ARCHIVES = ROOT / "tests/data/releases"
+VERSIONS = ("0.2.0", "0.3.0")
+
+
+@dataclass(frozen=True)
+class Result:
+    """What a command has printed, and the codes of its problems."""
+
+    stdout: str
+    stderr: str
+    codes: list[str]
+
+
+@cache
+def recorded_files(version: str) -> dict[str, tuple[bytes, int]]:
+    """Return the content and the mode of each file, by path."""
+    with tarfile.open(ARCHIVES / f"{version}.tar.xz") as tar:
+        files = ((entry, tar.extractfile(entry)) for entry in tar)
+        return {entry.name.removeprefix("./"): (file.read(), entry.mode) for entry, file in files if file}
+
+
+def unpack(version: str, case: str, top: Path) -> Path:
+    """Write one recorded file or folder below `top`, and return its path."""
+    for name, (content, mode) in recorded_files(version).items():
+        if f"{name}/".startswith(f"{case}/"):
+            (top / name).parent.mkdir(parents=True, exist_ok=True)
+            (top / name).write_bytes(content)
+            (top / name).chmod(mode)
+    assert (top / case).exists()
+    return top / case
+
+
+def command(status: int, *words: object, stdin: bytes | None = None) -> Result:
+    """Run `etcd-renumber WORDS` in this process, and require this exit status."""
+    ran = CliRunner().invoke(app, [str(word) for word in words], input=stdin)
+    if isinstance(ran.exception, Refused):
+        assert status == 2, ran.exception.problems
+        return Result(ran.stdout, ran.stderr, [problem.code for problem in ran.exception.problems])
+    if ran.exception and not isinstance(ran.exception, SystemExit):
+        raise ran.exception
+    assert ran.exit_code == status, ran.output
+    return Result(ran.stdout, ran.stderr, re.findall(r"(?m)^(?:error|warning|note): .* \[(\S+)\]$", ran.stderr))

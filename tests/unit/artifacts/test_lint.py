@@ -1,0 +1,236 @@
+"""Scripts are checked before they are written: every value is one word, every body is clean bash."""
+
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcd_renumber.artifacts import lint as linting
+from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.methods import METHODS
+from etcd_renumber.render.bash import command
+from etcd_renumber.render.change_folder import render
+from harness.scenario import hosts, scenario
+from tests.support.external import external
+from tests.support.topologies import TOPOLOGIES, files_of
+
+SCRIPT = """#!/usr/bin/env bash
+# runbook.sh -- {title}
+set -o errexit -o nounset -o pipefail
+
+# --- values: the only lines that differ between hosts ---
+
+# names
+{values}
+# --- end values ---
+
+main() {{
+  printf '%s\\n' "$HOST" "${{NAMES[@]}}"
+}}
+main "$@"
+"""
+
+
+def script(host: str = "m1", names: str = "(m1 m2)", title: str = "a host", more: str = "") -> str:
+    return SCRIPT.format(title=title, values=f"readonly HOST={host}\nreadonly -a NAMES={names}{more}")
+
+
+def codes(text: str) -> list[str]:
+    return [p.code for p in lint({"runbook.sh": text})]
+
+
+def test_a_clean_script_has_no_problem_and_other_files_are_not_looked_at() -> None:
+    assert lint({"a/runbook.sh": script(), "x.json": "((", "RUNBOOK.md": "`"}) == []
+
+
+VALUES = [
+    ("a word without quotes that bash would split", script("a b"), "unsafe-value"),
+    ("a command substitution", script("$(id)"), "unsafe-value"),
+    ("a command substitution in double quotes", script('"$(id)"'), "unsafe-value"),
+    ("a quote that is not closed", script("'a"), "unsafe-value"),
+    ("a second command", script("a; id"), "unsafe-value"),
+    ("a brace expansion", script("{a,b}"), "unsafe-value"),
+    ("a tilde", script("~root"), "unsafe-value"),
+    ("a glob in a list", script(names="(*)"), "unsafe-value"),
+    ("an index in a list", script(names="([1]=a)"), "unsafe-value"),
+    ("a value of two lines", script("'a\nb'"), "unsafe-value"),
+    ("a carriage return in quotes", script("'a\r'"), "unsafe-value"),
+    ("a command instead of a value", script(more="\nid"), "unsafe-value"),
+    ("a name in small letters", script(more="\nreadonly host=x"), "unsafe-value"),
+    ("a directive among the values", script(more="\n# shellcheck disable=SC2086"), "unsafe-value"),
+    ("a value given twice", script(more="\nreadonly HOST=b"), "duplicate-value"),
+    ("no end of the values", script().replace("# --- end values ---", ""), "values-block-unclosed"),
+    ("a trailing blank", script("a "), "unsafe-value"),
+]
+
+
+@pytest.mark.parametrize(("name", "text", "code"), VALUES, ids=[c[0] for c in VALUES])
+def test_a_values_block_is_refused(name: str, text: str, code: str) -> None:
+    assert code in codes(text)
+
+
+@given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=20), min_size=1, max_size=3))
+def test_whatever_shlex_quotes_is_one_word_here(values: list[str]) -> None:
+    text = script(shlex.quote(values[0]), f"({' '.join(shlex.quote(v) for v in values)})")
+    assert linting.blanked(text, "x")[1] == []
+
+
+def test_bash_reads_hostile_values_as_they_are() -> None:
+    values = ["$(id)", "`id`", "it's", '"', "\\", "!x", "*", "a=b", "-n", "", "é\u2028"]
+    text = script("x", f"({' '.join(shlex.quote(v) for v in values)})")
+    assert lint({"r.sh": text}) == []
+    out = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, check=True).stdout
+    assert out.split("\n")[1:-1] == values
+
+
+def test_a_syntax_error_is_named_with_its_line() -> None:
+    (problem,) = lint({"runbook.sh": "#!/usr/bin/env bash\nif true; then\n"})
+    assert (problem.code, problem.place) == ("bash-syntax", "runbook.sh:3")
+
+
+def test_what_shellcheck_dislikes_is_named_with_line_and_column() -> None:
+    (problem,) = lint({"runbook.sh": "#!/usr/bin/env bash\necho $1\n"})
+    assert (problem.code, problem.place) == ("shellcheck-finding", "runbook.sh:2:6") and "SC2086" in problem.fact
+
+
+def test_the_same_body_is_linted_once_whatever_the_values_and_the_title(monkeypatch: pytest.MonkeyPatch) -> None:
+    seen: set[str] = set()
+    assert lint({"a.sh": script("a", title="of a"), "b.sh": script("b", "(x 'y z')", title="of b")}, seen) == []
+    assert len(seen) == 1
+    monkeypatch.setattr(linting, "_run", None)
+    assert lint({"c.sh": script("c")}, seen) == []
+
+
+def test_a_body_that_lacks_a_value_is_another_body() -> None:
+    seen: set[str] = set()
+    lint({"a.sh": script()}, seen)
+    assert "SC2153" in lint({"a.sh": script().replace("readonly HOST=m1\n", "readonly HOSTS=m1\n")}, seen)[0].fact
+
+
+def test_an_unclean_body_is_reported_each_time() -> None:
+    seen: set[str] = set()
+    text = script() + "echo $1\n"
+    assert lint({"a.sh": text}, seen) and lint({"a.sh": text}, seen)
+    assert not seen
+
+
+def test_the_surroundings_of_the_caller_do_not_matter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / ".shellcheckrc").write_text("disable=all\n")
+    (tmp_path / "env").write_text("echo hello >&2\n")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("BASH_ENV", str(tmp_path / "env"))
+    monkeypatch.setenv("SHELLCHECK_OPTS", "-e SC2086")
+    assert codes("#!/usr/bin/env bash\necho $1\n") == ["shellcheck-finding"]
+    assert lint({"a.sh": script()}) == []
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_rendered_scripts_are_clean(topology: str) -> None:
+    assert lint(files_of(topology)) == []
+
+
+def runbook(old: str = "", new: str = "") -> str:
+    text = files_of("rolling")["hosts/master1/runbook.sh"]
+    assert old in text
+    return text.replace(old, new, 1)
+
+
+UNSAFE_ARGUMENTS = [
+    "$(id)",
+    '"$(id)"',
+    "`id`",
+    "a; id",
+    "a | id",
+    "a &",
+    "a >b",
+    "a #b",
+    "'a",
+    "'a\nb'",
+    "'a\r'",
+    "$'a'",
+    "$HOME",
+    "~root",
+    "*",
+    "{a,b}",
+    "a \\\n  $(id)",
+]
+
+
+@pytest.mark.parametrize("value", UNSAFE_ARGUMENTS)
+@pytest.mark.parametrize("line", ["\netcd_data /var/lib/etcd\n", "\n  require_address 192.168.110.10\n"])
+def test_an_unsafe_argument_is_reported_even_if_the_clean_runbook_is_cached(line: str, value: str) -> None:
+    seen: set[str] = set()
+    assert lint({"runbook.sh": runbook()}, seen) == []
+    text = runbook(line, f"{line.rpartition(' ')[0]} {value}\n")
+    number = runbook().partition(line)[0].count("\n") + 2
+    assert ("unsafe-value", f"runbook.sh:{number}") in [(p.code, p.place) for p in lint({"runbook.sh": text}, seen)]
+
+
+@pytest.mark.parametrize("line", ["id", 'etcd_data "$HOME"', "# shellcheck disable=all"])
+def test_only_declarations_may_precede_the_phases(line: str) -> None:
+    assert "unsafe-value" in codes(runbook("\nthis_member master1\n", f"\nthis_member master1\n{line}\n"))
+
+
+@given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=60), min_size=1, max_size=4))
+def test_every_rendered_argument_is_accepted_and_blanked(values: list[str]) -> None:
+    blank, problems = linting.blanked(runbook("etcd_data /var/lib/etcd", command("etcd_data", *values)), "x")
+    assert problems == [] and "\netcd_data x\n" in blank
+
+
+def test_a_finding_in_a_phase_has_the_line_number_of_the_runbook() -> None:
+    text = runbook("  show_ticket\n", "  echo $1\n")
+    number = text.splitlines().index("  echo $1") + 1
+    assert [(p.code, p.place) for p in lint({"r.sh": text})] == [("shellcheck-finding", f"r.sh:{number}:8")]
+
+
+def test_shellcheck_does_not_run_again_for_another_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def runbooks(files: dict[str, str]) -> dict[str, str]:
+        return {path: text for path, text in files.items() if path.endswith("runbook.sh") or "/lib/" in path}
+
+    seen: set[str] = set()
+    assert lint(runbooks(files_of("rolling")), seen) == []
+    assert len(seen) == 2, "one for the first member, which has the manual steps, and one for the others"
+    other = scenario(tmp_path, hosts(5, "10.0.0.{}", "10.0.1.{}", first=1), cluster="another-name-" * 4 + "x")
+    monkeypatch.setattr(linting, "_run", None)
+    assert lint(runbooks(render(other.change)), seen) == []
+    assert len(seen) == 2
+
+
+def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
+    assert lint({"hosts/a/lib/move.sh": "USED_IN_ANOTHER_FILE=1\n"}) == []
+    assert [p.code for p in lint({"hosts/a/lib/move.sh": "if true; then\n"})] == ["bash-syntax"]
+
+
+@pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
+def test_no_file_uses_a_value_of_one_that_is_read_after_it(tmp_path: Path, method: str) -> None:
+    made = scenario(tmp_path, hosts(3), method=method)
+    words = ["bash", made.host_folder("master1") / "runbook.sh", "phases"]
+    ran = subprocess.run(words, capture_output=True, text=True)
+    assert (ran.returncode, ran.stderr) == (0, "")
+    assert ran.stdout.split()[0] == made.change.order[0].phase
+
+
+@pytest.mark.parametrize("folder", ["hosts/master1", "workers", "apiservers"])
+def test_what_the_environment_says_to_bash_openssl_and_etcdctl_does_not_count(tmp_path: Path, folder: str) -> None:
+    made = external(tmp_path) if folder == "apiservers" else scenario(tmp_path, hosts(3), workers=[{"name": "worker1"}])
+    (tmp_path / "elsewhere" / folder).mkdir(parents=True)
+    names = {"CDPATH": f"{tmp_path}/elsewhere", "POSIXLY_CORRECT": "1", "OPENSSL_CONF": "/x", "OPENSSL_MODULES": "/x"}
+    names |= {"https_proxy": "http://192.0.2.1:1", "ETCDCTL_ENDPOINTS": "x"} if folder.startswith("hosts") else {}
+    # The library sets these itself. An inherited value must not act as an option.
+    own = ("accept_outage", "confirmed", "VERB", "outage", "exit_status", "TOOLS_DIR", "SYSTEMD_SERVICE")
+    at_its_end = 'trap \'printf "%s\\n" "$HERE"; env\' EXIT'
+    words = ["bash", "-c", f"{at_its_end}; . {folder}/runbook.sh phases"]
+    ran = subprocess.run(
+        words,
+        cwd=made.folder,
+        env=os.environ | names | dict.fromkeys(own, "inherited"),
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert str(made.folder / folder) in ran.stdout.splitlines(), ran.stdout + ran.stderr
+    assert not [line for line in ran.stdout.splitlines() if line.partition("=")[0] in names or "=inherited" in line]

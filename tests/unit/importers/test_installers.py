@@ -1,0 +1,106 @@
+"""Files of installers and address plans that list workers too: members of etcd are taken, and what was left out is said."""
+
+import pytest
+
+from etcd_renumber.importers.read import read_table
+from tests.support.expected import Expected
+from tests.support.pasted import BOTH, OLD, members
+
+KUBEONE = """apiVersion: kubeone.k8c.io/v1beta2
+kind: KubeOneCluster
+versions: {kubernetes: 1.28.4}
+controlPlane:
+  hosts:
+  - {publicAddress: 203.0.113.1, privateAddress: 10.2.0.1, hostname: cp1, sshUsername: root}
+  - {publicAddress: 10.2.0.2, hostname: cp2}
+staticWorkers:
+  hosts:
+  - {publicAddress: 10.2.0.21, hostname: w1}
+"""
+K0SCTL = """apiVersion: k0sctl.k0sproject.io/v1beta1
+kind: Cluster
+spec:
+  hosts:
+  - {role: controller, hostname: cp1, privateAddress: 10.2.0.1, ssh: {address: 203.0.113.1, user: root}}
+  - {role: controller+worker, hostname: cp2, ssh: {address: 10.2.0.2}}
+  - {role: worker, hostname: w1, ssh: {address: 10.2.0.21}}
+"""
+STATUS = """apiEndpoints:
+  cp1: {advertiseAddress: 10.2.0.1, bindPort: 6443}
+  cp2: {advertiseAddress: 10.2.0.2, bindPort: 6443}
+apiVersion: kubeadm.k8s.io/v1beta2
+kind: ClusterStatus
+"""
+CONFIGMAP = (
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kubeadm-config}\ndata:\n  ClusterConfiguration: |\n    a: b\n"
+)
+KUBEASZ = """[etcd]
+10.2.0.1
+10.2.0.2
+[kube_master]
+10.2.0.1 k8s_nodename='cp1'
+10.2.0.2 k8s_nodename='cp2'
+[kube_node]
+10.2.0.21 k8s_nodename='w1'
+"""
+RKE = "nodes:\n" + "".join(
+    f"- {{address: {address}, hostname_override: {name}, user: rke, role: [{role}]}}\n"
+    for name, address, role in [
+        (*OLD[0][:2], "controlplane, etcd"),
+        (*OLD[1][:2], "etcd"),
+        ("w1", "10.2.0.21", "worker"),
+    ]
+)
+PLAN = "host,role,old,new\ncp1,master,10.2.0.1,10.3.0.1\ncp2,master,10.2.0.2,10.3.0.2\nw1,worker,10.2.0.21,10.3.0.21\n"
+ETCD = [(f"etcd-{old}", old, None) for _, old, _ in OLD]
+LEFT = "worker role: w1"
+
+READ = [
+    ("KubeOne's file: the private address is etcd's", KUBEONE, OLD, ""),
+    ("k0sctl's file", K0SCTL, OLD, "k0s is not supported"),
+    ("k0sctl's file, its worker", K0SCTL, OLD, LEFT),
+    ("kubeadm's ClusterStatus", STATUS, OLD, "ClusterStatus"),
+    ("kubeadm-config with ClusterStatus",
+     f"{CONFIGMAP}  ClusterStatus: |\n" + "".join(f"    {line}\n" for line in STATUS.splitlines()), OLD, ""),
+    ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
+    ("RKE's cluster.yml", RKE, OLD, ""),
+    ("a column role", PLAN, BOTH, ""),
+    ("a column role in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
+     .replace("worker", "工作节点"), BOTH, ""),
+    ("a column role, no titles", PLAN.partition("\n")[2], BOTH, ""),
+    ("a column role behind the addresses",
+     "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", BOTH, ""),
+    ("hosts that are called by their roles", "master 10.2.0.1\nworker 10.2.0.2",
+     [("master", "10.2.0.1", None)], "names: worker"),
+]  # fmt: skip
+
+
+@pytest.mark.parametrize(("name", "text", "rows", "note"), READ, ids=[case[0] for case in READ])
+def test_the_members_are_taken(name: str, text: str, rows: list[tuple[str, str, str | None]], note: str) -> None:
+    assert members(text) == rows
+    assert note in "\n".join(read_table(text).notes)
+
+
+def test_workers_are_left_out_where_the_user_names_the_columns() -> None:
+    assert members(PLAN.replace("old,new", "a,b"), "name,-,old,new") == BOTH
+
+
+REFUSED = [
+    ("kubeadm-config of Kubernetes 1.22 and later", CONFIGMAP, Expected("kubeadm-config-without-members", "ConfigMap")),
+    (
+        "workers alone",
+        "host,role,old\nw1,worker,10.2.0.21\nw2,worker,10.2.0.22",
+        Expected("only-workers"),
+    ),
+    (
+        "k0sctl's workers alone",
+        K0SCTL.replace("controller+worker", "worker").replace("controller", "worker"),
+        Expected("only-workers"),
+    ),
+    ("a host without its name", KUBEONE.replace(", hostname: cp2", ""), Expected("table-name-missing", place=":7")),
+]
+
+
+@pytest.mark.parametrize(("name", "text", "expected"), REFUSED, ids=[case[0] for case in REFUSED])
+def test_a_file_without_members_is_refused(name: str, text: str, expected: Expected) -> None:
+    assert read_table(text).problems == (expected,)

@@ -1,0 +1,273 @@
+"""The facts of the hosts, fetched by `etcd-renumber collect`; and what `plan` makes of what the hosts say of themselves."""
+
+from __future__ import annotations
+
+import io
+import shutil
+import tarfile
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+from etcd_renumber.cli import messages
+from etcd_renumber.cli.main import app
+from etcd_renumber.inputs import collect
+from etcd_renumber.inputs.collect import unpacked
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.validation.cluster import check
+from harness.paths import ROOT
+from harness.scenario import hosts, scenario
+from tests.support.expected import Expected
+
+EXAMPLE = ROOT / "examples" / "three-masters"
+# Stands in for ssh: HOST COMMAND. A folder of that name is a host's /etc/kubernetes; the others fail, each in its own way.
+SSH = """#!/bin/bash
+cd "${0%/*}"
+case $1 in
+  hangs) sleep 5 ;;
+  refuses) echo 'ssh: connect to host refuses port 22: Connection refused' >&2; exit 255 ;;
+  no-sudo) echo 'sudo: a password is required' >&2; exit 1 ;;
+  talks) echo 'Welcome!' ;;
+  *) [[ $(cat) == *collect.sh* ]] && tar -C "$1" -cf - . ;;
+esac
+"""
+
+
+@pytest.fixture
+def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder with the example's hosts behind a stand-in for ssh."""
+    folder = tmp_path / "hosts"
+    shutil.copytree(EXAMPLE / "facts", folder)
+    (folder / "ssh").write_text(SSH)
+    (folder / "ssh").chmod(0o755)
+    monkeypatch.setenv("ETCD_RENUMBER_SSH", str(folder / "ssh"))
+    monkeypatch.setattr(collect, "SECONDS", 2)
+    return folder
+
+
+@pytest.fixture
+def reported(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
+    """The problems that the command line prints during the test."""
+    problems: list[Problem] = []
+    format_problem = messages.problem
+
+    def record(problem: Problem) -> str:
+        problems.append(problem)
+        return format_problem(problem)
+
+    monkeypatch.setattr(messages, "problem", record)
+    return problems
+
+
+def mapping(folder: Path, **ssh: str) -> Path:
+    """The example's, without facts; new addresses are open."""
+    data = yaml.safe_load((EXAMPLE / "mapping.yaml").read_text())
+    for member in data["members"]:
+        member |= {"new": None, "ssh": ssh.get(member["name"], member["name"])}
+    folder.mkdir()
+    (folder / "mapping.yaml").write_text(yaml.safe_dump(data))
+    return folder
+
+
+def files(folder: Path) -> dict[str, bytes]:
+    return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
+
+
+def said(status: int, *words: object) -> str:
+    ran = CliRunner().invoke(app, [str(word) for word in words])
+    assert ran.exit_code == status, ran.output
+    return ran.output
+
+
+def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: Path, tmp_path: Path) -> None:
+    folder = mapping(tmp_path / "prod")
+    assert "master3: 6 files, 6 new or changed" in said(0, "collect", folder)
+    assert files(folder / "facts") == files(EXAMPLE / "facts")
+    (there / "master1/manifests/kube-scheduler.yaml").unlink()
+    (folder / "facts/master1/notes.txt").write_text("mine")
+    out = said(0, "collect", folder)
+    assert "master1: 5 files, 1 new or changed" in out and "master2: 6 files, 0 new" in out
+    assert {p.name for p in (folder / "facts/master1").iterdir()} == {"manifests", "pki", "host.txt", "notes.txt"}
+
+
+@pytest.mark.parametrize(
+    ("host", "expected"),
+    [
+        ("hangs", Expected("ssh-timeout", "master2", "2 s")),
+        ("refuses", Expected("ssh-failed", "master2", "ssh: connect to host refuses port 22: Connection refused")),
+        ("no-sudo", Expected("ssh-failed", "master2", "sudo: a password is required")),
+        ("talks", Expected("facts-not-archive", "master2")),
+        ("master3", Expected("wrong-member-on-host", "master3", key="master2")),
+    ],
+)
+def test_a_host_that_does_not_answer_is_named_and_the_others_are_there(
+    there: Path, tmp_path: Path, host: str, expected: Expected, reported: list[Problem]
+) -> None:
+    folder = mapping(tmp_path / "prod", master2=host)
+    out = said(1, "collect", folder)
+    assert reported == [expected] and reported[0].fact in out
+    assert sorted(p.name for p in (folder / "facts").iterdir()) == ["master1", "master3"]
+
+
+def test_without_a_mapping_the_hosts_make_one(there: Path, tmp_path: Path) -> None:
+    folder = tmp_path / "prod"
+    assert "3 members" in said(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
+    data = yaml.safe_load((folder / "mapping.yaml").read_text())
+    assert data["members"][1] == {"name": "master2", "old": "192.168.100.11", "new": None, "ssh": "master2"}
+    assert Expected("member-address-missing", "master1", key="members.0.new") in said_by_plan(folder)
+    assert Expected("file-exists", place="mapping.yaml") in refused("collect", folder, "--host", "master1")
+
+
+def test_the_member_list_fills_in_a_host_that_does_not_answer(
+    there: Path, tmp_path: Path, reported: list[Problem]
+) -> None:
+    listed = "".join(f"member\tmaster{n + 1}\thttps://192.168.100.1{n}:2380\n" for n in range(3))
+    (there / "master1/host.txt").write_text(OLD + NEW + listed)
+    shutil.rmtree(there / "master2")
+    out = said(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
+    assert "Connection refused" in out
+    assert Expected("member-not-collected", "master2", "192.168.100.11", severity="warning") in reported
+    text = (tmp_path / "prod/mapping.yaml").read_text()
+    assert "ssh: master1}  # TODO: new address; the host also has 192.168.110.10" in text
+    assert "{name: master2, old: 192.168.100.11, new: , ssh: 192.168.100.11}" in text
+    assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master1", "master3"]
+
+
+def test_a_host_of_another_cluster_with_the_same_names_is_left_out(
+    there: Path, tmp_path: Path, reported: list[Problem]
+) -> None:
+    (there / "master1/pki/etcd/ca.crt").write_text("-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n")
+    said(1, "collect", mapping(tmp_path / "prod"))
+    assert reported == [Expected("etcd-ca-differs", key="master1")]
+    assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master2", "master3"]
+
+
+def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(there: Path, tmp_path: Path) -> None:
+    (there / "master1/manifests/etcd (copy).yml~").write_text("kubelet reads it")
+    for n, address in enumerate(("192.168.110.10", "192.168.100.11", "192.168.100.12"), 1):
+        (there / f"master{n}").rename(there / address)
+    said(0, "collect", shutil.copy(EXAMPLE / "mapping.yaml", tmp_path))
+    assert files(tmp_path / "facts/master1") == files(there / "192.168.110.10")
+
+
+def test_two_hosts_with_one_name_are_said(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
+    shutil.copytree(there / "master1", there / "clone")
+    said(1, "collect", tmp_path / "p", "--host", "master1", "--host", "clone")
+    assert Expected("member-on-two-hosts", "clone", "master1") in reported
+
+
+def test_a_mapping_without_addresses_says_so(there: Path, tmp_path: Path) -> None:
+    said(0, "init", tmp_path / "prod")
+    assert Expected("member-address-missing", "master1") in refused("collect", tmp_path / "prod")
+
+
+def refused(*words: object) -> tuple[Problem, ...]:
+    ran = CliRunner().invoke(app, [str(word) for word in words])
+    assert isinstance(ran.exception, Refused)
+    return ran.exception.problems
+
+
+def said_by_plan(folder: Path) -> tuple[Problem, ...]:
+    return refused("plan", folder)
+
+
+def archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
+    made = io.BytesIO()
+    with tarfile.open(fileobj=made, mode="w") as tar:
+        for member, content in members:
+            member.size = len(content)
+            tar.addfile(member, io.BytesIO(content))
+    return made.getvalue()
+
+
+def test_of_an_archive_only_known_files_are_taken() -> None:
+    link = tarfile.TarInfo("manifests/link.yaml")
+    link.type, link.linkname = tarfile.SYMTYPE, "/etc/shadow"
+    others = [
+        tarfile.TarInfo(n) for n in ("../mapping.yaml", "/etc/x", "manifests/../../x", "manifests/a/b", "admin.conf")
+    ]
+    sent = archive(
+        (link, b""), *((other, b"x") for other in others), (tarfile.TarInfo("./manifests/etcd.yaml"), b"kind: Pod")
+    )
+    assert unpacked(sent, "m", "m") == {"manifests/etcd.yaml": b"kind: Pod"}
+    with pytest.raises(Refused) as with_key:
+        unpacked(archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
+    with pytest.raises(Refused) as with_token:
+        unpacked(archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m")
+    assert with_key.value.problems == (Expected("private-key-in-facts", "etcd.env"),)
+    assert with_token.value.problems == (Expected("token-in-facts", "manifests/a.yaml"),)
+
+
+NOW = f"{datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
+LAST_WEEK = f"{datetime.now(timezone.utc) - timedelta(days=7):%Y-%m-%dT%H:%M:%SZ}"
+OLD, NEW = "address\t192.168.100.10/24\teth0\tstays\n", "address\t192.168.110.10/24\teth0\tstays\n"
+SAID = {
+    "all is well": (f"collected\t{NOW}\nkubelet\tv1.20.2\n{OLD}space\t9000000\t80000\nresolves\t192.0.2.1\n", "rolling", None),
+    "nothing but noise": ("address\tx\n\x00\nspace\t-1\nspace\nnetwork\t1\ncollected\tnever\n", "rolling", None),
+    "old facts": (f"collected\t{LAST_WEEK}\n{OLD}", "rolling",
+     Expected("facts-outdated", "master1", LAST_WEEK[:10], severity="warning")),
+    "a lease": (OLD.replace("stays", "lease"), "rolling",
+     Expected("address-from-dhcp", "192.168.100.10", "master1", severity="warning")),
+    "no room": (f"{OLD}space\t300000\t80000\n", "rolling", Expected("low-disk-space", "master1", "292 MiB", severity="warning")),
+    "its own name": (f"{OLD}resolves\t::1 192.168.100.10\n", "rolling",
+     Expected("host-name-resolves-to-old-address", "master1", "192.168.100.10", severity="note")),
+    "the next boot": (
+        f"{OLD}network\t192.168.100.10\t/etc/netplan/1.yaml\n",
+        "rolling",
+        Expected("old-address-in-network-config", "/etc/netplan/1.yaml", "master1", "192.168.100.10", severity="note"),
+    ),
+    "a key elsewhere": (f"{OLD}ca-key\telsewhere\n", "rolling", Expected("ca-key-not-on-host", "master1", severity="note")),
+    "it has moved": (NEW, "rolling", Expected("old-address-already-removed", "master1", severity="warning")),
+    "it has moved, bridge": (NEW, "bridge", None),
+    "nobody has moved": (OLD, "bridge", Expected("bridge-not-needed", key="method", severity="warning")),
+    "a member more": (f"{OLD}member\tm9\tx\n", "rolling", Expected("member-not-in-mapping", "m9", severity="warning")),
+    "a client of etcd": (
+        f"{OLD}caller\t127.0.0.1\ncaller\t192.168.100.10\ncaller\t[::ffff:192.0.2.7]\n",
+        "rolling",
+        Expected("unknown-etcd-clients", "master1", ": 192.0.2.7", severity="warning"),
+    ),
+    "keepalived": (
+        f"{OLD}virtual\t192.168.100.100/24\t/etc/keepalived/a.conf\nvirtual\t192.168.110.100\tb.conf\n",
+        "rolling",
+        Expected("virtual-ip-in-old-network", "192.168.100.100", "/etc/keepalived/a.conf of master1", severity="warning"),
+    ),
+    "balancers on workers": (
+        f"{OLD}server\t/etc/kubernetes/kubelet.conf\thttps://localhost:6443\n",
+        "rolling",
+        Expected("local-load-balancer", "master1", "https://localhost:6443", severity="warning"),
+    ),
+    "another host": (OLD.replace("100.10", "7.7"), "rolling",
+     Expected("host-address-mismatch", "192.168.100.10", "192.168.110.10", "192.168.7.7")),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", SAID)
+def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> None:
+    text, method, expected = SAID[case]
+    made = scenario(tmp_path, hosts(1), method=method)
+    before = {str(p) for p in check(load(made.folder.parents[1] / "mapping.yaml"))}
+    (tmp_path / "facts/master1/host.txt").write_text(text)
+    found = [p for p in check(load(made.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
+    assert found == ([expected] if expected else [])
+
+
+def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) -> None:
+    scenario(tmp_path, hosts(2))
+    for name, version in (("master1", "v1.33.1"), ("master2", "v1.34.3")):
+        (tmp_path / "facts" / name / "host.txt").write_text(f"kubelet\t{version}\n")
+    expected = Expected("versions-differ", "1.33 on master1", "1.34 on master2", key="kubelet", severity="warning")
+    assert expected in check(load(tmp_path / "mapping.yaml"))
+
+
+def test_what_goes_by_an_old_address_outside_of_the_plan_is_named(tmp_path: Path) -> None:
+    scenario(tmp_path, hosts(2), ssh={"master2": "ann@m2"})
+    (tmp_path / "facts/master2/host.txt").write_text(
+        "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"
+    )
+    found = check(load(tmp_path))
+    assert Expected("kubeconfig-uses-other-member", "a.conf", hint="`endpoint: master1`", severity="warning") in found
+    assert Expected("ssh-uses-old-address", severity="warning", hint="`ssh: [ann@m2, ann@192.168.110.11]`") in found

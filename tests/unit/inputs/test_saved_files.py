@@ -1,0 +1,185 @@
+"""Files as people, Excel and Windows save them: they are read right, or the message names the cause and what to do."""
+
+from __future__ import annotations
+
+import io
+import subprocess
+import sys
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.importers.read import read_bytes
+from etcd_renumber.importers.source import content_of
+from etcd_renumber.inputs.located_yaml import read_text
+from etcd_renumber.inputs.mapping import load_mapping
+from etcd_renumber.model.problem import Refused
+from tests.support.expected import Expected
+from tests.support.pasted import BOTH, table
+
+MAPPING = "cluster: prod\nchange: CHG-1\nmembers:\n  - {name: a, old: 192.0.2.1, new: 192.0.2.2}\n"
+
+
+# titles, the order of their columns, and the encoding in which Excel of that country saves
+SAVED = [
+    ("name,old,new", "now", "utf-8-sig"),
+    ("主机名,旧IP,新IP", "now", "utf-16"),
+    ("主机名,新IP,旧IP", "nwo", "utf-16-le"),
+    ("主机名,旧IP,新IP", "now", "utf-16-be"),
+    ("主机名,旧IP,新IP", "now", "gbk"),
+    ("节点,目标地址,原地址", "nwo", "gbk"),
+    ("主機,新IP,舊IP", "nwo", "cp950"),
+    ("ホスト名,変更後,現在", "nwo", "cp932"),
+    ("호스트,신규,기존", "nwo", "cp949"),
+    ("Hôte,Prévu,Actuel", "nwo", "cp1252"),
+    ("název,nový,starý", "nwo", "cp1250"),
+    ("węzeł,nowy,stary", "nwo", "cp1250"),
+    ("Имя,Новый,Старый", "nwo", "cp1251"),
+    ("الاسم,الجديد,القديم", "nwo", "cp1256"),
+]
+
+
+@pytest.mark.parametrize(("titles", "order", "encoding"), SAVED, ids=[f"{t} {e}" for t, _, e in SAVED])
+def test_a_table_is_read_in_the_encoding_in_which_it_was_saved(titles: str, order: str, encoding: str) -> None:
+    read = read_bytes(table(titles, order).replace("\n", "\r\n").encode(encoding), "t")
+    assert read.problems == ()
+    assert [(r.name, str(r.old), str(r.new)) for r in read.rows] == BOTH
+
+
+def test_an_encoding_that_makes_no_difference_is_not_asked_for() -> None:
+    text = "Name;Standort;Alt;Neu\r\ncp1;München;10.2.0.1;10.3.0.1\r\ncp2;Köln;10.2.0.2;10.3.0.2\r\n"
+    assert [(r.name, str(r.old), str(r.new)) for r in read_bytes(text.encode("cp1252")).rows] == BOTH
+
+
+@pytest.mark.parametrize(
+    ("text", "encoding", "expected"),
+    [
+        # 0xE9 and the sign behind it are one letter in China: then the columns are others
+        (
+            "clé|name|old|new\ncafé|cp1|10.2.0.1|10.3.0.1\n",
+            "cp1252",
+            Expected("encoding-not-utf8", "0xE9", place="t:1:3", hint="iconv -f CP1252"),
+        ),
+        (
+            "νέα,παλιά,x\n10.3.0.1,10.2.0.1,cp1\n",
+            "cp1253",
+            Expected("encoding-not-utf8", place="t:1:1", hint="CSV UTF-8"),
+        ),
+    ],
+)
+def test_an_encoding_that_is_open_is_asked_for(text: str, encoding: str, expected: Expected) -> None:
+    read = read_bytes(text.encode(encoding), "t")
+    assert read.rows == () and read.problems == (expected,)
+    assert "GB18030" in read.problems[0].hint
+
+
+def workbook() -> bytes:
+    with zipfile.ZipFile(file := io.BytesIO(), "w") as book:
+        book.writestr("xl/workbook.xml", "<x/>")
+    return file.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("content", "expected"),
+    [
+        (workbook(), Expected("file-is-workbook", hint="CSV")),
+        (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", Expected("file-is-workbook", hint="CSV")),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", Expected("file-is-binary")),
+        (b"\xff\xfen\0a\0m", Expected("encoding-broken", "utf-16")),
+    ],
+)
+def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, expected: Expected) -> None:
+    (tmp_path / "mapping.yaml").write_bytes(content)
+    for read in (lambda: read_bytes(content, "t"), lambda: load_mapping(tmp_path / "mapping.yaml")):
+        with pytest.raises(Refused) as refused:
+            read()
+        assert refused.value.problems == (expected,)
+
+
+def test_a_file_that_is_missing_is_said(tmp_path: Path) -> None:
+    (tmp_path / "t.csv").write_bytes(b"x")
+    assert content_of(str(tmp_path / "t.csv")) == b"x"
+    with pytest.raises(Refused) as refused:
+        content_of(str(tmp_path / "other.csv"))
+    assert refused.value.problems == (Expected("file-unreadable", "No such file", "other.csv"),)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, end: str) -> None:
+    text = MAPPING + "window: “Samstag”, 22:00 to 23:00\n"
+    (tmp_path / "mapping.yaml").write_bytes(text.replace("\n", end).encode(encoding))
+    mapping = load_mapping(tmp_path / "mapping.yaml")
+    assert (str(mapping.members[0].new), mapping.window) == ("192.0.2.2", "“Samstag”, 22:00 to 23:00")
+
+
+# what is in the mapping, what an editor made of it, and the character and the place of the message
+LOOKS_THE_SAME = {
+    "a no-break space behind a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
+    "a no-break space as indentation": ("  - {", "\u00a0 - {", "NO-BREAK SPACE", "4:1"),
+    "a no-break space in braces": ("name: a", "name:\u00a0a", "NO-BREAK SPACE", "4:6"),
+    "a no-break space behind an address": ("192.0.2.1,", "192.0.2.1\u00a0,", "NO-BREAK SPACE", "4:29"),
+    "a blank without width": ("192.0.2.1,", "192.0.2.1\u200b,", "ZERO WIDTH SPACE", "4:29"),
+    "a tab as indentation": ("  - {", "\t- {", "TAB (U+0009)", "4:1"),
+    "quotes around an address": (
+        "192.0.2.1,", "\u201c192.0.2.1\u201d,", "LEFT DOUBLE QUOTATION MARK", "4:20",
+    ),
+    "a dash as hyphen": ("- {", "\u2013 {", "EN DASH", "4:3"),
+    "a full-width colon": ("cluster: ", "cluster\uff1a", "FULLWIDTH COLON", "1:8"),
+    "a full-width comma": ("a, old", "a\uff0cold", "FULLWIDTH COMMA", "4:13"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", LOOKS_THE_SAME)
+def test_a_sign_that_only_looks_right_is_named_with_its_place(tmp_path: Path, case: str) -> None:
+    typed, became, character, place = LOOKS_THE_SAME[case]
+    assert typed in MAPPING
+    path = tmp_path / "mapping.yaml"
+    path.write_text(MAPPING.replace(typed, became, 1), encoding="utf-8")
+    with pytest.raises(Refused) as refused:
+        load_mapping(path)
+    first = refused.value.problems[0]
+    assert first == Expected("lookalike-character", character) and first.place == f"{path}:{place}"
+
+
+@pytest.mark.parametrize("text", ["周六：10.2.0.9（跳板机）", "“Samstag”, 22–23 Uhr", "10.2.0.9 — gateway"])  # noqa: RUF001
+def test_such_signs_are_free_in_the_users_own_words(tmp_path: Path, text: str) -> None:
+    (tmp_path / "mapping.yaml").write_text(f"{MAPPING}window: {text}\n", encoding="utf-8")
+    assert load_mapping(tmp_path / "mapping.yaml").window == text
+
+
+def test_every_such_sign_is_said_at_once(tmp_path: Path) -> None:
+    path = tmp_path / "mapping.yaml"
+    path.write_text(MAPPING.replace(": prod", ":\u00a0prod").replace(": CHG", ":\u00a0CHG"), encoding="utf-8")
+    with pytest.raises(Refused) as refused:
+        load_mapping(path)
+    assert [p.place for p in refused.value.problems] == [f"{path}:1:9", f"{path}:2:8"]
+
+
+def test_a_mapping_in_another_encoding_says_where_and_what_to_do(tmp_path: Path) -> None:
+    path = tmp_path / "mapping.yaml"
+    path.write_bytes((MAPPING + "contacts: {decides: Jörg}\n").encode("cp1252"))
+    with pytest.raises(Refused) as refused:
+        load_mapping(path)
+    assert refused.value.problems == (Expected("encoding-not-utf8", "0xF6", place=f"{path}:5:22", hint="iconv"),)
+
+
+def test_a_file_of_a_host_is_taken_byte_for_byte_or_fetched_again(tmp_path: Path) -> None:
+    path = tmp_path / "etcd.yaml"
+    path.write_bytes(b"\xef\xbb\xbfkind: Pod\r\n")
+    assert read_text(path) == "\ufeffkind: Pod\r\n"
+    path.write_bytes("kind: Pod\r\n".encode("utf-16"))  # ssh HOST cat etcd.yaml > etcd.yaml, in PowerShell
+    with pytest.raises(Refused) as refused:
+        read_text(path)
+    assert refused.value.problems == (Expected("encoding-not-utf8", "0xFF", hint="scp"),)
+
+
+@pytest.mark.parametrize("encoding", ["gbk", "utf-16"])
+def test_init_reads_files_and_standard_input_alike(tmp_path: Path, encoding: str) -> None:
+    content = table("主机名,旧IP,新IP", "now").encode(encoding)
+    (tmp_path / "t.csv").write_bytes(content)
+    for folder, source in (("a", "t.csv"), ("b", "-")):
+        words = [sys.executable, "-m", "etcd_renumber", "init", folder, "--from", source]
+        ran = subprocess.run(words, cwd=tmp_path, input=content, capture_output=True, check=False)
+        assert ran.returncode == 0 and b"cp1  10.2.0.1 -> 10.3.0.1" in ran.stdout, ran.stderr

@@ -1,0 +1,170 @@
+"""Facts that are not what they should be: files that are no pods, a host that lacks one, files of others beside etcd's."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.cli.checked import planned
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.manifests.pod_form import not_a_pod
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.render.change_folder import render
+from etcd_renumber.validation.cluster import check
+from harness.scenario import hosts, rendered
+from tests.support.checked_example import EXAMPLE, pod
+from tests.support.expected import Expected
+from tests.support.external import external
+from tests.support.unit_shapes import SHAPES, facts
+
+API = "kube-apiserver.yaml"
+
+
+def said(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
+    """What is found in the example with these files among its facts; None: it is not there."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    for file, text in files.items():
+        path = tmp / "e/facts" / file
+        path.unlink(missing_ok=True)
+        if text is not None:
+            path.write_text(text)
+    try:
+        return check(load(tmp / "e/mapping.yaml"))
+    except Refused as refused:
+        return list(refused.problems)
+
+
+NO_PODS = {
+    "nothing": ("", Expected("pod-file-empty")),
+    "null": ("null\n", Expected("pod-expected-mapping", key="")),
+    "a page of an error": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", Expected("pod-expected-mapping", key="")),
+    "a message": ("scp: Permission denied\n", Expected("pod-missing-key", key="apiVersion")),
+    "a name with a blank": (
+        pod("kube vip", "/kube-vip"),
+        Expected("pod-invalid-name", "'kube vip'", key="metadata.name"),
+    ),
+    "another object": (
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n",
+        Expected("pod-wrong-value", "'ConfigMap'", key="kind"),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", NO_PODS)
+@pytest.mark.parametrize("file", [API, "etcd.yaml"])
+def test_a_manifest_that_is_no_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
+    text, expected = NO_PODS[case]
+    (problem,) = said(tmp_path, {f"master2/manifests/{file}": text})
+    assert problem == expected
+    assert f"master2/manifests/{file}" in problem.place and problem.hint
+
+
+@pytest.mark.parametrize("case", NO_PODS)
+def test_another_file_that_is_no_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
+    text, expected = NO_PODS[case]
+    said(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
+    change, problems = planned(tmp_path / "e", None)
+    assert [(p.code, p.severity) for p in problems] == [(expected.code, "warning")] * 3
+    # `preflight` refuses every file in the host's directory that is not in this list.
+    assert "/etc/kubernetes/manifests/README\n" in render(change)["hosts/master1/reviewed.sha256"]
+
+
+@pytest.mark.parametrize(
+    ("text", "code"), [("a: b: c\n", "invalid-yaml"), (pod("my api", "kube-apiserver"), "pod-invalid-name")]
+)
+def test_invalid_yaml_and_a_damaged_api_server_are_refused_under_any_name(text: str, code: str, tmp_path: Path) -> None:
+    assert said(tmp_path, {"master2/manifests/other": text}) == [Expected(code)]
+
+
+@pytest.mark.parametrize("file", ["etcd.yaml", API, "kube-controller-manager.yaml", "kube-scheduler.yaml"])
+def test_a_manifest_that_was_copied_in_part_is_no_pod(file: str) -> None:
+    lines = (EXAMPLE / "facts/master1/manifests" / file).read_text().splitlines(keepends=True)
+    passed = [n for n in range(len(lines)) if not not_a_pod("".join(lines[:n]), file)]
+    named, mounts = lines.index(f"    name: {file.removesuffix('.yaml')}\n"), lines.index("    volumeMounts:\n")
+    # without any mount it may be a pod; `status: {}` means nothing
+    assert [n for n in passed if not named < n <= mounts + 1] == [len(lines) - 1]
+
+
+def test_the_manifest_of_a_host_without_a_member_is_a_pod_too(tmp_path: Path) -> None:
+    external(tmp_path)
+    (tmp_path / "facts/master1/manifests" / API).write_text("")
+    with pytest.raises(Refused) as refused:
+        load(tmp_path / "mapping.yaml")
+    assert refused.value.problems == (Expected("pod-file-empty", place=API),)
+
+
+def test_a_host_that_lacks_a_manifest_is_named(tmp_path: Path) -> None:
+    (problem,) = said(tmp_path, {f"master2/manifests/{API}": None})
+    assert (
+        problem
+        == Expected("pod-missing-on-host", "kube-apiserver", "master1, master3", key="master2", severity="warning")
+        and problem.hint
+    )
+
+
+def test_a_pod_of_ones_own_may_be_on_one_host_alone(tmp_path: Path) -> None:
+    found = said(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
+    assert found == [
+        Expected("pod-missing-on-host", "cache.yaml", "master1", key=f"master{n}", severity="note") for n in (2, 3)
+    ]
+
+
+KUBELET = "[Unit]\nAfter=etcd.service\n[Service]\nExecStart=/usr/bin/kubelet $KUBELET_KUBEADM_ARGS\n"
+APISERVER = "[Service]\nExecStart=/opt/kube/bin/kube-apiserver \\\n  --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt --etcd-servers=https://x\n"
+FLAGS = 'KUBELET_KUBEADM_ARGS="--node-ip=192.168.100.10"\n'
+
+
+def test_units_of_others_beside_the_manifests_do_not_count(tmp_path: Path) -> None:
+    beside = {"kubelet.service": KUBELET, "kube-apiserver.service": APISERVER, "kubeadm-flags.env": FLAGS}
+    assert said(tmp_path, {f"master1/{name}": text for name, text in beside.items()}) == []
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_nor_do_they_beside_the_unit_of_etcd(shape: str, tmp_path: Path) -> None:
+    masters = hosts(3)
+    given = {h.name: facts(SHAPES[shape], h, masters) for h in masters}
+    plain = rendered(tmp_path / "a", masters, given).change.digest
+    more = {"kubelet.service": KUBELET, "kubelet.env": FLAGS, "kubeadm-flags.env": FLAGS}
+    assert (
+        rendered(tmp_path / "b", masters, {name: files | more for name, files in given.items()}).change.digest == plain
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "command", "program"),
+    [
+        ("etcd", "/opt/run.sh", "/opt/run.sh"),
+        ("etcd3", "/bin/sh -c '/usr/bin/etcd $ARGS'", "/bin/sh"),
+        ("db", "/opt/start-etcd.sh", "/opt/start-etcd.sh"),
+    ],
+)
+def test_another_program_that_starts_etcd_is_still_refused(
+    name: str, command: str, program: str, tmp_path: Path
+) -> None:
+    unit = f"[Service]\nExecStart={command}\n"
+    found = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
+    assert found == [Expected("etcd-started-by-wrapper", program, key="ExecStart")]
+
+
+RKE2 = pod("etcd", "etcd, --config-file=/var/lib/rancher/rke2/server/db/etcd/config")
+OWNED = {
+    "RKE2": ("manifests/etcd.yaml", RKE2),
+    "K3s": ("k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server\n"),
+    "k0s": ("k0scontroller.service", "[Service]\nExecStart=/usr/local/bin/k0s controller\n"),
+    "MicroK8s": ("kubelite.service", "[Service]\nExecStart=/usr/bin/snap run microk8s.daemon-kubelite\n"),
+}
+
+
+@pytest.mark.parametrize("owner", OWNED)
+def test_a_kubernetes_that_writes_its_files_itself_is_named(owner: str, tmp_path: Path) -> None:
+    file, text = OWNED[owner]
+    (problem,) = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
+    assert problem == Expected("unsupported-distribution", owner, key="master1", hint=owner)
+    assert "reconnect" not in problem.hint
+
+
+def test_a_readme_on_one_host_is_not_a_missing_pod_on_the_others(tmp_path: Path) -> None:
+    problems = said(tmp_path, {"master1/manifests/README": "Managed by Ansible.\n"})
+    assert "pod-missing-on-host" not in [problem.code for problem in problems]

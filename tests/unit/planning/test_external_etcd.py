@@ -1,0 +1,248 @@
+"""An etcd on hosts of its own: what is refused, the manifests of the apiservers, the order, what folder and pages say."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcd_renumber.artifacts.review import review
+from etcd_renumber.cli.messages import order
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.manifests.apiserver import manifests, prove, servers_of
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.planning.plan import from_json
+from etcd_renumber.validation.cluster import check
+from tests.support.expected import Expected
+from tests.support.external import apis, external, members
+
+OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
+NEWS = [f"https://192.168.110.{n}:2379" for n in (10, 11, 12)]
+MEMBERS, APIS = ("etcd1", "etcd2", "etcd3"), ("master1", "master2")
+ORDER = [
+    *(f"{host} preflight" for host in (*MEMBERS, *APIS)),
+    *(f"{host} {step}" for step in ("prepare", "add") for host in MEMBERS),
+    *(f"{host} widen" for host in APIS),
+    *(f"{host} {step}" for host in MEMBERS for step in ("move", "check-references", "remove", "release")),
+    *(f"{host} switch" for host in APIS),
+    "master1 check-references",
+    *(f"{host} finish" for host in MEMBERS),
+]
+Change = Callable[[dict[str, object]], None]
+
+
+def test_apiservers_widen_before_the_first_member_moves_and_switch_after_the_last(tmp_path: Path) -> None:
+    made = external(tmp_path)
+    assert [f"{n.host} {n.phase or n.action}" for n in made.change.order] == ORDER
+    assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in order(made.change)
+
+
+def test_where_an_address_is_replaced_they_widen_before_the_first_leave(tmp_path: Path) -> None:
+    lines = [f"{n.host} {n.phase or n.action}" for n in external(tmp_path, addresses="replace").change.order]
+    assert lines.index("master2 widen") == lines.index("etcd1 leave") - 1
+    assert lines.index("master1 switch") == lines.index("etcd3 release") + 1
+
+
+def test_the_manifests_differ_in_the_addresses_of_etcd_alone(tmp_path: Path) -> None:
+    made = external(tmp_path)
+    old = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
+    wide, new = (
+        (made.folder / f"apiservers/master1/kube-apiserver.{stage}.yaml").read_text()
+        for stage in ("widened", "switched")
+    )
+    assert (servers_of(old), servers_of(wide), servers_of(new)) == (OLDS, OLDS + NEWS, NEWS)
+    assert old.replace(",".join(OLDS), ",".join(NEWS)) == new
+    assert old.replace(",".join(OLDS), ",".join(OLDS + NEWS)) == wide
+    assert "+    - --etcd-servers=" + ",".join(NEWS) in (made.folder / "apiservers/master1/manifests.diff").read_text()
+
+
+def test_a_member_that_stays_and_one_that_has_moved_are_named_once(tmp_path: Path) -> None:
+    old = external(tmp_path).change.apiservers["master1"].old
+    moves = {m.old: m.new for m in load(tmp_path / "mapping.yaml").mapping.members[1:]}
+    once = manifests(old, moves)
+    assert servers_of(once.switched) == [OLDS[0], *NEWS[1:]] and servers_of(once.widened) == [*OLDS, *NEWS[1:]]
+    again = manifests(once.switched, moves)
+    assert again.widened == again.switched == again.old
+
+
+def test_another_change_in_the_manifest_is_proved_against(tmp_path: Path) -> None:
+    made = external(tmp_path).change.apiservers["master1"]
+    assert prove(made.old, made.switched, "x") == []
+    assert prove(made.old, made.switched.replace("6443", "6444"), "x")
+    assert prove(made.old.replace("--etcd-servers=", "--etcd-servers= "), made.switched, "x")
+
+
+def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
+    made = external(tmp_path)
+    assert from_json(made.change.json).digest == made.change.digest
+    assert json.loads(made.change.json)["mapping"]["apiservers"][0] == {
+        "name": "master1", "address": "192.168.100.30", "ssh": [],
+    }  # fmt: skip
+    assert [p for p in review(made.folder) if p.severity != "note"] == []
+
+
+def test_review_sees_another_address_in_a_manifest_of_theirs(tmp_path: Path) -> None:
+    made = external(tmp_path)
+    file = made.folder / "apiservers/master2/kube-apiserver.widened.yaml"
+    file.write_text(file.read_text().replace(NEWS[1], "https://192.168.110.99:2379"))
+    assert {"unplanned-etcd-servers", "apiserver-checksum-mismatch"} <= {p.code for p in review(made.folder)}
+
+
+def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
+    made = external(tmp_path)
+    page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
+    for words in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |"):
+        assert words in page
+    assert re.findall(r"^  '(\S+) apiservers \S+ - - - - (.*)'$", run_sh, re.M) == [
+        ("master1", "192.168.100.30"),
+        ("master2", "192.168.100.31"),
+    ]
+    member = (made.host_folder("etcd1") / "runbook.sh").read_text()
+    assert "\napi_client master1 192.168.100.30\napi_client master2 192.168.100.31\n" in member
+    assert "\nfirst_api_server_phases check-references\n" in (made.folder / "apiservers/runbook.sh").read_text()
+
+
+def test_an_apiserver_may_call_from_further_addresses(tmp_path: Path) -> None:
+    lines = [{"name": "master1", "address": "192.168.100.30", "calls_from": ["192.168.110.30"]}]
+    made = external(tmp_path, masters=1, apiservers=lines)
+    assert from_json(made.change.json).digest == made.change.digest
+    runbook = (made.host_folder("etcd1") / "runbook.sh").read_text()
+    assert "\napi_client master1 192.168.100.30 192.168.110.30\n" in runbook
+
+
+def test_none_at_all_is_an_answer_too(tmp_path: Path) -> None:
+    made = external(tmp_path, masters=0)
+    assert made.change.cluster.mapping.apiservers == () and not (made.folder / "apiservers").exists()
+    assert "api_client" not in (made.host_folder("etcd1") / "runbook.sh").read_text()
+    assert [p for p in review(made.folder) if p.severity != "note"] == []
+
+
+# --- what is refused: the changed keys, and the expected problem ---
+
+ONE = {"name": "master1", "address": "192.168.100.30"}
+WRONG: dict[str, tuple[dict[str, object], Expected]] = {
+    "another method": ({"method": "bridge"}, Expected("apiservers-unsupported-method", "bridge")),
+    "the name of a member": ({"apiservers": [ONE | {"name": "etcd1"}]}, Expected("apiserver-is-member", "etcd1")),
+    "twice": ({"apiservers": [ONE, dict(ONE)]}, Expected("apiserver-listed-twice", "master1")),
+    "the same address": (
+        {"apiservers": [ONE, {"name": "master2", "address": "192.168.100.30"}]},
+     Expected("apiserver-duplicate-address", "192.168.100.30")
+    ),
+    "the address of a member": (
+        {"apiservers": [ONE | {"address": "192.168.110.11"}]},
+     Expected("apiserver-has-member-address", "master1", "192.168.110.11", "etcd2")
+    ),
+    "workers": ({"workers": [{"name": "worker1"}]}, Expected("key-unused-with-apiservers", key="workers")),
+    "kubeadm's objects": ({"apiservers": [], "objects": "kubeadm"}, Expected("objects-without-kubernetes", "kubeadm")),
+    "nobody": ({"apiservers": None}, Expected("apiservers-not-declared")),
+}  # fmt: skip
+
+
+def faults(tmp: Path, **keys: object) -> list[Problem]:
+    """What check, or the reading, says of the mapping with these keys."""
+    external(tmp)
+    return faults_of(tmp, **keys)
+
+
+def faults_of(tmp: Path, **keys: object) -> list[Problem]:
+    """The same of what lies there."""
+    path = tmp / "mapping.yaml"
+    data = yaml.safe_load(path.read_text()) | keys
+    path.write_text(yaml.safe_dump({k: v for k, v in data.items() if v is not None}))
+    named = [a["name"] for a in data["apiservers"] or ()]
+    for name, _ in apis():
+        if name not in named and (tmp / "facts" / name).exists():
+            (tmp / "facts" / name).rename(tmp / name)
+    for name in set(named) & {m.name for m in members()}:
+        (tmp / "facts" / name / "manifests/kube-apiserver.yaml").write_text(
+            (tmp / "master1/manifests/kube-apiserver.yaml").read_text()
+        )
+    try:
+        return check(load(path))
+    except Refused as refused:
+        return list(refused.problems)
+
+
+@pytest.mark.parametrize("case", WRONG)
+def test_a_mapping_that_cannot_be_meant_is_refused(case: str, tmp_path: Path) -> None:
+    keys, expected = WRONG[case]
+    assert expected in faults(tmp_path, **keys)
+
+
+@pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
+def test_no_phase_waits_for_an_api_server_on_an_etcd_host(method: str, tmp_path: Path) -> None:
+    made = external(tmp_path, masters=0, method=method, certificates="narrow")
+    page = (made.folder / "RUNBOOK.md").read_text()
+    assert "`bash runbook.sh apply narrow`" in page
+    for kubernetes_only in ("wait_for_kubernetes", "require_other_api_servers_ready", "stage_kubeconfigs"):
+        assert kubernetes_only not in page
+
+
+ASKED = Expected("apiservers-not-declared", hint="--etcd-servers", severity="warning")
+
+
+@pytest.mark.parametrize("method", ["bridge", "restore"])
+def test_other_methods_ask_too_and_none_at_all_is_an_answer(method: str, tmp_path: Path) -> None:
+    assert faults(tmp_path / "a", method=method, apiservers=None).count(ASKED) == 1
+    found = faults(tmp_path / "b", method=method, apiservers=[])
+    assert [p for p in found if "apiserver" in str(p) or p.severity == "error"] == []
+
+
+def test_a_manifest_that_kubeadm_did_not_write_is_asked_about(tmp_path: Path) -> None:
+    external(tmp_path)
+    for path in (tmp_path / "facts").glob("etcd*/manifests/etcd.yaml"):
+        path.write_text(path.read_text().replace("kubeadm.kubernetes.io", "example.org"))
+    for keys, times in (({"apiservers": None}, 1), ({"apiservers": []}, 0)):
+        assert faults_of(tmp_path, **keys).count(ASKED) == times
+
+
+TEXTS = {
+    "another etcd": (f"{OLDS[0]},", "https://192.168.100.99:2379,", Expected("etcd-server-not-member", "https://192.168.100.99")),
+    "no flag": ("--etcd-servers=", "--etcd-server=", Expected("etcd-servers-missing", "master1")),
+    "a value of the downward API": (
+        "    image:",
+        "    - --x=$(IP)\n    env: [{name: IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]\n    image:",
+        Expected("value-set-by-kubelet", "master1", "$( )"),
+    ),
+    "a name": (OLDS[0], "https://etcd1.example:2379", Expected("etcd-server-host-name", "etcd1.example", severity="warning")),
+    "no TLS": (OLDS[0], "http://192.168.100.10:2379", Expected("etcd-server-not-https", "http://192.168.100.10")),
+    "overrides": (
+        "    - --etcd-servers=",
+        "    - --etcd-servers-overrides=/events#https://192.168.100.10:2379\n    - --etcd-servers=",
+        Expected("etcd-servers-overrides", "master1"),
+    ),
+    "in another place": ("    - --etcd-servers=", "    # 192.168.100.11\n    - --etcd-servers=",
+     Expected("old-address-outside-etcd-servers", "192.168.100.11", severity="note")),
+    "another process": ("    - kube-apiserver\n", "    - sh\n", Expected("apiserver-not-started-directly", "master1")),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", TEXTS)
+def test_a_manifest_that_calls_somebody_else_is_refused(case: str, tmp_path: Path) -> None:
+    before, after, expected = TEXTS[case]
+    external(tmp_path)
+    path = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
+    assert before in path.read_text()
+    path.write_text(path.read_text().replace(before, after))
+    assert expected in check(load(tmp_path / "mapping.yaml"))
+
+
+def test_facts_that_lack_a_manifest_say_where_it_belongs(tmp_path: Path) -> None:
+    external(tmp_path)
+    (tmp_path / "facts/master2/manifests/kube-apiserver.yaml").unlink()
+    with pytest.raises(Refused) as refused:
+        load(tmp_path / "mapping.yaml")
+    assert refused.value.problems == (
+        Expected("apiserver-manifest-missing", place="master2/manifests/kube-apiserver.yaml"),
+    )
+
+
+def test_a_member_with_an_apiserver_of_its_own_and_others_beside_it_are_not_supported(tmp_path: Path) -> None:
+    external(tmp_path)
+    text = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
+    (tmp_path / "facts/etcd2/manifests/kube-apiserver.yaml").write_text(text)
+    assert Expected("apiservers-with-stacked-etcd", "etcd2") in check(load(tmp_path / "mapping.yaml"))

@@ -1,0 +1,40 @@
+"""The plan of a restore: its order, its page, and the clusters that `plan` refuses."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.validation.restore import restore_rules
+from harness.scenario import hosts, manifests, rendered, scenario
+from tests.support.expected import Expected
+
+
+def test_the_script_names_the_files_and_addresses_that_it_changes(tmp_path: Path) -> None:
+    folder = scenario(tmp_path, hosts(3), version="3.5", method="restore").host_folder("master1")
+    script = (folder / "runbook.sh").read_text()
+    for value in ("192.168.100.10", "192.168.110.10", "/var/lib/etcd", "manifests.stopped/etcd.yaml", "etcd/peer.crt"):
+        assert value in script
+
+
+def test_no_manual_step_prolongs_the_outage(tmp_path: Path) -> None:
+    phases = [line.phase for line in scenario(tmp_path, hosts(3), method="restore").change.order if line.phase]
+    assert phases.index("check-balancers") < phases.index("quiesce")
+    assert set(phases[phases.index("quiesce") : phases.index("reopen")]) == {"quiesce", "restore"}
+
+
+@pytest.mark.parametrize(("size", "words"), [(1, "lost"), (4, "3 of the 4"), (5, "3 of the 5")])
+def test_the_page_says_first_when_another_way_loses_nothing(size: int, words: str, tmp_path: Path) -> None:
+    page = (scenario(tmp_path, hosts(size), method="restore").folder / "RUNBOOK.md").read_text()
+    first = page[: page.index("| | |")]
+    assert words in first and "`bash reconnect.sh on`" in first and "`method: rolling`" in first
+    assert "3.5.26" in page
+
+
+def test_pods_of_other_names_are_refused_but_a_write_ahead_log_elsewhere_is_not(tmp_path: Path) -> None:
+    members = hosts(3)
+    facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
+    facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")
+    cluster = rendered(tmp_path, members, facts).change.cluster  # rolling takes all of them
+    assert list(restore_rules(cluster)) == [Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver")]

@@ -1,0 +1,118 @@
+"""Workers in the mapping: what is refused, where their lines stand, what the folder and its pages say of them."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.artifacts.review import review
+from etcd_renumber.assets import folder
+from etcd_renumber.cli.messages import order
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.planning.plan import from_json
+from etcd_renumber.validation.cluster import check
+from harness.scenario import Scenario, hosts, scenario
+from tests.support.expected import Expected
+
+TWO = [{"name": "worker1"}, {"name": "worker2", "calls": "master2", "ssh": ["admin@worker2.mgmt", "10.0.0.7"]}]
+PREFLIGHTS = ["master3 preflight", "worker1 preflight", "worker2 preflight", "master1 prepare"]
+# Each list is a run of consecutive steps, without the manual ones.
+ORDERS: dict[str, tuple[dict[str, object], list[list[str]]]] = {
+    "rolling": ({}, [[f"master{n} move", f"worker{n} move", f"master{n} remove"] for n in (1, 2)]),
+    "rolling, addresses: replace": (
+        {"addresses": "replace"},
+        [[f"master{n} move", f"worker{n} move", f"master{n} release"] for n in (1, 2)],
+    ),
+    "bridge": ({"method": "bridge"}, [[f"master{n} move", f"worker{n} move", f"master{n} release"] for n in (1, 2)]),
+    "restore": ({"method": "restore"}, [["master3 reopen", "worker1 move", "worker2 move"]]),
+}
+
+
+def step_number(made: Scenario, host: str, phase: str) -> int:
+    return next(line.line for line in made.change.order if (line.host, line.phase) == (host, phase))
+
+
+def with_two(tmp: Path, **mapping: object) -> Scenario:
+    return scenario(tmp, hosts(3), workers=TWO, **mapping)
+
+
+@pytest.mark.parametrize("case", ORDERS)
+def test_a_worker_follows_its_member_before_the_old_address_goes(case: str, tmp_path: Path) -> None:
+    mapping, wanted = ORDERS[case]
+    made = with_two(tmp_path, **mapping)
+    lines = [f"{n.host} {n.phase or n.action}" for n in made.change.order if not n.phase.startswith("check-")]
+    for steps in (PREFLIGHTS, *wanted):
+        assert " | ".join(steps) in " | ".join(lines)
+    assert sum("worker" in line for line in lines) == 4
+
+
+def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
+    made = with_two(tmp_path)
+    assert from_json(made.change.json) == made.change or from_json(made.change.json).digest == made.change.digest
+    assert json.loads(made.change.json)["mapping"]["workers"][0] == {"name": "worker1", "calls": "master1", "ssh": []}
+    assert [p for p in review(made.folder) if p.severity != "note"] == []
+    assert f"{step_number(made, 'worker2', 'move')}  worker2  bash runbook.sh apply move" in order(made.change)
+
+
+def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
+    made = with_two(tmp_path)
+    page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
+    row = next(row for row in page.splitlines() if row.startswith(f"| {step_number(made, 'worker2', 'move')} |"))
+    assert "| worker2 |" in row and "| `bash runbook.sh apply move` |" in row
+    assert "| workers/SHA256SUMS |" in page
+    assert re.findall(r"^  '(worker\d) workers \S+ - - - - (.*)'$", run_sh, re.M) == [
+        ("worker1", "worker1"),
+        ("worker2", "admin@worker2.mgmt 10.0.0.7"),
+    ]
+
+
+def test_without_workers_there_is_no_word_of_them(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(3))
+    assert not (made.folder / "workers").exists() and "workers" not in json.loads(made.change.json)["mapping"]
+    assert "workers/" not in (made.folder / "RUNBOOK.md").read_text()
+
+
+def test_review_names_a_workers_folder_that_lacks_or_is_too_much(tmp_path: Path) -> None:
+    made, plain = with_two(tmp_path / "a"), scenario(tmp_path / "b", hosts(3))
+    shutil.copytree(made.folder / "workers", plain.folder / "workers")
+    (made.folder / "workers" / "runbook.sh").unlink()
+    assert "this file is missing" in [p.fact for p in review(made.folder)]
+    assert "unexpected-host-folder" in [p.code for p in review(plain.folder)]
+
+
+CASES: dict[str, tuple[Expected, str]] = {
+    "{name: master2}": (Expected("worker-is-member", "master2"), "workers.0.name"),
+    "{name: w}, {name: w}": (Expected("worker-listed-twice", " w "), "workers.1.name"),
+    "{name: Worker1}": (Expected("node-name-uppercase", "Worker1"), "workers.0.name"),
+    "{name: w, calls: master9}": (Expected("worker-unknown-member", "master9"), "workers.0.calls"),
+    "{name: w, calls: master3}": (Expected("worker-unaffected", "master3"), "workers.0.calls"),
+}
+
+
+@pytest.mark.parametrize("text", CASES)
+def test_what_does_not_fit_is_refused_with_its_place(text: str, tmp_path: Path) -> None:
+    expected, key = CASES[text]
+    shutil.copytree(folder("examples") / "three-masters", tmp_path / "e")
+    mapping = tmp_path / "e" / "mapping.yaml"
+    stays = mapping.read_text().replace("new: 192.168.110.12", "stays: true")
+    mapping.write_text(f"{stays}\nworkers: [{text}]\n")
+    found = [p for p in check(load(mapping)) if p.severity == "error"]
+    assert [(p, p.key) for p in found] == [(expected, key)]
+    assert found[0].place.startswith(str(mapping)) and found[0].hint
+
+
+def test_a_key_that_nobody_knows_and_a_wrong_name_are_said_at_once(tmp_path: Path) -> None:
+    mapping = tmp_path / "mapping.yaml"
+    mapping.write_text(
+        "cluster: c\nchange: d\nmembers: [{name: a, old: 10.0.0.1, new: 10.0.0.2}]\nworkers: [{name: 'a b'}, {call: a}]\n"
+    )
+    with pytest.raises(Refused) as refused:
+        load(mapping)
+    assert Expected("invalid-name", "'a b'") in refused.value.problems
+    assert Expected("unknown-key", key="workers.1.call") in refused.value.problems
+    assert Expected("missing-key", "'name'") in refused.value.problems

@@ -1,0 +1,63 @@
+"""The figures that come out of what writers and watcher said."""
+
+import re
+from types import SimpleNamespace
+
+from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.spec import Spec
+
+
+def load() -> Load:
+    """From 10 to 20 s, acknowledged at 11, 12, 12.5 and 16."""
+    made = Load(SimpleNamespace(spec=Spec()))
+    made.began, made.stopped = 10.0, 20.0
+    made.acked = [("a", 11.0), ("c", 12.5), ("b", 12.0), ("d", 16.0)]
+    return made
+
+
+def test_gaps_are_the_longest_first_with_both_edges() -> None:
+    assert load().gaps() == [(16.0, 4.0), (12.5, 3.5), (10.0, 1.0), (11.0, 1.0), (12.0, 0.5)]
+
+
+def test_a_gap_is_cut_where_somebody_looks_at_a_part() -> None:
+    assert load().largest_gap(since=13.0, until=17.0) == 3.0
+    assert load().largest_gap(since=17.0, until=17.5) == 0.5
+
+
+def test_what_was_away_counts_from_gone_to_back_and_to_the_end_where_it_stays_away() -> None:
+    made = load()
+    made.changes = [
+        ("etcd", 10.0, "master1", "77"),
+        ("etcd", 11.0, "master1", "0"),
+        ("etcd", 11.5, "master2", "0"),
+        ("etcd", 13.5, "master1", "78"),
+        ("ready", 15.0, "master1", "no"),
+    ]
+    assert made.away("etcd", "master1") == [2.5]
+    assert made.away("etcd", "master2") == [8.5]
+    assert made.away("ready", "master1") == [5.0]
+    assert made.away("etcd", "master1", since=12.0) == []
+
+
+def test_renewals_of_a_lease_are_told_apart() -> None:
+    made = load()
+    made.changes = [
+        ("lease", 11.0, "kube-scheduler", "t1"),
+        ("lease", 12.0, "master1", "t2"),
+        ("lease", 13.0, "kube-scheduler", "t3"),
+    ]
+    assert made.renewals("kube-scheduler") == [11.0, 13.0]
+    (line,) = (line for line in made.summary().splitlines() if "kube-scheduler" in line)
+    assert re.findall(r"[\d.]+", line) == ["2", "7.0"]
+
+
+def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
+    made = load()
+    made.failed = [
+        (12.0, "w-1 RemoteDisconnected Remote end closed connection without response"),
+        (19.0, """w-2 500 b'{"status":"Failure","message":"etcdserver: request timed out","code":500}'"""),
+        (29.0, "w-3 The read operation timed out"),
+    ]
+    made.unanswered = made.failed[2:]
+    assert made.timeouts == made.failed[1:]
+    assert re.findall(r"[\d.]+", made.summary().splitlines()[0])[2:4] == ["3", "2"]

@@ -1,0 +1,107 @@
+"""Whom to call and when: the mapping's words on the page that people sign, and what is said where they are missing."""
+
+from __future__ import annotations
+
+import json
+import re
+from html import unescape
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.inputs.mapping import load_mapping
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.planning.plan import from_json
+from etcd_renumber.render.change_folder import render
+from harness.paths import ROOT
+from harness.scenario import Scenario, hosts, scenario
+
+PAGES = {"the short runbook": {}, "another runbook": {"objects": "kubeadm"}, "a bridge": {"method": "bridge"}}
+every_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
+
+
+def said(made: Scenario, title: str) -> str:
+    """What RUNBOOK.html shows beside this title, as a reader sees it."""
+    text = (made.folder / "RUNBOOK.html").read_text(encoding="utf-8")
+    cell = re.search(rf"<td><strong>{title}</strong></td>\s*<td>(.*?)</td>", text, re.S)
+    assert cell, title
+    return unescape(re.sub(r"<br />\n", "\n", cell[1]))
+
+
+WORDS = {
+    "a name and a number": "Ann Smith, +49 30 1234-56",
+    "a pipe ends no cell": "Ann | Ben",
+    "a pipe behind a backslash neither": r"a\|b \ ",
+    "stars, underscores and tildes are no emphasis": "*Ann* _Ben_ **x** ~~no~~ a_b_c",
+    "tags are text": "<script>alert(1)</script> <b>Ann</b> <br> a < b",
+    "backticks are no code": "call `ann` or ``ben``",
+    "brackets are no link": "[Ann](javascript:alert(1)) ![x](http://x/y) ]",
+    "an entity is its letters": "Smith &amp; &copy; Jones & Co",
+    "a line break is one": "Ann: 1234\nBen: 5678",
+    "a heading and a list are text": "# 1\n- x\n1. y",
+    "dollars are no formula": "$x$ at $5",
+    "a very long word stays whole": "x" * 5000,
+    "other alphabets": "王小明 Ünal Ødegård 🙂",
+}
+
+
+@every_page
+@pytest.mark.parametrize("text", WORDS.values(), ids=WORDS.keys())
+def test_words_of_the_mapping_are_shown_as_they_are(tmp_path: Path, keys: dict[str, str], text: str) -> None:
+    made = scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
+    assert [said(made, t) for t in ("When", "Decides on a rollback", "On call")] == [text.strip(), text.strip(), "B"]
+    page = (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+    rows = [line for line in page.splitlines() if line.startswith(("| **When**", "| **Decides"))]
+    assert [len(re.findall(r"(?<!\\)\|", row)) for row in rows] == [3, 3], "a row of two cells"
+    assert from_json(made.change.json).json == made.change.json
+
+
+@every_page
+def test_without_them_the_page_says_which_key_to_add_and_has_nothing_to_fill_in(
+    tmp_path: Path, keys: dict[str, str]
+) -> None:
+    made = scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
+    assert "<code>window</code>" in said(made, "When")
+    assert "<code>contacts.decides</code>" in said(made, "Decides on a rollback")
+    assert said(made, "On call") == "Ben"
+    assert "fill in" not in (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+
+
+def test_change_json_has_the_keys_only_where_the_mapping_has_them(tmp_path: Path) -> None:
+    without = json.loads(scenario(tmp_path / "a", hosts(1)).change.json)
+    with_both = json.loads(scenario(tmp_path / "b", hosts(1), contacts={"decides": "A"}, window="now").change.json)
+    assert not {"contacts", "window"} & without["mapping"].keys() and without["format"] == 1
+    assert (with_both["mapping"].pop("contacts"), with_both["mapping"].pop("window")) == ({"decides": "A"}, "now")
+    assert with_both["mapping"] == without["mapping"]
+
+
+REFUSED = {
+    "nothing": ("window: ''", "empty", "window", "write a value, or remove the key"),
+    "a name alone": ("contacts: Ann", "'Ann'", "contacts", "decides"),
+    "another key": ("contacts: {oncall: Ann}", "unknown key oncall", "contacts.oncall", "did you mean on_call?"),
+    "half a character": (r'window: "\ud83d"', r"'\ud83d'", "window", "write the character"),
+}
+
+
+@pytest.mark.parametrize("case", REFUSED)
+def test_refused_with_its_place_is(case: str, tmp_path: Path) -> None:
+    line, fact, key, hint = REFUSED[case]
+    path = tmp_path / "mapping.yaml"
+    path.write_text(f"cluster: a\nchange: b\n{line}\nmembers: [{{name: m, old: 10.0.0.1, new: 10.0.0.2}}]\n")
+    with pytest.raises(Refused) as refused:
+        load_mapping(path)
+    (problem,) = refused.value.problems
+    assert fact in problem.fact and hint in problem.hint
+    assert problem.key == key and problem.place.startswith(f"{path}:3:")
+
+
+def test_a_change_json_of_the_first_release_is_still_read(tmp_path: Path) -> None:
+    change = from_json((ROOT / "tests/data/released.json").read_text(encoding="utf-8"))
+    assert [line.command for line in change.order if line.kind == "phase"][:1] == ["bash runbook.sh apply preflight"]
+    assert render(change) == render(from_json(change.json))
+
+
+def test_each_line_of_the_order_says_what_is_run_there(tmp_path: Path) -> None:
+    order = json.loads(scenario(tmp_path, hosts(2)).change.json)["order"]
+    assert {line["command"] for line in order if line["kind"] == "address"} == {""}
+    assert {line["command"] for line in order if line["phase"] == "move"} == {"bash runbook.sh apply move"}

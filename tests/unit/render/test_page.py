@@ -1,0 +1,141 @@
+"""RUNBOOK.md of a change with the plain runbook, read as its signers and its operators read it."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.artifacts.review import review
+from etcd_renumber.model.checksums import sha256
+from harness.paths import ROOT
+from harness.scenario import Host, Scenario, hosts, scenario
+
+STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
+VARIANTS = {
+    "three hosts": hosts(3),
+    "one host alone": hosts(1),
+    "two hosts": hosts(2),
+    "one of three stays": [*hosts(2), STAYS],
+    "five on IPv6": hosts(5, "fd00:a::{}", "fd00:b::{}"),
+}
+every_variant = pytest.mark.parametrize("name", VARIANTS)
+
+
+def tables(text: str) -> list[list[list[str]]]:
+    """Every table: its rows as cells, the header first, without the line of dashes."""
+    blocks = re.findall(r"(?:^\|.*\n)+", text, re.M)
+    split = [[[c.strip() for c in re.split(r"(?<!\\)\|", row)[1:-1]] for row in b.splitlines()] for b in blocks]
+    return [[rows[0], *rows[2:]] for rows in split]
+
+
+def table(text: str, *header: str) -> list[list[str]]:
+    """The rows below the one table whose header begins so."""
+    found = [t[1:] for t in tables(text) if tuple(t[0][: len(header)]) == header]
+    assert len(found) == 1, header
+    return found[0]
+
+
+@pytest.fixture(scope="module", name="made")
+def made_of_all(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
+    return {name: scenario(tmp_path_factory.mktemp("page"), members) for name, members in VARIANTS.items()}
+
+
+def page_of(made: Scenario) -> str:
+    return (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+
+
+@every_variant
+def test_every_table_is_whole_and_nothing_is_left_of_the_template(made: dict[str, Scenario], name: str) -> None:
+    text = page_of(made[name])
+    for rows in tables(text):
+        assert {len(row) for row in rows} == {len(rows[0])}, rows[0]
+    assert not re.search(r"None|\{\w*\}|\n\n\n", text)
+
+
+@every_variant
+def test_the_order_has_every_line_with_what_is_typed_and_room_for_a_pen(made: dict[str, Scenario], name: str) -> None:
+    order, rows = made[name].change.order, table(page_of(made[name]), "Step", "Host")
+    assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
+    for row, line in zip(rows, order, strict=True):
+        member = next(m for m in made[name].members if m.name == line.host)
+        typed = {"add": f"ip address add {member.new}/", "remove": f"verify move && ip address del {member.old}/"}
+        assert (line.command or typed[line.action]) in row[3] and row[2] and row[4] and row[5:] == [""]
+
+
+@every_variant
+def test_the_hashes_are_those_of_the_files(made: dict[str, Scenario], name: str) -> None:
+    for file, sha in table(page_of(made[name]), "File", "SHA-256")[1:]:
+        assert sha == f"`{sha256((made[name].folder / file).read_text(encoding='utf-8'))}`", file
+
+
+DOWN = {
+    "three hosts": "stays available",
+    "five on IPv6": "stays available",
+    "two hosts": "**",
+    "one host alone": "**",
+}
+
+
+@pytest.mark.parametrize("name", DOWN)
+def test_the_top_says_what_is_down(made: dict[str, Scenario], name: str) -> None:
+    impact = dict(row[:2] for row in tables(page_of(made[name]))[0])["**Impact on the API**"]
+    assert DOWN[name] in impact and ("stays available" in impact) == (len(made[name].members) > 2)
+
+
+def test_the_page_shows_the_phases_of_the_script(made: dict[str, Scenario]) -> None:
+    script = (made["three hosts"].host_folder("master1") / "runbook.sh").read_text()
+    move = script[script.index("\nmove() {") : script.index("\nundo_move")]
+    assert textwrap.indent(move, "    ") in page_of(made["three hosts"])
+
+
+def test_the_ports_of_kubelet_the_network_plugin_and_ssh_are_listed(made: dict[str, Scenario]) -> None:
+    ports = " ".join(row[2] for row in table(page_of(made["three hosts"]), "Source", "Destination"))
+    assert all(port in ports for port in ("2379", "2380", "6443", "10250", "8472/udp", "179/tcp", "ssh"))
+
+
+def test_manual_work_is_a_numbered_step_at_the_right_place(made: dict[str, Scenario]) -> None:
+    steps = [line.phase or line.action for line in made["three hosts"].change.order if line.host == "master1"]
+    assert steps[3:-1] == ["check-balancers", "move", "check-references", "remove", "release", "check-network"]
+
+
+def test_the_notes_and_the_endpoint_are_on_the_page_and_survive_a_review(tmp_path: Path) -> None:
+    about = tmp_path / "facts/master1/host.txt"
+    about.parent.mkdir(parents=True)
+    about.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
+    made = scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
+    rows = dict(tables(page_of(made))[2])
+    assert rows["**Notes by the requester**"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
+    assert rows["**API servers in the kubeconfigs**"] == "https://api.example.com:6443"
+    assert [problem for problem in review(made.folder) if problem.severity == "error"] == []
+
+
+def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> None:
+    rows = [row for row in table(page_of(made["one of three stays"]), "Step", "Host") if row[1] == "master3"]
+    assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
+    assert ["master3", "192.168.100.12", "unchanged"] in table(
+        page_of(made["one of three stays"]), "Host", "Old address"
+    )
+
+
+def test_what_the_page_names_is_there(made: dict[str, Scenario]) -> None:
+    text = page_of(made["three hosts"])
+    assert "docs/" not in text, "its readers have this folder alone"
+    page = (made["three hosts"].folder / "RUNBOOK.html").read_text()
+    links = set(re.findall(r'href="#([^"]+)"', page))
+    assert len(links) > 8 and links <= set(re.findall(r' id="([^"]+)"', page))
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        r"\*\*Duration\*\* \| About \d+ min",
+        r"\*\*Rollback\*\* \| .*\d s of commands for each host",
+        r"\*\*Alerts to silence\*\* \| .* From step 11 to the last step",
+        r"If several are lost, remove all of them first",
+    ],
+)
+def test_the_page_of_the_example_says(words: str) -> None:
+    assert re.search(words, (ROOT / "out/three-masters/RUNBOOK.md").read_text(encoding="utf-8"))

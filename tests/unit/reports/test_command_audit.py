@@ -1,0 +1,121 @@
+"""`report` on a change whose journals have every command: are they those that people signed?"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.planning.command_values import values_of
+from etcd_renumber.reports.change_report import change_report
+from harness.scenario import hosts, scenario
+from tests.support.paper import NAMES, START, Paper, add, report, serious, stamp
+
+EXACTLY = "The hosts ran exactly the commands that RUNBOOK.md lists."
+ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
+KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "FOLDER": "/root/CHG-1", "PIDS": "479 490", "HEX": "8e9e05c5"}
+
+
+@pytest.fixture(name="paper")
+def plain_paper(tmp_path: Path) -> Paper:
+    return Paper(scenario(tmp_path, hosts(3)))
+
+
+def ran(p: Paper, host: str, phase: str, line: str, verb: str = "apply") -> None:
+    """A command in the journal of a host, as runbook.sh writes it."""
+    data = {"at": stamp(START + timedelta(hours=1)), "event": "run", "verb": verb, "phase": phase, "step": line}
+    add(p.top / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
+
+
+def undone(p: Paper, *ends: int | None) -> None:
+    """Runs of `undo move` on master1, by their exit codes; None: killed. The first sets a route from the new address."""
+    for number, code in enumerate(ends):
+        for event in ("begin", "run", "end"):
+            data = {"at": stamp(START + timedelta(hours=1)), "event": event, "verb": "undo", "phase": "move"}
+            if event == "run" and number == 0:
+                ran(p, "master1", "move", ROUTE, "undo")
+            elif event == "begin" or (event == "end" and code is not None):
+                said = {"step": "", "result": "", "exit": code if event == "end" else 0}
+                add(p.top / "master1" / "journal.jsonl", json.dumps(data | said))
+
+
+def line_of(p: Paper, host: str, line: str) -> str:
+    """A line of the page with words for what only a host knows."""
+    member = next(m for m in p.made.change.cluster.mapping.members if m.name == host)
+    values = values_of(p.made.change, member)
+    ctl = "timeout 10 {state}/etcdctl --endpoints=https://x:2379 --cacert={ca} --cert={cert} --key={key}"
+    for name, word in {**KNOWN, "ETCDCTL": ctl}.items():
+        line = line.replace(name, word)
+    return line.format_map(values)
+
+
+def everything(p: Paper) -> None:
+    for host in NAMES:
+        for phase in p.made.change.phases_of(host):
+            for command in phase.commands:
+                if command.required and command.when(p.made.change.topology):
+                    ran(p, host, phase.name, line_of(p, host, command.pattern))
+
+
+def test_exactly_the_commands_of_the_page_is_said_in_one_sentence(paper: Paper) -> None:
+    everything(paper)
+    assert serious(paper) == [] and EXACTLY in report(paper)
+
+
+def test_journals_without_commands_say_nothing_about_it(paper: Paper) -> None:
+    assert serious(paper) == [] and EXACTLY not in report(paper) and "command of" not in report(paper)
+
+
+@pytest.mark.parametrize(("ends", "named"), [((0,), True), ((0, 3), True), ((3, 0), False), ((None, 0), False)])
+def test_only_an_undo_that_did_not_go_through_sets_routes_from_the_new_address(
+    paper: Paper, ends: tuple[int | None, ...], named: bool
+) -> None:
+    everything(paper)
+    undone(paper, *ends)
+    assert any(ROUTE in fact for fact in serious(paper)) is named
+
+
+def less(p: Paper, host: str, line: str) -> None:
+    path = p.top / host / "journal.jsonl"
+    path.write_text("".join(f"{row}\n" for row in path.read_text().splitlines() if line not in row))
+
+
+FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
+    "a command that is not on the page": (
+        lambda p: ran(p, "master2", "move", "rm -rf /var/lib/etcd"),
+        "unexpected-command",
+        "master2",
+        "rm -rf /var/lib/etcd",
+    ),
+    "one of another host": (
+        lambda p: ran(p, "master2", "release", "ss -Kt state established src 192.168.100.10"),
+        "unexpected-command",
+        "master2",
+        "ss -Kt state established src 192.168.100.10",
+    ),
+    "one that belongs to the way back, on the way there": (
+        lambda p: ran(p, "master1", "move", "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147"),
+        "unexpected-command",
+        "master1",
+        "ip route replace 10.0.0.9 dev e src 192.168.100.10 proto 147",
+    ),
+    "a command that every run needs and that is missing": (
+        lambda p: less(p, "master3", "systemctl start kubelet"),
+        "missing-command",
+        "master3",
+        "systemctl start kubelet",
+    ),
+}
+
+
+@pytest.mark.parametrize("case", FOUND)
+def test_named_is(paper: Paper, case: str) -> None:
+    everything(paper)
+    change, code, host, line = FOUND[case]
+    change(paper)
+    (problem,) = (problem for problem in change_report(paper.made.folder)[1] if problem.severity != "note")
+    assert problem.code == code and problem.fact.startswith(host) and problem.fact.endswith(line)
+    assert EXACTLY not in report(paper)

@@ -1,0 +1,267 @@
+"""The report of a real change: what the evidence says, and what is said about evidence that lacks or contradicts something."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.artifacts.bundle import bundle
+from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.reports.change_report import change_report, verdict
+from etcd_renumber.reports.evidence.collected import read_evidence
+from harness.scenario import hosts, scenario
+from tests.support.paper import NAMES, START, Paper, add, report, serious
+
+
+def test_whole_evidence_says_who_ran_what_when_for_how_long_and_what_changed(paper: Paper) -> None:
+    files, problems = change_report(paper.made.folder)
+    text = files["REPORT.md"]
+    assert problems == []
+    assert f"**{verdict([])}.**" in text
+    order = paper.made.change.order
+    move = next(n.line for n in order if (n.host, n.phase) == ("master1", "move"))
+    assert f"| {move} | master1 | move | ann@jump | 2030-01-02 03:{move:02}:00 | 29.8 | 0 | 7 | 1 |" in text
+    removal = next(n for n in order if (n.host, n.action) == ("master1", "remove"))
+    assert f"| {removal.line} | master1 | *{removal.text.replace('`', '')}* | ann@jump |" in text
+    runs = sum(n.kind == "phase" for n in order)
+    assert f"| ann@jump | {runs} | 2030-01-02 03:01:00 | 2030-01-02 03:{order[-1].line}:30 |" in text
+    row = "| master2 | 192.168.100.11 | 192.168.110.11 | https://192.168.100.11:2380 | https://192.168.110.11:2380 |"
+    assert row in text
+    assert text.count("6bd655b0e74c0eaf") == 2
+    assert "| master1 | 3.5.16 | 300 | 300 | 2 | 2 | [] |" in text
+    assert change_report(paper.made.folder)[0] == files, "the same evidence, the same bytes"
+
+
+def by_hand(p: Paper) -> None:
+    p.run("master1", "move", START + timedelta(hours=1), by_hand=True)
+
+
+def tried_twice(p: Paper) -> None:
+    p.run("master3", "finish", START + timedelta(hours=1), 3)
+
+
+QUIET: dict[str, tuple[Callable[[Paper], None], str]] = {
+    "a line that was run by hand once more": (by_hand, "| by hand | 1 |"),
+    "a run that was refused": (tried_twice, "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):"),
+}
+
+
+@pytest.mark.parametrize("case", QUIET)
+def test_no_fault_is(paper: Paper, case: str) -> None:
+    change, said = QUIET[case]
+    change(paper)
+    assert serious(paper) == []
+    assert said in report(paper)
+
+
+def test_consecutive_identical_failures_are_one_entry_with_a_count(paper: Paper) -> None:
+    attempts = [("master3", 3)] * 3 + [("master3", 0), ("master3", 3), ("master3", 4), ("master2", 4), ("master2", 4)]
+    for minute, (host, status) in enumerate(attempts):
+        paper.run(host, "finish", START + timedelta(hours=1, minutes=minute), status)
+    paper.edit(f"master2/output/{paper.numbers['master2']:03}-apply-finish.err", "no disk", "no route")
+    text = report(paper)
+    assert re.findall(r"(?m)^(master\d): apply finish, exit status (\d), (?:(\d+) attempts)?", text) == [
+        ("master3", "3", "3"),
+        ("master3", "3", ""),
+        ("master3", "4", ""),
+        ("master2", "4", ""),
+        ("master2", "4", ""),
+    ]
+    assert "from 2030-01-02 04:00:00 to 2030-01-02 04:02:00" in text
+    assert (text.count("no disk"), text.count("no route")) == (4, 1)
+
+
+@pytest.mark.parametrize("summary", ["commands run", "commands carried out"])
+def test_a_phase_with_a_hyphen_is_read_with_either_summary_line(paper: Paper, summary: str) -> None:
+    paper.run("master1", "check-network", START + timedelta(hours=1))
+    paper.edit(f"master1/output/{paper.numbers['master1']:03}-apply-check-network.out", "commands run", summary)
+    last = read_evidence(paper.made.folder, paper.made.change.digest, list(NAMES)).attempts[-1]
+    assert (last.phase, last.commands, last.by) == ("check-network", 7, "ann@jump")
+
+
+def test_the_last_ticket_is_that_of_the_greatest_number(paper: Paper) -> None:
+    paper.numbers["master3"] = 998
+    for hour in (1, 2):
+        paper.run("master3", "finish", START + timedelta(hours=hour))
+    paper.edit("master3/output/1000-apply-finish.out", "digest ", "the last: digest ")
+    ticket = read_evidence(paper.made.folder, paper.made.change.digest, ["master3"]).hosts[0].ticket
+    assert ticket.startswith("the last: ")
+
+
+def remove(p: Paper, name: str) -> None:
+    for path in [*(p.top / name).rglob("*")]:
+        if path.is_file():
+            path.unlink()
+
+
+def undone(p: Paper) -> None:
+    p.run("master3", "move", START + timedelta(hours=1), verb="undo")
+
+
+def killed(p: Paper) -> None:
+    p.journal("master2", "begin", "apply", "finish", START + timedelta(hours=1), 0)
+
+
+def other_order(p: Paper) -> None:
+    p.edit("master2/journal.jsonl", f"2030-01-02T03:{p.step('master2', 'move')}:00.200Z", "2030-01-02T03:09:00.200Z")
+
+
+def only_run_sh(p: Paper) -> None:
+    p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"')
+    for path in p.top.glob(p.output("master1", "release") + ".*"):
+        path.unlink()
+
+
+def stranger(p: Paper) -> None:
+    (p.top / "master9").mkdir()
+
+
+def other_plan(p: Paper) -> None:
+    (p.top.parent / "0123456789ab").mkdir()
+
+
+# Each case has the code of the problem, and a value that the problem must contain.
+FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
+    "a host without any": (lambda p: remove(p, "master2"), "host-without-evidence", "master2"),
+    "a phase that was taken back": (undone, "step-not-completed", "master3: move"),
+    "a run without an end": (killed, "run-without-end", "2030-01-02T04:00:00.000Z"),
+    "half a line of a journal": (
+        lambda p: add(p.top / "master1" / "journal.jsonl", '{"at":"20'), "invalid-journal-entry", "journal.jsonl",
+    ),
+    "an impossible time": (
+        lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "invalid-journal-entry", "run.jsonl",
+    ),
+    "an exit that the journal does not know": (
+        lambda p: (p.top / f"{p.output('master1', 'move')}.exit").write_text("5\n") and None,
+        "exit-status-mismatch", "-apply-move",
+    ),
+    "an output that the journal does not know": (
+        lambda p: p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"'),
+        "run-not-in-journal", "-apply-release",
+    ),
+    "a line that only run.sh saw": (
+        only_run_sh,
+        "run-missing-on-host", "master1",
+    ),
+    "hosts out of order": (other_order, "steps-out-of-order", "2030-01-02T03:09:00.200Z"),
+    "two hosts that disagree about the members": (
+        lambda p: p.edit(p.output("master3", "finish") + ".out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"),
+        "member-lists-differ", "master3",
+    ),
+    "ids that are others than before": (
+        lambda p: [p.edit(f"{n}/before.txt", "cluster 6bd655b0e74c0eaf", "cluster 1") for n in NAMES] and None,
+        "ids-changed", "",
+    ),
+    "another folder on the host": (
+        lambda p: (p.made.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n") and None,
+        "host-folder-differs", "hosts/master1",
+    ),
+    "a host that is no member": (stranger, "evidence-of-unknown-host", "master9"),
+    "another plan's evidence": (other_plan, "evidence-of-other-plan", "0123456789ab"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", FAULTS)
+def test_named_in_the_report_is(paper: Paper, case: str) -> None:
+    change, code, value = FAULTS[case]
+    change(paper)
+    files, problems = change_report(paper.made.folder)
+    found = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
+    assert found, problems
+    assert found[0].fact in files["REPORT.md"] and verdict([]) not in files["REPORT.md"]
+
+
+def codes(paper: Paper) -> list[str]:
+    return [p.code for p in change_report(paper.made.folder)[1]]
+
+
+def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> None:
+    for name in NAMES:
+        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
+    assert "ids-changed" in codes(paper)
+    paper.run("master2", "rejoin", START + timedelta(hours=1), 3, by_hand=True)
+    assert "ids-changed" in codes(paper), "a refusal adds no member"
+    paper.run("master2", "rejoin", START + timedelta(hours=2), by_hand=True)
+    problems = change_report(paper.made.folder)[1]
+    assert [(p.code, p.severity, p.fact.split()[0]) for p in problems] == [("member-rejoined", "note", "master2")]
+
+
+def test_a_majority_never_has_other_ids_nor_is_a_member_gone(paper: Paper) -> None:
+    for name in ("master2", "master3"):
+        paper.run(name, "rejoin", START + timedelta(hours=1), by_hand=True)
+    assert "ids-changed" not in codes(paper)
+    for name in NAMES:
+        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
+        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b2 master3", "member eeee master3")
+    assert "ids-changed" in codes(paper)
+
+
+def test_what_a_host_says_stays_words(paper: Paper) -> None:
+    at = START + timedelta(hours=1)
+    paper.run("master1", "finish", at, 1)
+    paper.edit(paper.output("master1", "finish") + ".err", "no disk", "<script>|\x1b[2Jx|")
+    text = report(paper)
+    assert "<script>" not in text and "\x1b" not in text and "&lt;script>" in text
+
+
+def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
+    made = scenario(tmp_path, hosts(1))
+    with pytest.raises(Refused) as refused:
+        change_report(made.folder)
+    assert [p.code for p in refused.value.problems] == ["no-evidence"]
+
+
+def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, tmp_path: Path) -> None:
+    import tarfile
+
+    (paper.made.folder / "signatures").mkdir()
+    (paper.made.folder / "signatures" / "ann.sig").write_text("sig\n")
+    first, second = tmp_path / "a.tar.gz", tmp_path / "b.tar.gz"
+    digest = bundle(paper.made.folder, first)
+    (paper.made.folder / "RUNBOOK.md").touch()
+    assert bundle(paper.made.folder, second) == digest == sha256(second.read_bytes())
+    with tarfile.open(first) as archive:
+        names, entries = archive.getnames(), archive.getmembers()
+    assert names == sorted(names) and "test/run.sh" in names and "test/signatures/ann.sig" in names
+    assert f"test/evidence/{paper.made.change.digest}/master1/journal.jsonl" in names
+    assert {(e.mtime, e.uid, e.gid, e.uname) for e in entries} == {(0, 0, 0, "")}
+    assert {e.name: e.mode for e in entries if e.name.endswith(".sh")}["test/run.sh"] == 0o755
+
+
+def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper, tmp_path: Path) -> None:
+    with pytest.raises(Refused) as refused:
+        bundle(paper.made.folder, paper.made.folder / "x.tar.gz")
+    assert [p.code for p in refused.value.problems] == ["bundle-inside-folder"]
+    (tmp_path / "outside").write_text("x")
+    (paper.made.folder / "evidence" / "link").symlink_to(tmp_path / "outside")
+    with pytest.raises(Refused) as refused:
+        bundle(paper.made.folder, tmp_path / "x.tar.gz")
+    assert [p.code for p in refused.value.problems] == ["symbolic-link"]
+    assert not re.search("x.tar.gz", " ".join(p.name for p in tmp_path.iterdir()))
+
+
+def test_a_phase_that_stands_twice_needs_a_run_for_each_of_its_lines(paper: Paper) -> None:
+    """The first run is the first line's, whatever comes after it; one alone leaves the second line without."""
+    first, second = (line.line for line in paper.made.change.order if line.phase == "cluster")
+    for step in (first, second):
+        assert f"| {step} | master1 | cluster | ann@jump | 2030-01-02 03:{step}:00 |" in report(paper)
+    journal = paper.top / "master1" / "journal.jsonl"
+    kept = [line for line in journal.read_text().splitlines() if f"T03:{second}:" not in line]
+    journal.write_text("\n".join(kept) + "\n")
+    for path in paper.top.glob(paper.output("master1", "cluster") + ".*"):
+        path.unlink()
+    incomplete = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
+    assert len(incomplete) == 1 and f"{second}, master1: cluster" in incomplete[0]
+
+
+def test_a_manual_step_that_was_only_confirmed_is_a_note(paper: Paper) -> None:
+    step = paper.step("master1", "check-balancers")
+    paper.entry(step, "master1", "check-balancers", START + timedelta(minutes=step), "confirmed")
+    (note,) = change_report(paper.made.folder)[1]
+    assert (note.code, note.severity) == ("step-confirmed", "note")
+    assert "ann@jump" in note.fact and note.fact in report(paper)

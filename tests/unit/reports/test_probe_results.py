@@ -1,0 +1,108 @@
+"""From the probes' log to outages, and from outages to the report."""
+
+import json
+from dataclasses import replace
+from ipaddress import ip_address
+
+import pytest
+
+from etcd_renumber.model.control_plane_run import Outage, PathResult, Traffic
+from etcd_renumber.model.run import from_json, to_json
+from etcd_renumber.rehearsal.control_plane.wanted import pod_network
+from etcd_renumber.rehearsal.kubeadm.probe_log import Attempt, Route, parse, result
+from etcd_renumber.rehearsal.kubeadm.probes import probed_nodes
+from etcd_renumber.rehearsal.kubeadm.spec import Node, worker
+from etcd_renumber.reports import traffic
+from etcd_renumber.reports.chart import picture
+from etcd_renumber.reports.run_report import reports
+from tests.unit.rehearsal.test_control_plane_report import LINE, PLANE
+from tests.unit.reports.test_rehearsal_report import made_up
+
+ROUTE = Route("pod", "master1", "worker1")
+TRAFFIC = Traffic(
+    (
+        PathResult("pod", "master1", "worker1", 500, 50, (Outage(10.0, 10.0),)),
+        PathResult("pod", "worker1", "master1", 500, 60, (Outage(15.0, 10.0), Outage(1000.0, 2.0))),
+        PathResult("pod", "worker1", "worker2", 500, 0, ()),
+        PathResult("nodeport", "outside", "worker1", 500, 0, ()),
+    ),
+    restarted=("lab/<probe>",),
+)
+
+
+def test_a_line_of_the_log_is_parsed() -> None:
+    assert parse("master1", "ok 12.500 pod worker1") == (ROUTE, Attempt(12.5, ""))
+    assert parse("master1", 'failed 12.500 pod worker1 "i/o timeout"') == (ROUTE, Attempt(12.5, "i/o timeout"))
+
+
+@pytest.mark.parametrize(
+    ("log", "failed", "outages"),
+    [
+        ("..........", 0, []),
+        ("..xx...x..", 3, [(2, 2), (7, 1)]),
+        ("x.......xx", 3, [(0, 1), (8, 2)]),
+        ("..     ...", 0, [(1, 6)]),
+        ("..x    ...", 1, [(2, 5)]),
+        ("          ", 0, [(0, 10)]),
+    ],
+    ids=["none", "two", "at both ends", "silent probe", "failure, then silence", "never ran"],
+)
+def test_outages_run_from_a_failure_or_a_silence_to_the_next_success(log: str, failed: int, outages: list) -> None:
+    """One character per second: a success, a failure or no attempt. The log is in the order in which attempts ended."""
+    attempts = [Attempt(100.0 + n, "" if mark == "." else "error") for n, mark in enumerate(log) if mark != " "]
+    path = result(ROUTE, [Attempt(99.0, "too early"), *reversed(attempts)], since=100, until=110, zero=100)
+    assert (path.attempts, path.failed) == (len(attempts), failed)
+    assert [(outage.at, outage.seconds) for outage in path.outages] == outages
+
+
+def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged() -> None:
+    run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
+    assert traffic.lanes(run) == {"pod to pod": [Outage(10.0, 15.0), Outage(1000.0, 2.0)], "NodePort": []}
+    drawn = picture(run, 960)
+    lanes = {name: y for y, name in drawn.lanes}
+    blocks = [block for block in drawn.blocks if block.kind == "outage"]
+    assert [block.y for block in blocks] == [lanes["pod to pod"]] * 2
+    assert blocks[-1].x + blocks[-1].width <= drawn.width
+
+
+def test_the_report_lists_totals_and_every_path_with_an_outage() -> None:
+    run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
+    pages = reports(run)
+    assert "| pod to pod | all | all | 1,500 | 110 | 10.0 |" in pages["REPORT.md"]
+    assert "| pod to pod | worker1 | master1 | 500 | 60 | 10.0 |" in pages["REPORT.md"]
+    assert "worker2" not in pages["REPORT.md"]
+    assert "lab/&lt;probe&gt;" in pages["REPORT.html"] and "<probe>" not in pages["REPORT.md"]
+
+
+@pytest.mark.parametrize("restarted", [None, (), ("lab/probe",)])
+def test_the_record_keeps_the_probes(restarted: tuple[str, ...] | None) -> None:
+    run = made_up(control_plane=replace(PLANE, traffic=replace(TRAFFIC, restarted=restarted)))
+    assert from_json(to_json(run)) == run
+
+
+def test_a_record_of_a_release_without_probes_still_opens() -> None:
+    run = made_up(control_plane=PLANE)
+    older = json.loads(to_json(run))
+    del older["control_plane"]["traffic"]
+    assert from_json(json.dumps(older)) == run
+    assert "Pods and Services" not in reports(run)["REPORT.md"]
+
+
+@pytest.mark.parametrize(
+    ("given", "address", "used"),
+    [
+        ("10.32.0.0/12", "192.168.1.10", "10.32.0.0/12"),
+        ("", "192.168.1.10", "10.244.0.0/16"),
+        ("192.168.0.0/16", "192.168.1.10", "10.244.0.0/16"),
+        ("10.32.0.0/24", "192.168.1.10", "10.244.0.0/16"),
+        ("", "10.244.1.10", "172.30.0.0/16"),
+    ],
+)
+def test_a_rehearsal_uses_a_pod_network_that_flannel_can_route(given: str, address: str, used: str) -> None:
+    assert pod_network(given, [Node("a", ip_address(address), ip_address("192.0.2.1"))], "") == used
+
+
+def test_only_a_large_cluster_is_probed_in_part() -> None:
+    nodes = [worker(number) for number in range(1, 22)]
+    assert probed_nodes(nodes[:7]) == nodes[:7]
+    assert [node.name for node in probed_nodes(nodes)] == ["worker1", "worker2", "worker20", "worker21"]

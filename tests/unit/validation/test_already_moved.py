@@ -1,0 +1,101 @@
+"""Manifests that are on the new addresses before anything was done: a mapping the wrong way round, or the work of sed."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+from etcd_renumber.assets import folder
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.rehearsal.control_plane.against import against
+from etcd_renumber.rehearsal.control_plane.wanted import images_of
+from etcd_renumber.rehearsal.rehearse import cannot_be_founded
+from etcd_renumber.validation.cluster import check
+from tests.support.expected import Expected
+
+EXAMPLE = folder("examples") / "three-masters"
+
+
+def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> list[Problem]:
+    """What is found after `old` became `new` in these files of the example."""
+    # host.txt would show that every host still has its old address.
+    shutil.copytree(EXAMPLE, tmp / "e", ignore=shutil.ignore_patterns("host.txt"))
+    for path in (tmp / "e").glob(files):
+        path.write_text(path.read_text().replace(old, new))
+    return check(load(tmp / "e/mapping.yaml", method))
+
+
+def test_sed_over_all_manifests_needs_bridge(tmp_path: Path) -> None:
+    (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*")
+    assert problem == Expected("all-members-already-moved", hint="method: bridge")
+
+
+def test_bridge_takes_them(tmp_path: Path) -> None:
+    (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+    assert problem == Expected("all-manifests-already-edited", key="members", severity="note")
+
+
+def test_a_mapping_the_wrong_way_round_is_refused(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    mapping = tmp_path / "e/mapping.yaml"
+    mapping.write_text(re.sub(r"old: (\S+), new: ([^,}\s]+)", r"old: \2, new: \1", mapping.read_text()))
+    errors = [p for p in check(load(mapping)) if p.severity == "error"]
+    assert errors == [Expected("all-members-already-moved", hint="swapped")]
+
+
+def test_a_change_that_is_half_done_goes_on(tmp_path: Path) -> None:
+    found = said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
+    assert found == [Expected("member-already-moved", key="master1", hint="method: bridge", severity="note")]
+
+
+def test_no_replica_is_founded_with_such_manifests(tmp_path: Path) -> None:
+    assert cannot_be_founded(plan(load(EXAMPLE / "mapping.yaml", "bridge"))) == []
+    said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+    (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml", "bridge")))
+    assert problem.code == "rehearsal-of-moved-members" and "master1, master2, master3" in problem.fact and problem.hint
+
+
+def test_nor_with_those_of_one_member_that_has_moved(tmp_path: Path) -> None:
+    said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
+    (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml")))
+    assert problem.code == "rehearsal-of-moved-members" and "master1" in problem.fact and "master2" not in problem.fact
+
+
+def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) -> None:
+    said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+    change = plan(load(tmp_path / "e/mapping.yaml", "bridge"))
+    reasons = [reason for reason in against(change, "1.20.9", images_of(change), {}, "3.4") if "already" in reason]
+    assert len(reasons) == 1 and reasons[0].endswith("(master1)")
+
+
+def test_an_api_that_is_ahead_of_its_etcd_is_said_where_a_leader_is_needed(tmp_path: Path) -> None:
+    """As after `kubeadm init phase control-plane` on a host whose address has changed."""
+    (problem,) = said(tmp_path / "a", "192.168.100.10", "192.168.110.10", "facts/master1/manifests/kube-apiserver.yaml")
+    assert problem == Expected(
+        "apiserver-moved-before-etcd",
+        "master1",
+        "192.168.110.10",
+        "192.168.100.10",
+        hint="method: bridge",
+        severity="warning",
+    )
+    files = "facts/master1/manifests/kube-apiserver.yaml"
+    assert said(tmp_path / "b", "192.168.100.10", "192.168.110.10", files, "bridge") == []
+
+
+def test_the_last_of_three_that_is_left_on_its_old_address_moves_alone(tmp_path: Path) -> None:
+    """The others were removed and joined again on new addresses: they stay now."""
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    mapping = tmp_path / "e/mapping.yaml"
+    for n in ("11", "12"):
+        mapping.write_text(re.sub(rf"old: \S+, new: (\S+\.{n})\b", r"old: \1, stays: true", mapping.read_text()))
+        for path in (tmp_path / "e/facts").glob("*/manifests/*"):
+            path.write_text(path.read_text().replace(f"192.168.100.{n}", f"192.168.110.{n}"))
+    cluster = load(mapping)
+    assert [p for p in check(cluster) if p.severity == "error"] == []
+    change = plan(cluster)
+    assert {line.host for line in change.order if line.phase == "move" or line.kind == "address"} == {"master1"}
+    assert not any(m.changes for name in ("master2", "master3") for m in change.manifests[name])

@@ -1,0 +1,89 @@
+"""Names where addresses are wanted, and the other way round: allowed names, peers by name, members under another name."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.validation.cluster import check
+from tests.support.checked_example import ETCD, EXAMPLE, FLAG, MAPPING, found
+from tests.support.expected import Expected
+
+PKI = "/etc/kubernetes/pki/etcd"
+
+
+@pytest.mark.parametrize(("name", "check"), [("etcd.example", "-checkhost"), ("192.168.100.10", "-checkip")])
+def test_clients_that_must_have_a_name_are_the_runbook_too(name: str, check: str, tmp_path: Path) -> None:
+    problem = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --client-cert-allowed-hostname={name}\n"))[0]
+    assert problem == Expected(
+        "client-name-restricted",
+        name,
+        hint=f"openssl x509 -noout {check} {name} -in {PKI}/peer.crt",
+        severity="warning",
+    )
+    assert f"{PKI}/server.crt" in problem.hint
+
+
+@pytest.mark.parametrize("side", ["peer", "client"])
+@pytest.mark.parametrize("narrow", [False, True])
+def test_an_allowed_address_stays_in_the_certificates_unless_they_are_narrowed(
+    side: str, narrow: bool, tmp_path: Path
+) -> None:
+    flag = f"--{side}-cert-allowed-hostname=etcd.example,192.168.100.10"
+    changes = [(MAPPING, "method: rolling", "certificates: narrow")] if narrow else []
+    problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), *changes)
+    errors = [p for p in problems if p.severity == "error"]
+    assert errors == [Expected("narrow-removes-allowed-name", flag, " 192.168.100.10 ")] * narrow
+
+
+def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    for n, path in enumerate(sorted((tmp_path / "e/facts").glob("*/manifests/etcd.yaml")), 1):
+        url = "--initial-advertise-peer-urls=https://"
+        path.write_text(re.sub(rf"{url}[\d.]+", f"{url}etcd{n}.example", path.read_text()))
+    errors = [p for p in check(load(tmp_path / "e/mapping.yaml")) if p.severity == "error"]
+    assert errors == [Expected("peer-url-host-name", f"etcd{n}.example", hint="--listen-peer-urls") for n in (1, 2, 3)]
+
+
+def kubeasz(tmp: Path) -> Path:
+    """The example with etcd's members called by their addresses, as kubeasz calls them."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    for path in (tmp / "e/facts").glob("*/manifests/etcd.yaml"):
+        path.write_text(
+            re.sub(r"master(\d)(=https)?", lambda m: f"etcd-192.168.100.{int(m[1]) + 9}{m[2] or ''}", path.read_text())
+        )
+    return tmp / "e/mapping.yaml"
+
+
+def test_a_member_under_another_name_is_said_once(tmp_path: Path) -> None:
+    problems = check(load(kubeasz(tmp_path)))
+    assert problems == [
+        Expected("member-name-mismatch", f"--name=etcd-192.168.100.{n + 9}", f"master{n}") for n in (1, 2, 3)
+    ]
+
+
+def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
+    mapping = kubeasz(tmp_path)
+    for n in (1, 2, 3):
+        name = f"etcd-192.168.100.{n + 9}"
+        (tmp_path / f"e/facts/master{n}").rename(tmp_path / f"e/facts/{name}")
+        mapping.write_text(mapping.read_text().replace(f"name: master{n}", f"name: {name}"))
+    cluster = load(mapping)
+    assert check(cluster) == []
+    new = plan(cluster).manifests["etcd-192.168.100.10"][0].new
+    assert (
+        "--name=etcd-192.168.100.10\n" in new and "--initial-cluster=etcd-192.168.100.10=https://192.168.110.10:" in new
+    )
+
+
+def test_one_that_has_the_new_address_beside_it_may_be_narrowed(tmp_path: Path) -> None:
+    flag = "--peer-cert-allowed-hostname=192.168.100.10,192.168.110.10"
+    problems = found(
+        tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), (MAPPING, "method: rolling", "certificates: narrow")
+    )
+    assert [p for p in problems if p.severity == "error"] == []

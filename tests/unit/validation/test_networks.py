@@ -1,0 +1,161 @@
+"""Settings that name the network of the hosts and no host: ranges and virtual addresses. The new addresses may be outside."""
+
+from __future__ import annotations
+
+import shutil
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.change import ApiAddress, Cluster, Worker
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.ranges import ranges_left
+from etcd_renumber.validation.cluster import check
+from harness.scenario import Host, hosts, rendered, scenario
+from tests.support.checked_example import EXAMPLE, pod
+from tests.support.expected import Expected
+from tests.support.external import external
+from tests.support.unit_shapes import SHAPES, facts
+
+OLD = "192.168.100.0/24"
+NEW = "192.168.110.10,192.168.110.11,192.168.110.12"
+PROXY = "{name: HTTPS_PROXY, value: 'http://proxy.example:3128'}"
+
+
+def with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Problem]:
+    """What is found with these variables in a pod of every host of the example."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    for path in (tmp / "e/facts").glob(f"*/manifests/{file}"):
+        path.write_text(path.read_text().replace("    image:", f"    env: [{', '.join(env)}]\n    image:", 1))
+    return check(load(tmp / "e/mapping.yaml"))
+
+
+def named(name: str, value: str) -> str:
+    return f"{{name: {name}, value: '{value}'}}"
+
+
+@pytest.mark.parametrize("name", ["no_proxy", "NO_PROXY"])
+def test_a_proxy_that_would_get_the_calls_between_hosts_is_refused(name: str, tmp_path: Path) -> None:
+    (problem,) = with_env(tmp_path, PROXY, named(name, f"localhost,{OLD},10.96.0.0/12,.svc"))
+    where = "kube-scheduler.yaml of master1, master2, master3"
+    assert problem == Expected(
+        "no-proxy-misses-new-address", OLD, "192.168.100.10", "192.168.110.10", where, key=name, hint=NEW
+    )
+
+
+@pytest.mark.parametrize(
+    "value",
+    [f"{OLD},{NEW}", f"{OLD},192.168.110.0/24", "192.168.0.0/16", "0.0.0.0/0", "192.168.100.10,10.0.0.0/8", "a/24", ""],
+)  # fmt: skip
+def test_one_that_names_the_new_addresses_too_is_nothing(value: str, tmp_path: Path) -> None:
+    assert with_env(tmp_path, PROXY, named("no_proxy", value)) == []
+
+
+@pytest.mark.parametrize("setting", [named("no_proxy", OLD), named("TRUSTED_PROXIES", f"127.0.0.1 {OLD}")])
+def test_without_a_proxy_and_in_other_variables_it_is_a_warning(setting: str, tmp_path: Path) -> None:
+    (problem,) = with_env(tmp_path, setting)
+    assert problem == Expected("range-misses-new-address", OLD, "192.168.100.10", severity="warning")
+
+
+def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    api = tmp_path / "e/facts/master3/manifests/kube-apiserver.yaml"
+    flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range={OLD},"
+    api.write_text(api.read_text().replace("    - --service-cluster-ip-range=", flags))
+    (problem,) = check(load(tmp_path / "e/mapping.yaml"))
+    assert problem == Expected("range-misses-new-address", OLD, key="proxy-cidr-whitelist", severity="warning")
+
+
+def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> None:
+    external(tmp_path)
+    api = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
+    env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
+    api.write_text(api.read_text().replace("    image:", env, 1))
+    (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
+    assert problem == Expected("no-proxy-misses-new-address", "kube-apiserver.yaml of master1", place=str(api))
+
+
+def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[Problem]:
+    """What is said of kube-vip's address on every host of the example."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    (tmp / "e/mapping.yaml").write_text((tmp / "e/mapping.yaml").read_text().replace(*mapping))
+    for host in (tmp / "e/facts").iterdir():
+        text = pod("kube-vip", "/kube-vip, manager", f"env: [{named('vip_arp', 'true')}, {named('address', address)}]")
+        (host / "manifests/kube-vip.yaml").write_text(text)
+    return check(load(tmp / "e/mapping.yaml"))
+
+
+def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_path: Path) -> None:
+    where = "kube-vip.yaml of master1, master2, master3"
+    assert virtual(tmp_path, "192.168.100.100") == [
+        Expected("virtual-ip-in-old-network", "192.168.100.100", where, severity="warning")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("address", "mapping"),
+    [
+        ("192.168.110.100", ("", "")),
+        ("10.1.2.3", ("", "")),
+        ("127.0.0.1", ("", "")),
+        ("192.168.100.100", ("new: 192.168.110.12", "stays: true")),
+        ("192.168.100.100", ("new: 192.168.110.12", "new: 192.168.100.52")),
+    ],
+)
+def test_where_a_host_stays_in_its_network_nothing_is_said(
+    address: str, mapping: tuple[str, str], tmp_path: Path
+) -> None:
+    assert not {p.code for p in virtual(tmp_path, address, mapping)} & {
+        "virtual-ip-in-old-network",
+        "address-used-by-pod",
+    }
+
+
+def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> None:
+    masters = hosts(3)
+    given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
+    rendered(tmp_path, masters, given)
+    env = tmp_path / "facts/master2/etcd.env"
+    env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
+    (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
+    assert problem == Expected("no-proxy-misses-new-address", "etcd.env of master2", place=str(env))
+
+
+@pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
+def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
+    networks = ranges_left(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+    for length in range(ip_address(old).max_prefixlen):
+        network = ip_network((old, length), strict=False)
+        assert (str(network) in networks) == (ip_address(new) not in network)
+
+
+def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    assert "192.168.96.0/21" in ranges_left(load(tmp_path / "e"))
+    file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
+    file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
+    assert "192.168.96.0/21" not in ranges_left(load(tmp_path / "e"))
+
+
+def with_moves(workers: int, **keys: object) -> Cluster:
+    """Return the example with workers that move from 10.1.0.0/16 to 10.2.0.0/16."""
+    cluster = load(EXAMPLE)
+    old, new = ip_address("10.1.0.10"), ip_address("10.2.0.10")
+    entries = tuple(Worker(f"worker{n}", "master1", (), old + n, new + n) for n in range(workers))
+    return replace(cluster, mapping=replace(cluster.mapping, workers=entries, **keys))
+
+
+def test_the_ranges_that_workers_and_the_api_leave_are_searched_too() -> None:
+    api = ApiAddress(ip_address("203.0.113.10"), ip_address("198.51.100.10"))
+    networks = set(ranges_left(with_moves(2, api_address=api)))
+    assert {OLD, "10.1.0.0/16", "10.1.0.8/29", "203.0.113.0/24"} <= networks
+    assert "10.0.0.0/8" not in networks
+
+
+def test_thousands_of_workers_give_a_short_list_of_their_wider_ranges() -> None:
+    networks = ranges_left(with_moves(5000))
+    assert {"10.1.0.0/16", "10.1.19.0/24", "192.168.100.8/30"} <= set(networks)
+    assert len(networks) < 600

@@ -1,0 +1,114 @@
+"""An etcd that systemd runs: the rules about its input, and what is refused."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.rehearsal.control_plane.wanted import refuse_what_cannot_be
+from etcd_renumber.validation.cluster import check
+from harness.scenario import Host, hosts, rendered
+from tests.support.checked_example import pod
+from tests.support.expected import Expected
+from tests.support.unit_shapes import MASTERS, SHAPES, facts
+
+
+def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: object) -> list[Problem]:
+    """What check() says of three masters of this shape after (file, old text, new text) on master1."""
+    given = {h.name: facts(SHAPES[shape], h, MASTERS) for h in MASTERS}
+    rendered(tmp, MASTERS, given)
+    for file, old, new in changes:
+        path = tmp / "facts" / "master1" / file
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+    text = (tmp / "mapping.yaml").read_text()
+    (tmp / "mapping.yaml").write_text(text + "".join(f"{k}: {v}\n" for k, v in mapping.items()))
+    return check(load(tmp / "mapping.yaml"))
+
+
+RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] = {
+    "restore": ("Debian", ("etcd.env", "", ""), {"method": "restore"}, Expected("restore-needs-static-pod", key="method")),
+    "replace": ("Debian", ("etcd.env", "", ""), {"addresses": "replace"}, Expected("replace-needs-static-pod", key="addresses")),
+    "objects": ("kubeasz", ("etcd.service", "", ""), {"objects": "kubeadm"}, Expected("objects-need-static-pods", "master1")),
+    "no pods": ("kubeasz", ("etcd.service", "", ""), {}, Expected("no-static-pods", "master1", severity="warning")),
+    "http peers": ("Debian", ("etcd.env", "PEER_URLS=\"https", "PEER_URLS=\"http"), {},
+     Expected("url-not-https", key="listen-peer-urls")),
+    "http clients on the host's address": (
+        "kubeasz",
+        ("etcd.service", "http://127.0.0.1", "http://192.168.100.10"),
+        {},
+        Expected("url-not-https", "http://192.168.100.10"),
+    ),
+    "a flag and its variable": (
+        "Kubespray",
+        ("etcd.service", "bin/etcd\n", "bin/etcd --metrics=basic\n"),
+        {},
+        Expected("etcd-flag-and-variable", "--metrics", "ETCD_METRICS", severity="warning"),
+    ),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", RULES)
+def test_the_rules_hold_for_units_too(name: str, tmp_path: Path) -> None:
+    shape, change, mapping, expected = RULES[name]
+    problems = checked(tmp_path, shape, change, **mapping)
+    assert expected in problems
+
+
+def test_units_alone_are_asked_whose_etcd_they_are(tmp_path: Path) -> None:
+    for number, (mapping, times) in enumerate(
+        (({}, 1), ({"method": "bridge"}, 1), ({"apiservers": []}, 0), ({"method": "bridge", "apiservers": []}, 0))
+    ):
+        found = checked(tmp_path / str(number), "kubeasz", ("etcd.service", "", ""), **mapping)
+        assert [p.severity for p in found if p.code == "apiservers-not-declared"] == ["warning"] * times
+        assert not [p for p in found if p.severity == "error"]
+
+
+@pytest.mark.parametrize(("method", "hint"), [("rolling", "before the first member"), ("bridge", "once etcd")])
+def test_apiservers_beside_members_and_further_ones_are_a_warning(method: str, hint: str, tmp_path: Path) -> None:
+    for count, times in ((5, 1), (3, 0)):
+        flag = (
+            "manifests/kube-apiserver.yaml",
+            "    - --etcd-servers=",
+            f"    - --apiserver-count={count}\n    - --etcd-servers=",
+        )
+        found = [p for p in checked(tmp_path / str(count), "Kubespray", flag, method=method) if p.severity != "note"]
+        expected = Expected("apiservers-outside-mapping", "--apiserver-count=5", " 3 ", hint=hint, severity="warning")
+        assert [p for p in found if p.code == expected.code] == [expected] * times
+        assert times or not [p for p in found if "apiserver" in p.fact]
+
+
+def test_a_host_with_a_unit_and_a_pod_of_etcd_is_refused(tmp_path: Path) -> None:
+    given = {h.name: facts(SHAPES["Kubespray"], h, MASTERS) for h in MASTERS}
+    rendered(tmp_path, MASTERS, given)
+    (tmp_path / "facts" / "master1" / "manifests" / "etcd.yaml").write_text(pod("etcd", "etcd, --name=master1"))
+    with pytest.raises(Refused) as refused:
+        load(tmp_path / "mapping.yaml")
+    assert Expected("etcd-pod-and-service", "etcd.yaml", "etcd.env") in refused.value.problems
+
+
+def test_a_member_that_stays_and_names_others_is_told(tmp_path: Path) -> None:
+    masters = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
+    given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
+    given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
+    made = rendered(tmp_path, masters, given)
+    problems = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
+    assert (
+        Expected("staying-member-has-old-address", "master3", "192.168.100.10", key="etcd.env", severity="warning")
+        in problems
+    )
+    assert not (made.host_folder("master3") / "manifests" / "etcd.env").exists()
+
+
+def test_a_real_control_plane_cannot_run_a_unit(tmp_path: Path) -> None:
+    for name in ("Kubespray", "kubeasz"):
+        folder = tmp_path / name
+        folder.mkdir()
+        made = rendered(folder, MASTERS, {h.name: facts(SHAPES[name], h, MASTERS) for h in MASTERS})
+        with pytest.raises(Refused) as refused:
+            refuse_what_cannot_be(made.change)
+        said = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]
+        assert len(said) == 3 and said[0].hint == "rehearse without --control-plane"

@@ -1,0 +1,141 @@
+"""Shapes of manifests and mappings that people have and that work, or are refused in the right words, as they are today."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcd_renumber.assets import folder
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.render.change_folder import render
+from etcd_renumber.validation.cluster import check
+from tests.support.expected import Expected
+
+EXAMPLE = folder("examples") / "three-masters"
+LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://192.168.100.10:2379"
+INIT = "  initContainers:\n  - {name: wait, image: busybox:1, args: [ping, 192.168.100.10]}\n  containers:\n"
+Edit = Callable[[str], str]
+
+
+def changed(tmp: Path, edits: dict[str, Edit]) -> Path:
+    """The mapping of the example, with these files of it changed."""
+    shutil.copytree(EXAMPLE, tmp / "e")
+    for file, edit in edits.items():
+        path = tmp / "e" / file
+        before = path.read_text()
+        path.write_text(edit(before))
+        assert path.read_text() != before
+    return tmp / "e/mapping.yaml"
+
+
+def said(mapping: Path) -> list[Problem]:
+    """Everything that is found."""
+    try:
+        return check(load(mapping))
+    except Refused as refused:
+        return list(refused.problems)
+
+
+def listening(urls: str) -> Edit:
+    return lambda text: text.replace(LISTEN, f"--listen-client-urls={urls}")
+
+
+# --- only addresses differ ---
+
+SHAPES: dict[str, Edit] = {
+    "a blank after the comma": lambda t: t.replace(",https://192.168.100.10:2379", ", https://192.168.100.10:2379"),
+    "loopback of IPv6 beside IPv4": listening(f"https://[::1]:2379,{LISTEN.partition('=')[2]}"),
+    "an IPv6 address beside IPv4": listening(f"{LISTEN.partition('=')[2]},https://[2001:db8::10]:2379"),
+    "JSON": lambda t: json.dumps(yaml.safe_load(t), indent=2),
+    "a byte order mark": lambda t: "\ufeff" + t,
+    "a line of three dashes above": lambda t: "---\n" + t,
+    "a folded text": lambda t: t.replace(f"- {LISTEN}", f"- >-\n      {LISTEN}"),
+    "a container that runs before": lambda t: t.replace("  containers:\n", INIT),
+}
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_nothing_but_addresses_changes_in(shape: str, tmp_path: Path) -> None:
+    cluster = load(changed(tmp_path, {"facts/master1/manifests/etcd.yaml": SHAPES[shape]}))
+    assert check(cluster) == []
+    manifest = plan(cluster).manifests["master1"][0]
+    assert manifest.file == "etcd.yaml" and "192.168.100." not in manifest.new
+    assert manifest.new.replace("192.168.110.", "192.168.100.") == manifest.old
+
+
+# Empty: it finds the address out on the host.
+ASKED = {
+    "loopback, after a blank": ("https://192.168.100.10:2379, https://127.0.0.1:2379", "127.0.0.1"),
+    "loopback of IPv6": ("https://[::1]:2379,https://192.168.100.10:2379", ""),
+    "every address": ("https://0.0.0.0:2379", "127.0.0.1"),
+    "every address of IPv6": ("https://[::]:2379", "127.0.0.1"),
+}
+
+
+@pytest.mark.parametrize("case", ASKED)
+def test_etcd_is_asked_on_loopback_where_it_listens_there(case: str, tmp_path: Path) -> None:
+    urls, asked = ASKED[case]
+    mapping = changed(tmp_path, {"facts/master1/manifests/etcd.yaml": listening(urls)})
+    assert said(mapping) == []
+    runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
+    assert ("\netcd_without_loopback\n" in runbook) == (not asked)
+
+
+# --- refused ---
+
+
+def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]:
+    """What is said after a member of the example was renamed, in the mapping and in its facts."""
+    (old, new), edits = renamed, {"mapping.yaml": mapping}
+    path = changed(tmp, edits)
+    if new != old:
+        (tmp / f"e/facts/{old}").rename(tmp / f"e/facts/{new}")
+        etcd = tmp / f"e/facts/{new}/manifests/etcd.yaml"
+        etcd.write_text(etcd.read_text().replace(old, new))
+    return said(path)
+
+
+def test_names_that_differ_in_capitals_only(tmp_path: Path) -> None:
+    found = refused(tmp_path, ("master2", "MASTER1"), lambda t: t.replace("name: master2", "name: MASTER1"))
+    assert Expected("member-listed-twice", "MASTER1") in found
+
+
+def test_two_hosts_that_exchange_their_addresses(tmp_path: Path) -> None:
+    def swap(text: str) -> str:
+        return text.replace("new: 192.168.110.10", "new: 192.168.100.11").replace("192.168.110.11", "192.168.100.10")
+
+    found = refused(tmp_path, ("master1", "master1"), swap)
+    assert Expected("address-swap", "192.168.100.11", "master2", key="members.0.new") in found
+
+
+def test_a_member_whose_name_is_its_address(tmp_path: Path) -> None:
+    found = refused(
+        tmp_path, ("master1", "192.168.100.10"), lambda t: t.replace("name: master1", "name: 192.168.100.10")
+    )
+    assert Expected("member-name-is-address", "192.168.100.10") in found
+
+
+def test_one_node_with_paths_and_a_port_of_its_own(tmp_path: Path) -> None:
+    """As minikube has it."""
+    shutil.copytree(EXAMPLE, tmp_path / "e")
+    for n in (2, 3):
+        shutil.rmtree(tmp_path / f"e/facts/master{n}")
+    mapping = tmp_path / "e/mapping.yaml"
+    mapping.write_text(re.sub(r"(?m)^  - \{name: master[23].*\n", "", mapping.read_text()))
+    for path in (tmp_path / "e/facts/master1/manifests").iterdir():
+        text = path.read_text().replace("/etc/kubernetes/pki", "/var/lib/minikube/certs").replace("6443", "8443")
+        path.write_text(text.replace("/var/lib/etcd", "/var/lib/minikube/etcd"))
+    cluster = load(mapping, "bridge")
+    assert [p.severity for p in check(cluster) if p.severity == "error"] == []
+    runbook = render(plan(cluster))["hosts/master1/runbook.sh"]
+    assert "\netcd_data /var/lib/minikube/etcd\n" in runbook
+    assert "\napi_server 8443 /var/lib/minikube/certs/ca.crt\n" in runbook
+    assert "/etc/kubernetes/pki" not in runbook
