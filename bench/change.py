@@ -8,9 +8,9 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, worker
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
 from harness.lab_change import Real, sums
 from harness.versions import NOW, OLD
 
@@ -18,17 +18,17 @@ PAUSE = float(os.environ.get("PAUSE", "0.1"))  # of each writer; with 0.02 the l
 BOOT = 30  # seconds after the boot: every kubelet has tried its pods, and backs off
 
 
-def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
+def killed_and_reconnected(real: Real, load: ApiLoad) -> dict[str, str]:
     """Every master dies and comes up with its new address; `reconnect.sh on` on one host after another, the worker last."""
     hosts = [real[node.name] for node in real.cluster.spec.machines]
     for host in hosts:
         host.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
-    real.everybody_moves(crash=True)
+    real.reboot_on_new_addresses(crash=True)
     time.sleep(BOOT)
     before = sums(real.cluster)
     began, known = time.monotonic(), len(load.acked)
     for host in hosts:
-        host.must(["bash", "/root/reconnect.sh", "on"])
+        host.run_or_fail(["bash", "/root/reconnect.sh", "on"])
     load.wait_for(100)
     changed = {(host, line.split(maxsplit=1)[1]) for host, line in before ^ sums(real.cluster)}
     return {"first write": f"{load.acked[known][1] - began:.1f} s", "files changed": str(len(changed))}
@@ -37,10 +37,10 @@ def killed_and_reconnected(real: Real, load: Load) -> dict[str, str]:
 def measured(version: str, method: str) -> dict[str, str]:
     """Title to cell. Times and failures of the lines count from the first `preflight` on."""
     row = {"Kubernetes": version}
-    spec = Spec(version, workers=(worker(1),) if method == "bridge" else ())
-    with tempfile.TemporaryDirectory() as tmp, running(spec) as cluster:
+    spec = ClusterSpec(version, workers=(worker(1),) if method == "bridge" else ())
+    with tempfile.TemporaryDirectory() as tmp, running_cluster(spec) as cluster:
         real = Real(cluster, Path(tmp), method=method)
-        with Load(cluster, pause=PAUSE) as load:
+        with ApiLoad(cluster, pause=PAUSE) as load:
             load.wait_for(200)
             if method == "bridge":
                 row |= killed_and_reconnected(real, load)
@@ -51,7 +51,7 @@ def measured(version: str, method: str) -> dict[str, str]:
         for phase in ("move", "release"):
             row[f"each `{phase}`"] = _range([ran.seconds for said, _, ran in real.told if f"apply {phase}" in said])
         for title, kind in (("its etcd down", "etcd"), ("its API down", "ready")):
-            row[title] = _range([sum(load.away(kind, node.name, began)) for node in spec.nodes])
+            row[title] = _range([sum(load.downtimes(kind, node.name, began)) for node in spec.nodes])
         return row | {
             "largest gap": f"{load.largest_gap(began):.2f} s",
             "time-outs": str(sum(at > began for at, _ in load.timeouts)),

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from bench.change import PAUSE
 from bench.other_ways import remove_and_join, snapshot_and_restore
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 
@@ -38,7 +38,7 @@ class Figures:
 
 def runbook(real: Real) -> None:
     """The lines of RUNBOOK.md from the first `move` on; `verify move` before each old address goes."""
-    real.follow_the_order(start=f"{real.roster[0].name} move")
+    real.follow_the_order(start=f"{real.planned_members[0].name} move")
 
 
 WAYS: dict[str, Callable[[Real], None]] = {
@@ -48,20 +48,20 @@ WAYS: dict[str, Callable[[Real], None]] = {
 }
 
 
-def all_are_ready(load: Load) -> bool:
+def all_are_ready(load: ApiLoad) -> bool:
     """While one API takes writes, another may not have read its roles yet, and forbids everything."""
     return "no" not in {who: what for kind, _, who, what in list(load.changes) if kind == "ready"}.values()
 
 
 def measured(version: str, way: str) -> Figures:
     """One cluster of its own, one way."""
-    with tempfile.TemporaryDirectory() as tmp, running(Spec(version=version)) as cluster:
+    with tempfile.TemporaryDirectory() as tmp, running_cluster(ClusterSpec(version=version)) as cluster:
         real = Real(cluster, Path(tmp))
-        for member in real.roster:
+        for member in real.planned_members:
             real.apply(member.name, "prepare")
-        for member in real.roster:
+        for member in real.planned_members:
             real.add_new(member.name)
-        with Load(cluster, pause=PAUSE) as load:
+        with ApiLoad(cluster, pause=PAUSE) as load:
             load.wait_for(100)
             time.sleep(3)
             began = time.monotonic()

@@ -16,8 +16,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem, commands
+from harness.simulated_change import Rig, ca_pem
 
 WRITERS, RATE = 16, 320
 DATA, MANIFEST = "/var/lib/etcd", "/etc/kubernetes/manifests/etcd.yaml"
@@ -33,12 +34,12 @@ class Counting(Rig):
     def apply(self, host: str, phase: str, *words: str, expect: int = 0):  # type: ignore[no-untyped-def]
         """A phase, as always."""
         ran = super().apply(host, phase, *words, expect=expect)
-        self.count += len(commands(ran))
+        self.count += len(printed_commands(ran))
         return ran
 
     def must(self, name: str, *words: str) -> None:
         """A command of a person."""
-        self[name].must([*words], timeout=300)
+        self[name].run_or_fail([*words], timeout=300)
         self.count += 1
 
 
@@ -67,7 +68,7 @@ def copy_one_database(rig: Counting) -> None:
 def reconnect(rig: Counting) -> None:
     """`bash reconnect.sh on` on each host."""
     for member in rig.made.members:
-        said = rig[member.name].must(["bash", "/root/change/reconnect.sh", "on"])
+        said = rig[member.name].run_or_fail(["bash", "/root/change/reconnect.sh", "on"])
         rig.count += sum(line.startswith("# ") for line in said.splitlines())
 
 
@@ -114,17 +115,19 @@ def main(way: str, version: str, mebibytes: int) -> None:
 
 def sums(rig: Rig) -> dict[str, str]:
     """Host and file to its hash."""
-    lines = [(m.name, line) for m in rig.made.members for line in rig[m.name].must(["bash", "-c", FILES]).splitlines()]
+    lines = [
+        (m.name, line) for m in rig.made.members for line in rig[m.name].run_or_fail(["bash", "-c", FILES]).splitlines()
+    ]
     return {f"{name} {line[66:]}": line[:64] for name, line in lines}
 
 
 def fill(rig: Rig, mebibytes: int) -> None:
     """So much data, a mebibyte a key."""
     host, pki = rig["master1"], "/etc/kubernetes/pki/etcd"
-    host.must(["bash", "-c", f"head -c {MEBIBYTE * 3 // 4} /dev/urandom | base64 -w 0 >/root/value"])
+    host.run_or_fail(["bash", "-c", f"head -c {MEBIBYTE * 3 // 4} /dev/urandom | base64 -w 0 >/root/value"])
     ctl = f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={pki}/ca.crt --cert={pki}/server.crt"
     for number in range(mebibytes):
-        host.must(["bash", "-c", f"{ctl} --key={pki}/server.key put fill/{number} </root/value"])
+        host.run_or_fail(["bash", "-c", f"{ctl} --key={pki}/server.key put fill/{number} </root/value"])
 
 
 if __name__ == "__main__":

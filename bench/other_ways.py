@@ -8,7 +8,7 @@ from pathlib import Path
 
 from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber.rehearsal.kubeadm import configs
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import Real
 
 DATA = "/var/lib/etcd"
@@ -16,35 +16,35 @@ DATA = "/var/lib/etcd"
 
 def snapshot_and_restore(real: Real) -> None:
     """One snapshot for all; everything down; restored with the new initial cluster; the new manifests in."""
-    cluster, names = real.cluster, [member.name for member in real.roster]
+    cluster, names = real.cluster, [member.name for member in real.planned_members]
     first = cluster[names[0]]
     kept = Path(first.path("/root/snapshot.db"))
     saved = first.etcdctl("snapshot", "save", str(kept), timeout=60)
     assert saved.exit == 0, saved.text
     for name in names:
         for file in ("etcd.yaml", "kube-apiserver.yaml"):
-            cluster[name].must(["mv", f"{MANIFESTS}/{file}", "/root/"])
+            cluster[name].run_or_fail(["mv", f"{MANIFESTS}/{file}", "/root/"])
     for name in names:
         cluster[name].wait_for(lambda n=name: not _running(cluster, n), 120, "etcd and kube-apiserver are gone")  # type: ignore[misc]
-    whole = ",".join(f"{m.name}=https://{m.new}:2380" for m in real.roster)
+    whole = ",".join(f"{m.name}=https://{m.new}:2380" for m in real.planned_members)
     tool = cluster.programs.etcd / "etcdutl"
-    for member in real.roster:
+    for member in real.planned_members:
         host = cluster[member.name]
         if member.name != names[0]:
             shutil.copyfile(kept, host.path("/root/snapshot.db"))
         words = ["snapshot", "restore", "/root/snapshot.db", f"--name={member.name}", f"--initial-cluster={whole}"]
         words += [f"--initial-advertise-peer-urls=https://{member.new}:2380", "--data-dir=/root/restored"]
         shutil.copy(tool, host.path("/root/etcdutl"))
-        host.must(["/root/etcdutl", *words])
-        host.must(["mv", f"{DATA}/member", "/root/member.old"])
-        host.must(["mv", "/root/restored/member", f"{DATA}/member"])
+        host.run_or_fail(["/root/etcdutl", *words])
+        host.run_or_fail(["mv", f"{DATA}/member", "/root/member.old"])
+        host.run_or_fail(["mv", "/root/restored/member", f"{DATA}/member"])
     for name in names:
         for file in ("etcd.yaml", "kube-apiserver.yaml"):
             text = (real.folder / "hosts" / name / "manifests" / file).read_text()
             cluster[name].write_text(f"{MANIFESTS}/{file}", text, 0o600)
 
 
-def _running(cluster: Cluster, name: str) -> bool:
+def _running(cluster: LabCluster, name: str) -> bool:
     return bool(cluster[name].processes("etcd") or cluster[name].processes("kube-apiserver"))
 
 
@@ -55,10 +55,10 @@ def remove_and_join(real: Real) -> None:
     for node in cluster.spec.nodes:
         host = cluster[node.name]
         other = next(n.name for n in cluster.spec.nodes if n.name != node.name)
-        host.must(["kubeadm", "reset", "--force"], timeout=200)
+        host.run_or_fail(["kubeadm", "reset", "--force"], timeout=200)
         gone = cluster.kubectl("delete", "node", node.name, host=other)
         assert gone.exit == 0, gone.text
         real.remove_old(node.name)
         moved = replace(node, old=node.new)
         host.write_text(configs.CONFIG, configs.join(cluster.spec, moved), 0o600)
-        host.must(["kubeadm", "join", "--config", configs.CONFIG, "--ignore-preflight-errors=all"], timeout=300)
+        host.run_or_fail(["kubeadm", "join", "--config", configs.CONFIG, "--ignore-preflight-errors=all"], timeout=300)

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.change import PAUSE
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from harness.lab_change import COMPLETE, collect_and_render, on_workstation, operator_at_work
 
@@ -19,9 +19,9 @@ AFTERWARDS = 30
 
 def measure() -> dict[str, str]:
     """Return one row of the table, by column title."""
-    with tempfile.TemporaryDirectory() as directory, running(COMPLETE) as cluster:
+    with tempfile.TemporaryDirectory() as directory, running_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, Path(directory))
-        with Probes(cluster) as probes, Load(cluster, pause=PAUSE) as load:
+        with Probes(cluster) as probes, ApiLoad(cluster, pause=PAUSE) as load:
             began = time.monotonic()
             with operator_at_work(cluster, folder):
                 on_workstation(cluster, folder, "bash", "run.sh", "apply", "--yes", "--wait", "120")

@@ -13,11 +13,11 @@ from pathlib import Path
 
 from bench.whole_cluster import RUNS
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.probe_log import SILENCE, Route
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import SINGLE, WHOLE
 from harness.lab_recovery import boot_in_new_subnet, recover, running_nodes
 
@@ -33,7 +33,7 @@ class Run:
     command: float
 
 
-def seconds_until_services_answer(cluster: Cluster, cut_power: Callable[[], object]) -> float:
+def seconds_until_services_answer(cluster: LabCluster, cut_power: Callable[[], object]) -> float:
     """Return when the last pod's connections to a Service, and to the Service `kubernetes`, stopped failing."""
     with Probes(cluster) as probes:
         began = time.monotonic()
@@ -55,9 +55,9 @@ def working_again(probes: Probes, route: Route, began: float) -> float:
     return working_since
 
 
-def measure(spec: Spec) -> Run:
+def measure(spec: ClusterSpec) -> Run:
     """Reboot a cluster, then boot it in another subnet and recover it."""
-    with tempfile.TemporaryDirectory() as directory, running(spec) as cluster, redirect_stdout(sys.stderr):
+    with tempfile.TemporaryDirectory() as directory, running_cluster(spec) as cluster, redirect_stdout(sys.stderr):
         nodes, commands = running_nodes(cluster), []
 
         def move_and_recover() -> None:

@@ -7,8 +7,8 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from etcd_renumber.rehearsal.build_record import Options
-from etcd_renumber.rehearsal.rehearse import rehearse
+from etcd_renumber.rehearsal.options import Options
+from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes
 from harness.etcd import etcd_folder
 from harness.scenario import hosts, scenario
 
@@ -21,7 +21,7 @@ def measured(method: str, crash: bool, version: str) -> tuple[float, float, int]
     with tempfile.TemporaryDirectory() as tmp:
         folder = scenario(Path(tmp), hosts(3), version=version, method=method).folder
         began = time.monotonic()
-        run = rehearse(folder, Options(str(etcd_folder(version)), crash=crash), lambda progress: None)
+        run = rehearse_on_fakes(folder, Options(str(etcd_folder(version)), crash=crash), lambda progress: None)
         seconds = time.monotonic() - began
     assert run.passed and run.load, run.faults
     return seconds, run.seconds, run.load.acked

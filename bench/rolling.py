@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcd_renumber.rehearsal.simulated.load_client import Writer
+from etcd_renumber.rehearsal.lab.load import WriteLoad
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 
@@ -39,7 +39,7 @@ def restart_first(rig: Rig) -> None:
         number = rig.members(member.name)[member.name][0]
         host.write_text(ETCD, (rig.made.host_folder(member.name) / "manifests" / "etcd.yaml").read_text(), 0o600)
         host.kill_etcd()
-        host.wait_for(lambda m=member: f"{m.new}:2380" in rig[m.name].must(["ss", "-Hltn"]), 90, "etcd")  # type: ignore[misc]
+        host.wait_for(lambda m=member: f"{m.new}:2380" in rig[m.name].run_or_fail(["ss", "-Hltn"]), 90, "etcd")  # type: ignore[misc]
         host.wait_for(host.healthy, 90, "healthy")
         url = rig.urls("new")[member.name][0]
         updated = host.etcdctl("member", "update", number, f"--peer-urls={url}")
@@ -53,7 +53,7 @@ def runbook(rig: Rig) -> None:
         rig.apply(member.name, "move")
 
 
-def addresses_go(rig: Rig, writer: Writer) -> None:
+def addresses_go(rig: Rig, writer: WriteLoad) -> None:
     """One host after another; then until writes have been acknowledged for five seconds without a pause."""
     for member in rig.made.members:
         rig.remove_old(member.name)

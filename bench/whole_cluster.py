@@ -15,18 +15,18 @@ from pathlib import Path
 from bench.change import PAUSE
 from etcd_renumber.model.control_plane_run import Traffic
 from etcd_renumber.rehearsal.kubeadm import acceptance, configs, manual_steps
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, worker
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
 from harness.lab_change import on_workstation
 from harness.lab_move import SINGLE, WHOLE, collect
 
 RUNS = int(os.environ.get("RUNS", "3"))
 
 # Prepares a change, and returns the function that makes it. Only that function is timed.
-Way = Callable[[Cluster, Path], Callable[[], object]]
+Way = Callable[[LabCluster, Path], Callable[[], object]]
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Run:
     lost: int
 
 
-def runbook(cluster: Cluster, directory: Path) -> Callable[[], object]:
+def runbook(cluster: LabCluster, directory: Path) -> Callable[[], object]:
     """Run `run.sh apply`, which moves the nodes and the VIP."""
     # The output of `collect` would end up inside the table.
     with redirect_stdout(sys.stderr):
@@ -47,7 +47,7 @@ def runbook(cluster: Cluster, directory: Path) -> Callable[[], object]:
     return lambda: on_workstation(cluster, folder, "bash", "run.sh", "apply", "--yes", timeout=3600)
 
 
-def drain_reset_and_join(cluster: Cluster, directory: Path) -> Callable[[], object]:
+def drain_reset_and_join(cluster: LabCluster, directory: Path) -> Callable[[], object]:
     """Replace each node as kubeadm's documentation describes. It cannot move the VIP, and runs without ssh."""
 
     def change() -> None:
@@ -57,8 +57,10 @@ def drain_reset_and_join(cluster: Cluster, directory: Path) -> Callable[[], obje
             machine = cluster[node.name]
             other = next(member.name for member in spec.nodes if member != node)
             kubectl = ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf"]
-            cluster[other].must([*kubectl, "drain", node.name, "--ignore-daemonsets", "--delete-emptydir-data"], 300)
-            machine.must(["kubeadm", "reset", "--force"], timeout=300)
+            cluster[other].run_or_fail(
+                [*kubectl, "drain", node.name, "--ignore-daemonsets", "--delete-emptydir-data"], 300
+            )
+            machine.run_or_fail(["kubeadm", "reset", "--force"], timeout=300)
             _retry(cluster, other, "delete", "node", node.name, "--ignore-not-found")
             # The new Node gets another pod subnet.
             machine.run(["bash", "-c", "ip link del cni0; ip link del flannel.1; rm -rf /run/flannel/* /var/lib/cni"])
@@ -72,16 +74,16 @@ def drain_reset_and_join(cluster: Cluster, directory: Path) -> Callable[[], obje
     return change
 
 
-def _retry(cluster: Cluster, host: str, *words: str) -> None:
+def _retry(cluster: LabCluster, host: str, *words: str) -> None:
     """Run kubectl until it succeeds. The load balancer may still use an API server that has stopped."""
     cluster[host].wait_for(lambda: cluster.kubectl(*words, host=host).exit == 0, 180, f"kubectl {words[0]} succeeds")
 
 
-def measure(spec: Spec, way: Way, with_probes: bool) -> Run:
+def measure(spec: ClusterSpec, way: Way, with_probes: bool) -> Run:
     """Make one change on a cluster of its own."""
-    with tempfile.TemporaryDirectory() as directory, running(spec) as cluster:
+    with tempfile.TemporaryDirectory() as directory, running_cluster(spec) as cluster:
         change = way(cluster, Path(directory))
-        with Probes(cluster) if with_probes else nullcontext() as probes, Load(cluster, pause=PAUSE) as load:
+        with Probes(cluster) if with_probes else nullcontext() as probes, ApiLoad(cluster, pause=PAUSE) as load:
             began = time.monotonic()
             change()
             seconds = time.monotonic() - began
@@ -101,7 +103,7 @@ def row(title: str, runs: list[Run]) -> str:
     return f"| {title} | {seconds:.0f} s | {failed} | {restarted} | {gap:.2f} s | {lost} |"
 
 
-def _table(cases: dict[str, tuple[Spec, Way]], with_probes: bool) -> Iterator[str]:
+def _table(cases: dict[str, tuple[ClusterSpec, Way]], with_probes: bool) -> Iterator[str]:
     """The cases take turns, so that a slow hour affects all of them."""
     yield "| | time | failed connections | restarted pods | largest API gap | lost writes |\n|---|---|---|---|---|---|"
     runs: dict[str, list[Run]] = {title: [] for title in cases}
@@ -113,7 +115,7 @@ def _table(cases: dict[str, tuple[Spec, Way]], with_probes: bool) -> Iterator[st
 
 def beside_kubeadm() -> Iterator[str]:
     """Yield the comparison for three control plane nodes and two workers."""
-    cases: dict[str, tuple[Spec, Way]] = {
+    cases: dict[str, tuple[ClusterSpec, Way]] = {
         "`run.sh apply`": (WHOLE, runbook),
         "drain, reset and join": (replace(WHOLE, new_vip=""), drain_reset_and_join),
     }
@@ -123,7 +125,7 @@ def beside_kubeadm() -> Iterator[str]:
 def workers() -> Iterator[str]:
     """Yield the times for one control plane node with 2 and with 20 workers. Probes would take both processors."""
     sizes = {count: tuple(worker(n + 1, moves=True) for n in range(count)) for count in (2, 20)}
-    cases: dict[str, tuple[Spec, Way]] = {
+    cases: dict[str, tuple[ClusterSpec, Way]] = {
         f"{count} workers": (replace(SINGLE, workers=nodes), runbook) for count, nodes in sizes.items()
     }
     return _table(cases, with_probes=False)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import threading
 
-from etcd_renumber.rehearsal.simulated.host import Host
-from etcd_renumber.rehearsal.simulated.host_spec import Flags
+from etcd_renumber.rehearsal.lab.host import LabHost
+from etcd_renumber.rehearsal.lab.host_spec import Flags
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
@@ -14,7 +14,7 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 class Watch:
     """`seen` are the hosts on which it was so; those in `excused` a test has put there itself."""
 
-    def __init__(self, hosts: list[Host]) -> None:
+    def __init__(self, hosts: list[LabHost]) -> None:
         self.hosts, self.seen, self.excused = hosts, list[str](), set[str]()
         self.looks = 0
         self.ended = threading.Event()
@@ -32,10 +32,10 @@ class Watch:
                     self.seen.append(host.name)
             self.looks += 1
 
-    def _is_dangerous(self, host: Host, flags: Flags) -> bool:
+    def _is_dangerous(self, host: LabHost, flags: Flags) -> bool:
         """The manifest is looked at last: it must not have come while the data was looked for. Names, not paths: fifty looks a
         second cost a tenth of a small machine otherwise."""
-        root, data = f"/proc/{host.place.pid}/root", flags.data_dir
+        root, data = f"/proc/{host.namespaces.pid}/root", flags.data_dir
         wal = flags.get("wal-dir", f"{data}/member/wal")
         is_there = os.path.exists(f"{root}{data}/member/snap/db") and has_wal(f"{root}{wal}")
         return not is_there and os.path.exists(f"{root}{MANIFEST}")

@@ -7,7 +7,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from etcd_renumber.rehearsal.replica import Replica
+from etcd_renumber.rehearsal.driver import ChangeDriver
 from harness.paths import TEMPLATES
 
 LISTENER, THERE, NOTES = Path(__file__).with_name("command_coverage.bash"), "/run/run_lines.bash", "/run/run_lines"
@@ -27,15 +27,15 @@ def bash(folder: Path, *words: str | Path, seconds: float) -> subprocess.Complet
     return done
 
 
-def listen(replica: Replica) -> None:
+def listen(replica: ChangeDriver) -> None:
     """Copy the listener to every host. The hosts must be up."""
-    for name in [*(m.name for m in replica.roster), *replica.workers]:
+    for name in [*(m.name for m in replica.planned_members), *replica.non_members]:
         replica[name].write_text(THERE, LISTENER.read_text())
 
 
-def collect(replica: Replica) -> None:
+def collect(replica: ChangeDriver) -> None:
     """Read the notes of every host, before the hosts are removed."""
-    for name in [*(m.name for m in replica.roster), *replica.workers]:
+    for name in [*(m.name for m in replica.planned_members), *replica.non_members]:
         note(replica[name].path(NOTES))
 
 

@@ -6,15 +6,15 @@ import re
 from collections import Counter
 from collections.abc import Callable
 
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.replica import Replica, commands
+from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands
+from etcd_renumber.rehearsal.lab.process import CommandResult
 
 MOST = 200
 
 
 def killed_at_every_command(
-    replica: Replica, host: str, *words: str, then: Callable[[], None] = lambda: None
-) -> tuple[int, Ran]:
+    replica: ChangeDriver, host: str, *words: str, then: Callable[[], None] = lambda: None
+) -> tuple[int, CommandResult]:
     """How often it was killed, and the run that ended well. `then` is what happens after each kill.
 
     What a run does each time anew is let through: a run that begins as an earlier one did is killed one command later than that.
@@ -27,7 +27,7 @@ def killed_at_every_command(
         if ran.exit == 0:
             return times, ran
         then()
-        begins = re.sub(r"/etcd-renumber\.\w+|[0-9]", "", " ".join(commands(ran)[:1]))
+        begins = re.sub(r"/etcd-renumber\.\w+|[0-9]", "", " ".join(printed_commands(ran)[:1]))
         begun[begins] += 1
         through = begun[begins]
     raise AssertionError(f"{host} {' '.join(words)} does not end:\n{ran.text}")

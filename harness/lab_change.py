@@ -10,15 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from etcd_renumber.rehearsal.control_plane.cluster_replica import ClusterReplica
+from etcd_renumber.rehearsal.change_reader import open_change_folder
+from etcd_renumber.rehearsal.control_plane.kubeadm_driver import KubeadmDriver
+from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, worker
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
 from etcd_renumber.rehearsal.kubeadm.workstation import ADDRESS_COMMAND
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.open_change import opened
-from etcd_renumber.rehearsal.replica import FOLDER
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.command_audit import strange
 from harness.kills import killed_at_every_command
 from harness.scenario import Host, rendered
@@ -27,17 +27,17 @@ from harness.versions import NOW
 
 STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
 # The cluster of `make cluster`, for a change in which only the control plane moves.
-COMPLETE = Spec(NOW, endpoint="vip", workers=(worker(1), worker(2)))
+COMPLETE = ClusterSpec(NOW, endpoint="vip", workers=(worker(1), worker(2)))
 
 
-def on_workstation(cluster: Cluster, directory: Path, *words: object, timeout: float = 900) -> str:
+def on_workstation(cluster: LabCluster, directory: Path, *words: object, timeout: float = 900) -> str:
     """Run a command in this directory with ssh access to the nodes, and return its output. It must succeed."""
     ran = cluster.workstation.run(["env", "--chdir", directory, *words], timeout)
     assert ran.exit == 0, f"{words}: exit {ran.exit}\n{ran.text[-8000:]}"
     return ran.text
 
 
-def collect_and_render(cluster: Cluster, directory: Path) -> Path:
+def collect_and_render(cluster: LabCluster, directory: Path) -> Path:
     """Follow README.md up to the change folder. Only the mapping is edited."""
     hosts = [f"--host=admin@{node.old}" for node in cluster.spec.nodes]
     on_workstation(cluster, directory, "etcd-renumber", "collect", "prod", *hosts)
@@ -49,7 +49,7 @@ def collect_and_render(cluster: Cluster, directory: Path) -> Path:
 
 
 @contextmanager
-def operator_at_work(cluster: Cluster, folder: Path) -> Iterator[None]:
+def operator_at_work(cluster: LabCluster, folder: Path) -> Iterator[None]:
     """While run.sh runs in this folder, perform each manual step when its log shows that the step has begun."""
     finished = threading.Event()
 
@@ -62,7 +62,7 @@ def operator_at_work(cluster: Cluster, folder: Path) -> Iterator[None]:
     def work() -> None:
         if not wait_for_step(1):
             return
-        replica = ClusterReplica(opened(folder), folder, cluster)
+        replica = KubeadmDriver(open_change_folder(folder), folder, cluster)
         for line in replica.change.order:
             if line.manual and wait_for_step(line.line):
                 replica.do_manual_step(line.host, line.phase)
@@ -76,19 +76,21 @@ def operator_at_work(cluster: Cluster, folder: Path) -> Iterator[None]:
             operator.result()
 
 
-def sums(cluster: Cluster) -> set[tuple[str, str]]:
+def sums(cluster: LabCluster) -> set[tuple[str, str]]:
     """Host and line of sha256sum, for /etc and kubelet's folder. Not pods/ in it: each container that starts gets files there."""
     find = "find /etc /var/lib/kubelet -xdev -path /var/lib/kubelet/pods -prune -o -type f -exec sha256sum {} +"
-    return {(n.name, line) for n in cluster.spec.machines for line in cluster[n.name].must(find.split()).splitlines()}
+    return {
+        (n.name, line) for n in cluster.spec.machines for line in cluster[n.name].run_or_fail(find.split()).splitlines()
+    }
 
 
-class Real(ClusterReplica):
+class Real(KubeadmDriver):
     """A change of a real cluster, from its own facts through the tool's own functions, its folders on the hosts.
 
     `told` is what the hosts were told, in order: "HOST VERB PHASE", when that began on the monotonic clock, what came of it.
     """
 
-    def __init__(self, cluster: Cluster, tmp: Path, **mapping: object) -> None:
+    def __init__(self, cluster: LabCluster, tmp: Path, **mapping: object) -> None:
         cluster.facts(tmp / "facts")
         members = [Host(n.name, str(n.old), str(n.new)) for n in cluster.spec.members]
         if cluster.spec.etcd_hosts:
@@ -99,14 +101,14 @@ class Real(ClusterReplica):
         super().__init__(made.change, made.folder, cluster, workers)
         self.state = made.state
         self.last_removal = time.monotonic()
-        self.told: list[tuple[str, float, Ran]] = []
-        for name in (*(m.name for m in self.roster), *self.workers):
-            cluster[name].run(["rm", "-rf", FOLDER])
+        self.told: list[tuple[str, float, CommandResult]] = []
+        for name in (*(m.name for m in self.planned_members), *self.non_members):
+            cluster[name].run(["rm", "-rf", FOLDER_ON_HOST])
         self.copy_folders()
 
     # --- the runbook ---
 
-    def say(self, host: str, *words: str, expect: int = 0) -> Ran:
+    def say(self, host: str, *words: str, expect: int = 0) -> CommandResult:
         """One line of RUNBOOK.md, with the exit code that is expected; the output stands in the failure."""
         began = time.monotonic()
         ran = self.runbook(host, *words)
@@ -120,14 +122,14 @@ class Real(ClusterReplica):
         """How long each line has taken, for people."""
         return "\n".join(f"{ran.seconds:6.1f} s  {words}" for words, _, ran in self.told)
 
-    def apply(self, host: str, phase: str, expect: int = 0) -> Ran:
+    def apply(self, host: str, phase: str, expect: int = 0) -> CommandResult:
         """With what the lines before have said, in a restore."""
-        ran = self.say(host, *self.words_of(phase, host), expect=expect)
+        ran = self.say(host, *self.prepare_apply(phase, host), expect=expect)
         if not expect:
-            self.heard(host, phase, ran)
+            self.after_phase(host, phase, ran)
         return ran
 
-    def undo(self, host: str, phase: str, expect: int = 0) -> Ran:
+    def undo(self, host: str, phase: str, expect: int = 0) -> CommandResult:
         return self.say(host, "undo", phase, expect=expect)
 
     def status(self, host: str) -> str:
@@ -144,25 +146,25 @@ class Real(ClusterReplica):
             if doing and line.kind == "phase":
                 self.apply(host, what)
             elif doing:
-                self.person(host, what)
+                self.do_address_step(host, what)
 
-    def person(self, host: str, action: str) -> None:
+    def do_address_step(self, host: str, action: str) -> None:
         """What the network people do; before an old address goes, `verify` must hold."""
         if action == "remove":
-            self.say(host, "verify", self.proof)
-        super().person(host, action)
+            self.say(host, "verify", self.phase_to_verify)
+        super().do_address_step(host, action)
 
-    def heard(self, host: str, phase: str, ran: Ran) -> None:
+    def after_phase(self, host: str, phase: str, ran: CommandResult) -> None:
         """These phases remove the last traces of an old address: one on lo, its routes, or reconnect's NAT."""
-        super().heard(host, phase, ran)
+        super().after_phase(host, phase, ran)
         if phase in ("release", "finish", "reopen"):
             self.last_removal = time.monotonic()
 
     # --- kills ---
 
-    def killed(self, host: str, verb: str, phase: str, after: int = 10000, before: str = "") -> Ran:
+    def killed(self, host: str, verb: str, phase: str, after: int = 10000, before: str = "") -> CommandResult:
         """Ended by SIGKILL after that many of its commands or before this one, or at its own end when it has no more."""
-        words = self.words_of(phase, host) if verb == "apply" else (verb, phase)
+        words = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
         ran = self.start_killed(host, *words, after=after, before=before).wait(300)
         assert ran.exit in (0, 137), ran.text
         return ran
@@ -170,21 +172,21 @@ class Real(ClusterReplica):
     def killed_at_every_command(self, host: str, verb: str, phase: str) -> int:
         """The same line again and again, each time killed a command later; how often."""
         times, ran = killed_at_every_command(
-            self, host, *(self.words_of(phase, host) if verb == "apply" else (verb, phase))
+            self, host, *(self.prepare_apply(phase, host) if verb == "apply" else (verb, phase))
         )
         if verb == "apply":
-            self.heard(host, phase, ran)
+            self.after_phase(host, phase, ran)
         return times
 
 
 @contextmanager
-def under_load(cluster: Cluster, tmp: Path, until: str) -> Iterator[tuple[Real, Load]]:
+def under_load(cluster: LabCluster, tmp: Path, until: str) -> Iterator[tuple[Real, ApiLoad]]:
     """Everything before that line is done, under a load that lasts as long as the block; no write is lost.
 
     The cluster must then pass the acceptance check, in the middle of its change.
     """
     real = Real(cluster, tmp)
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until=until)
         yield real, load
         load.wait_for(100)

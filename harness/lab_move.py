@@ -15,23 +15,23 @@ from typing import Any
 import yaml
 
 from etcd_renumber.model.change import Change, Line
+from etcd_renumber.rehearsal.change_reader import open_change_folder
+from etcd_renumber.rehearsal.driver import KILL_SCRIPT, KILL_SCRIPT_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN, Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec, usual, worker
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.open_change import opened
-from etcd_renumber.rehearsal.replica import KILLER, KILLER_THERE, commands
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, moving_masters, worker
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.lab_change import on_workstation
 from harness.versions import NOW
 
 OLD_SUBNET, NEW_SUBNET, NEW_GATEWAY = "192.168.100.0/24", "192.168.110.0/24", "192.168.110.1"
 WORKERS = (worker(1, moves=True), worker(2, moves=True))
 # A machine in the new subnet, which joins after the move.
-NEWCOMER = Node("newcomer", ip_address("192.168.110.99"), ip_address("192.168.110.99"))
-WHOLE = Spec(NOW, endpoint="vip", workers=WORKERS, new_vip="192.168.110.5", joining=(NEWCOMER,))
-SINGLE = Spec(NOW, nodes=usual(1, 1), endpoint="none", workers=WORKERS, joining=(NEWCOMER,))
+NEWCOMER = NodeSpec("newcomer", ip_address("192.168.110.99"), ip_address("192.168.110.99"))
+WHOLE = ClusterSpec(NOW, endpoint="vip", workers=WORKERS, new_vip="192.168.110.5", joining=(NEWCOMER,))
+SINGLE = ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none", workers=WORKERS, joining=(NEWCOMER,))
 # What a node reads at boot. Certificates keep the old addresses, and so do kubeadm's records of the installation.
 BOOT_FILES = (
     "/etc/hosts /etc/netplan /etc/haproxy /etc/keepalived /etc/default /etc/kubernetes/*.conf "
@@ -39,7 +39,7 @@ BOOT_FILES = (
 )
 
 
-def without_moves(nodes: tuple[Node, ...]) -> tuple[Node, ...]:
+def without_moves(nodes: tuple[NodeSpec, ...]) -> tuple[NodeSpec, ...]:
     return tuple(replace(node, new=node.old) for node in nodes)
 
 
@@ -47,17 +47,17 @@ def without_moves(nodes: tuple[Node, ...]) -> tuple[Node, ...]:
 class Move:
     """A rendered change folder, and the cluster for which it is."""
 
-    cluster: Cluster
+    cluster: LabCluster
     folder: Path
 
     @property
     def change(self) -> Change:
-        return opened(self.folder)
+        return open_change_folder(self.folder)
 
     def lines(self, phase: str) -> list[Line]:
         return [line for line in self.change.order if line.phase == phase]
 
-    def run_sh(self, *words: object, expect: int = 0) -> Ran:
+    def run_sh(self, *words: object, expect: int = 0) -> CommandResult:
         ran = self.cluster.workstation.run(
             ["bash", self.folder / "run.sh", *words, "--yes", "--wait", "120"], timeout=1800
         )
@@ -69,18 +69,18 @@ class Move:
     def kill_at_every_command(self, line: Line) -> int:
         """Run this step on its host again and again, and kill it one command later each time. Return how often."""
         machine = self.cluster[line.host]
-        machine.write_text(KILLER_THERE, KILLER.read_text())
+        machine.write_text(KILL_SCRIPT_ON_HOST, KILL_SCRIPT.read_text())
         runbook = ["bash", f"{self.change.state_directory}/folder/runbook.sh", "apply", line.phase]
         # A run skips what earlier runs have done, so the count starts again whenever its first command differs.
         first_commands: Counter[str] = Counter()
         allowed = 1
         for kills in range(200):
-            ran = machine.run(runbook, {"BASH_ENV": KILLER_THERE, "KILL_AFTER": str(allowed)}, timeout=400)
+            ran = machine.run(runbook, {"BASH_ENV": KILL_SCRIPT_ON_HOST, "KILL_AFTER": str(allowed)}, timeout=400)
             assert ran.exit in (0, 137), ran.text
             if ran.exit == 0:
                 return kills
             # A pod that is deleted again has another name.
-            first = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(commands(ran)[:1]))
+            first = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(printed_commands(ran)[:1]))
             first_commands[first] += 1
             allowed = first_commands[first]
         raise AssertionError(f"{line} does not end")
@@ -89,7 +89,7 @@ class Move:
         on_workstation(self.cluster, self.folder, "etcd-renumber", "report", ".")
 
 
-def collect(cluster: Cluster, directory: Path, edit: Callable[[dict[str, Any]], None] | None = None) -> Move:
+def collect(cluster: LabCluster, directory: Path, edit: Callable[[dict[str, Any]], None] | None = None) -> Move:
     """Run `collect` and `render`. `edit` changes the mapping in between, for a move of less than everything."""
     host = f"--host=admin@{cluster.spec.nodes[0].old}"
     target = (f"--to={NEW_SUBNET}", f"--gateway={NEW_GATEWAY}", "--change=CHG-1042")
@@ -103,7 +103,7 @@ def collect(cluster: Cluster, directory: Path, edit: Callable[[dict[str, Any]], 
     return Move(cluster, directory / "out/prod")
 
 
-def addresses_of(spec: Spec) -> Callable[[dict[str, Any]], None]:
+def addresses_of(spec: ClusterSpec) -> Callable[[dict[str, Any]], None]:
     """Return an edit that gives the mapping the new addresses of this lab cluster."""
     nodes = {node.name: node for node in spec.machines}
 
@@ -124,13 +124,13 @@ def addresses_of(spec: Spec) -> Callable[[dict[str, Any]], None]:
 
 
 @contextmanager
-def unnoticed(cluster: Cluster) -> Iterator[tuple[Probes, Load]]:
+def unnoticed(cluster: LabCluster) -> Iterator[tuple[Probes, ApiLoad]]:
     """Require that no pod or Service connection fails in this block, no pod restarts, and no write is lost.
 
     With a single control plane node, the Service `kubernetes` fails while its API server restarts.
     """
     began = time.monotonic()
-    with Probes(cluster) as probes, Load(cluster, writers=2, pause=0.1) as load:
+    with Probes(cluster) as probes, ApiLoad(cluster, writers=2, pause=0.1) as load:
         try:
             yield probes, load
             load.wait_for(50)
@@ -147,14 +147,14 @@ def unnoticed(cluster: Cluster) -> Iterator[tuple[Probes, Load]]:
     assert failed.keys() <= ({"api"} if len(cluster.spec.nodes) == 1 else set()), failed
 
 
-def files_with(cluster: Cluster, addresses: list[str]) -> list[str]:
+def files_with(cluster: LabCluster, addresses: list[str]) -> list[str]:
     """Return "NODE FILE" for each file that a node reads at boot and that contains one of these addresses."""
     search = f"grep -rlFw {' '.join(f'-e {address}' for address in addresses)} {BOOT_FILES} 2>/dev/null"
     nodes = (*cluster.spec.nodes, *cluster.spec.workers)
     return [f"{n.name} {file}" for n in nodes for file in cluster[n.name].run(["bash", "-c", search]).out.split()]
 
 
-def assert_cluster_is_on(cluster: Cluster, side: str) -> None:
+def assert_cluster_is_on(cluster: LabCluster, side: str) -> None:
     """Check that the nodes and the VIP use their "old" or their "new" addresses, and nothing has the others."""
     spec = cluster.spec
     nodes = (*spec.nodes, *spec.workers)
@@ -165,7 +165,7 @@ def assert_cluster_is_on(cluster: Cluster, side: str) -> None:
 
     assert files_with(cluster, left) == []
     for node in nodes:
-        addresses = cluster[node.name].must(["ip", "-o", "address"]).replace("/", " ").split()
+        addresses = cluster[node.name].run_or_fail(["ip", "-o", "address"]).replace("/", " ").split()
         assert set(addresses) & set(left) == set(), node.name
     reported = {item["metadata"]["name"]: item["status"]["addresses"][0] for item in cluster.get("nodes")["items"]}
     assert {name: entry["address"] for name, entry in reported.items()} == {
@@ -173,15 +173,15 @@ def assert_cluster_is_on(cluster: Cluster, side: str) -> None:
     }
 
 
-def accept_without_old_subnet(cluster: Cluster) -> None:
+def accept_without_old_subnet(cluster: LabCluster) -> None:
     assert_cluster_is_on(cluster, "new")
     cluster.retire_subnet(OLD_SUBNET)
     acceptance.accept(cluster)
 
 
-def join_newcomer(cluster: Cluster) -> None:
+def join_newcomer(cluster: LabCluster) -> None:
     """Join a worker with the command that kubeadm prints."""
-    create = ["kubeadm", "token", "create", "--print-join-command", f"--kubeconfig={ADMIN}"]
-    command = cluster[cluster.spec.nodes[0].name].must(create).splitlines()[-1]
-    cluster[NEWCOMER.name].must([*command.split(), "--ignore-preflight-errors=all"], timeout=300)
+    create = ["kubeadm", "token", "create", "--print-join-command", f"--kubeconfig={ADMIN_CONF}"]
+    command = cluster[cluster.spec.nodes[0].name].run_or_fail(create).splitlines()[-1]
+    cluster[NEWCOMER.name].run_or_fail([*command.split(), "--ignore-preflight-errors=all"], timeout=300)
     cluster.wait_ready([NEWCOMER.name])

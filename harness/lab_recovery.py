@@ -11,10 +11,10 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN, Cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
-from etcd_renumber.rehearsal.kubeadm.spec import Node
-from etcd_renumber.rehearsal.lab.process import Ran, Running
+from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.lab_change import on_workstation
 from harness.lab_move import OLD_SUBNET, assert_cluster_is_on
 from harness.paths import ROOT
@@ -33,11 +33,11 @@ NOT_INSTALLED = (
 )
 
 
-def running_nodes(cluster: Cluster) -> tuple[Node, ...]:
+def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
     return (*cluster.spec.nodes, *cluster.spec.workers)
 
 
-def boot_with_addresses(cluster: Cluster, side: str = "new") -> None:
+def boot_with_addresses(cluster: LabCluster, side: str = "new") -> None:
     """Cut the power of every node, give it its "new" or its "old" address alone, and boot it."""
     nodes = running_nodes(cluster)
     for node in nodes:
@@ -50,29 +50,31 @@ def boot_with_addresses(cluster: Cluster, side: str = "new") -> None:
     cluster.boot(node.name for node in nodes)
 
 
-def boot_in_new_subnet(cluster: Cluster) -> None:
+def boot_in_new_subnet(cluster: LabCluster) -> None:
     cluster.retire_subnet(OLD_SUBNET)
     boot_with_addresses(cluster)
 
 
-def plan_next_addresses(cluster: Cluster, **addresses: str) -> None:
+def plan_next_addresses(cluster: LabCluster, **addresses: str) -> None:
     """Make the present addresses the old ones in the cluster's description, and these the new ones."""
 
-    def moved(nodes: tuple[Node, ...]) -> tuple[Node, ...]:
-        return tuple(Node(node.name, node.new, ip_address(addresses.get(node.name, node.new))) for node in nodes)
+    def moved(nodes: tuple[NodeSpec, ...]) -> tuple[NodeSpec, ...]:
+        return tuple(NodeSpec(node.name, node.new, ip_address(addresses.get(node.name, node.new))) for node in nodes)
 
     spec = cluster.spec
     cluster.spec = replace(spec, nodes=moved(spec.nodes), workers=moved(spec.workers))
 
 
-def start_recover(cluster: Cluster, directory: Path, nodes: Iterable[Node], *options: str) -> Running:
+def start_recover(cluster: LabCluster, directory: Path, nodes: Iterable[NodeSpec], *options: str) -> RunningCommand:
     """Start the command on the workstation, in a process group of its own, with --host for these nodes."""
     hosts = [f"--host=admin@{node.new}" for node in nodes]
     command = ["etcd-renumber", "recover", "--yes", *hosts, *options]
     return cluster.workstation.start(["env", "--chdir", directory, f"HOME={directory}", *command])
 
 
-def recover(cluster: Cluster, directory: Path, nodes: Iterable[Node], *options: str, expect: int = 0) -> Ran:
+def recover(
+    cluster: LabCluster, directory: Path, nodes: Iterable[NodeSpec], *options: str, expect: int = 0
+) -> CommandResult:
     ran = start_recover(cluster, directory, nodes, *options).wait(900)
     print(ran.text, f"recover: {ran.seconds:.0f} s", sep="\n")
     assert ran.exit == expect, f"recover: exit {ran.exit}\n{ran.text[-6000:]}"
@@ -83,28 +85,30 @@ def change_folders(directory: Path) -> list[Path]:
     return sorted(directory.glob("recovery-*/out/*"))
 
 
-def assert_reports_pass(cluster: Cluster, directory: Path) -> None:
+def assert_reports_pass(cluster: LabCluster, directory: Path) -> None:
     """Check that each change folder has its evidence, and that only its planned commands were run."""
     assert change_folders(directory)
     for folder in change_folders(directory):
         on_workstation(cluster, folder, "etcd-renumber", "report", ".")
 
 
-def assert_recovered(cluster: Cluster) -> None:
+def assert_recovered(cluster: LabCluster) -> None:
     """Check that no file has an old address and no NAT is left, then reboot and run the acceptance check."""
     nodes = running_nodes(cluster)
     # A worker may have a former address of another node.
     if not {node.old for node in nodes if node.old != node.new} & {node.new for node in nodes}:
         assert_cluster_is_on(cluster, "new")
     for node in nodes:
-        state = cluster[node.name].must(["bash", "-c", "nft list tables; iptables -t nat -S; ip route show table all"])
+        state = cluster[node.name].run_or_fail(
+            ["bash", "-c", "nft list tables; iptables -t nat -S; ip route show table all"]
+        )
         assert not any(mark in state for mark in ("etcd_renumber", "proto 147", "proto 148")), node.name
     acceptance.accept(cluster)
 
 
 def install_tool(machine: Machine) -> None:
     """Put this checkout on a node as the command `etcd-renumber`, and give its user admin a kubeconfig."""
-    version = machine.must(["python3", "-c", "import sys; print(*sys.version_info[:2])"]).split()
+    version = machine.run_or_fail(["python3", "-c", "import sys; print(*sys.version_info[:2])"]).split()
     assert tuple(map(int, version)) == sys.version_info[:2], "the compiled packages need the Python of the node's image"
     home = machine.path("/opt/tool")
     shutil.copytree(sysconfig.get_path("purelib"), home / "packages", ignore=shutil.ignore_patterns(*NOT_INSTALLED))
@@ -112,11 +116,13 @@ def install_tool(machine: Machine) -> None:
         shutil.copytree(ROOT / name, home / name)
     launcher = '#!/bin/sh\nPYTHONPATH=/opt/tool/generator:/opt/tool/packages exec python3 -m etcd_renumber "$@"\n'
     machine.write_text("/usr/local/bin/etcd-renumber", launcher, 0o755)
-    machine.must(["bash", "-c", f"install -D -o admin -m 0600 {ADMIN} ~admin/.kube/config; chown -R admin ~admin"])
-    machine.must(["chmod", "-R", "a+rX", "/opt/tool"])
+    machine.run_or_fail(
+        ["bash", "-c", f"install -D -o admin -m 0600 {ADMIN_CONF} ~admin/.kube/config; chown -R admin ~admin"]
+    )
+    machine.run_or_fail(["chmod", "-R", "a+rX", "/opt/tool"])
 
 
-def as_admin(machine: Machine, command: str) -> Ran:
+def as_admin(machine: Machine, command: str) -> CommandResult:
     ran = machine.run(["runuser", "--login", "admin", "--command", command], timeout=600)
     print(ran.text)
     return ran

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import yaml
 
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.plan import plan
@@ -119,5 +119,5 @@ def rendered(
     assert not errors, errors
     change = plan(cluster)
     folder = tmp / "out" / "test"
-    write(folder, render(change), change.digest)
+    write_folder(folder, render(change), change.digest)
     return Scenario(members, folder, change, facts)

@@ -11,14 +11,14 @@ from types import TracebackType
 from etcd_renumber.manifests.unit import is_unit_file
 from etcd_renumber.model.change import Line
 from etcd_renumber.rehearsal import subnets
-from etcd_renumber.rehearsal.lab.process import Ran, Running
-from etcd_renumber.rehearsal.replica import Replica, commands
-from etcd_renumber.rehearsal.replica_hosts import apiservers
+from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands
+from etcd_renumber.rehearsal.host_setup import apiserver_specs_of
+from etcd_renumber.rehearsal.lab.host import LabHost
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
+from etcd_renumber.rehearsal.lab.load import WriteLoad
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from etcd_renumber.rehearsal.simulated import pki
-from etcd_renumber.rehearsal.simulated.host import Host
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, Leg
-from etcd_renumber.rehearsal.simulated.load_client import Writer
-from etcd_renumber.rehearsal.simulated.testbed import Bed
+from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from harness import command_coverage
 from harness.bootstrap_watch import Watch
 from harness.command_audit import strange
@@ -29,7 +29,7 @@ from harness.scenario import Scenario, bracketed
 BROKEN = re.compile(r"unbound variable|syntax error|bad substitution|ambiguous redirect|division by 0")
 
 
-class Rig(Replica):
+class Rig(ChangeDriver):
     """A running cluster and the change folder that is for it.
 
     `bits` is the prefix length of every address. `wide`: the certificates hold both addresses from the beginning, as
@@ -37,47 +37,49 @@ class Rig(Replica):
     API that admin.conf and kubelet.conf of every host name; without it each names itself.
     """
 
+    lab: SimulatedCluster
+
     def __init__(
         self,
         made: Scenario,
         version: str,
         *,
         bits: int = 24,
-        legs: Mapping[str, Sequence[Leg]] | None = None,
+        legs: Mapping[str, Sequence[Nic]] | None = None,
         extra: Sequence[HostSpec] = (),
         device: str = "eth0",
         gateway: str = "",
-        of: str = "bed",
+        of: str = pki.DEFAULT_CA_SET,
         wide: bool = False,
         endpoint: str = "",
     ) -> None:
         self.made, self.version, self.gateway = made, version, gateway
         specs, apis = [], made.change.cluster.mapping.apiservers
         for m in made.members:
-            first, *also = (legs or {}).get(m.name) or [Leg("wire", (f"{m.old}/{bits}",))]
+            first, *also = (legs or {}).get(m.name) or [Nic("wire", (f"{m.old}/{bits}",))]
             where = {"addresses": first.addresses, "network": first.network, "gateway": first.gateway}
-            where |= {"endpoint": endpoint, "kubelet_calls": endpoint, "standalone": apis is not None}
+            where |= {"endpoint": endpoint, "kubelet_server": endpoint, "standalone": apis is not None}
             sans = (m.new,) if wide else ()
             pods = {file: text for file, text in made.facts[m.name].items() if not is_unit_file(file)}
             unit = {file: text for file, text in made.facts[m.name].items() if is_unit_file(file)}
-            specs.append(HostSpec(m.name, pods, also=tuple(also), sans=sans, unit_files=unit, **where))  # type: ignore[arg-type]
+            specs.append(HostSpec(m.name, pods, extra_nics=tuple(also), sans=sans, unit_files=unit, **where))  # type: ignore[arg-type]
         self.took: list[tuple[str, float]] = []
-        bed = Bed([*specs, *apiservers(made.change), *extra], etcd_folder(version), of=of)
+        bed = SimulatedCluster([*specs, *apiserver_specs_of(made.change), *extra], etcd_folder(version), ca_set=of)
         there, bits_of = [a.name for a in apis or ()], lambda address: bits
         super().__init__(made.change, made.folder, bed, bits_of, device, self.put_default_route, there)
 
     def __enter__(self) -> Rig:
         self._stack = ExitStack()
-        self._stack.enter_context(self.bed)
+        self._stack.enter_context(self.lab)
         self.copy_folders()
         command_coverage.listen(self)
-        for name in self.workers:
-            subnets.put_ways(self[name], self.change)
-        self.bed.wait_healthy()
+        for name in self.non_members:
+            subnets.add_routes(self[name], self.change)
+        self.lab.wait_healthy()
         self.wait_for_apis()
-        self.watch = Watch(self.bed.members)
+        self.watch = Watch(self.lab.members)
         self._stack.callback(self.watch.stop)
-        self.bed.members[0].wait_for(lambda: self.watch.looks > 0, 30, "the watch has had its first look")
+        self.lab.members[0].wait_for(lambda: self.watch.looks > 0, 30, "the watch has had its first look")
         return self
 
     def __exit__(
@@ -90,42 +92,42 @@ class Rig(Replica):
 
     def wait_for_apis(self) -> None:
         """The first question of a test must not come before the API's port is open."""
-        for host in self.bed.members:
+        for host in self.lab.members:
             if host.path("/etc/kubernetes/manifests/kube-apiserver.yaml").exists():
-                host.wait_for(lambda h=host: ":6443" in h.must(["ss", "-Hltn"]), 60, "the API listens")
+                host.wait_for(lambda h=host: ":6443" in h.run_or_fail(["ss", "-Hltn"]), 60, "the API listens")
 
     # --- the runbook ---
 
-    def start(self, host: str, *words: str, env: Mapping[str, str] | None = None) -> Running:
+    def start(self, host: str, *words: str, env: Mapping[str, str] | None = None) -> RunningCommand:
         """Which of its lines change the host is noted, unless it is to be killed."""
         return super().start(host, *words, env={**command_coverage.ON_A_HOST, **(env or {})})
 
-    def apply(self, host: str, phase: str, *words: str, expect: int = 0) -> Ran:
+    def apply(self, host: str, phase: str, *words: str, expect: int = 0) -> CommandResult:
         """A phase, with the exit code that is expected; the output stands in the failure. `took` has its seconds."""
         began = time.monotonic()
         ran = self._expect(host, expect, "apply", phase, *words)
         self.took.append((phase, time.monotonic() - began))
         return ran
 
-    def undo(self, host: str, phase: str, *words: str, expect: int = 0) -> Ran:
+    def undo(self, host: str, phase: str, *words: str, expect: int = 0) -> CommandResult:
         return self._expect(host, expect, "undo", phase, *words)
 
-    def verify(self, host: str, *words: str, expect: int = 0) -> Ran:
+    def verify(self, host: str, *words: str, expect: int = 0) -> CommandResult:
         return self._expect(host, expect, "verify", *words)
 
     def status(self, host: str) -> str:
         return self._expect(host, 0, "status").text
 
-    def _expect(self, host: str, expect: int, *words: str) -> Ran:
+    def _expect(self, host: str, expect: int, *words: str) -> CommandResult:
         ran = self.runbook(host, *words)
         assert ran.exit == expect, f"{host}: {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
         assert not BROKEN.search(ran.text), ran.text
         assert strange(self.made.change, host, words, ran) == [], "not on the page"
         return ran
 
-    def killed(self, host: str, phase: str, after: int = 10000, verb: str = "apply", before: str = "") -> Ran:
+    def killed(self, host: str, phase: str, after: int = 10000, verb: str = "apply", before: str = "") -> CommandResult:
         """`apply PHASE`, ended by SIGKILL after that many of its commands or before this one (or at its end)."""
-        words = self.words_of(phase, host) if verb == "apply" else (verb, phase)
+        words = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
         return self.start_killed(host, *words, after=after, before=before).wait(300)
 
     # --- the order of RUNBOOK.md ---
@@ -141,13 +143,13 @@ class Rig(Replica):
             if doing and line.kind == "phase":
                 self.carry_out(line)
             elif doing:
-                self.person(line.host, what)
+                self.do_address_step(line.host, what)
 
-    def carry_out(self, line: Line, *words: str) -> Ran:
+    def carry_out(self, line: Line, *words: str) -> CommandResult:
         """One line; of a restore with what its `stop`s and its `snapshot` have said, the file carried to every host."""
         host = line.host
-        ran = self.apply(host, line.phase, *self.options_of(line.phase, host), *words)
-        self.heard(host, line.phase, ran)
+        ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host), *words)
+        self.after_phase(host, line.phase, ran)
         return ran
 
     def everything_again_changes_nothing(self) -> None:
@@ -155,33 +157,33 @@ class Rig(Replica):
         for line in self.made.change.order:
             if line.kind == "phase":
                 host = line.host
-                ran = self.apply(host, line.phase, *self.options_of(line.phase, host))
-                assert commands(ran) == [], ran.text
+                ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host))
+                assert printed_commands(ran) == [], ran.text
                 assert f"apply {line.phase} on {host}: done, 0 commands run" in ran.text
                 self.verify(host, line.phase)
 
-    def person(self, host: str, action: str) -> None:
+    def do_address_step(self, host: str, action: str) -> None:
         """What the network people do to a host's addresses; before an old one goes, `verify` must hold."""
         if action == "remove":
-            self.verify(host, self.proof)
+            self.verify(host, self.phase_to_verify)
         elif action == "replace" and self.change.cluster.mapping.addresses == "replace":
             self.verify(host, "leave")
-        super().person(host, action)
+        super().do_address_step(host, action)
 
     def everybody_crashes(self, keeps: str = "") -> None:
         """SIGKILL for every etcd, then every address has changed already, but for that of the host `keeps`."""
         for m in self.made.members:
-            self.bed[m.name].kill_etcd()
+            self.lab[m.name].kill_etcd()
         for m in self.made.members:
             if not m.stays and m.name != keeps:
                 self.remove_old(m.name)
                 self.add_new(m.name)
 
     def add_old(self, host: str) -> None:
-        self.bed[host].add_address(self.interface(self.member(host).old))
+        self.lab[host].add_address(self.interface(self.member(host).old))
 
     def remove_new(self, host: str) -> None:
-        self.bed[host].remove_address(self.interface(self.member(host).new), self.device)
+        self.lab[host].remove_address(self.interface(self.member(host).new), self.device)
 
     def prepare_all(self) -> None:
         """Preflight and prepare everywhere, and every new address on."""
@@ -189,32 +191,32 @@ class Rig(Replica):
         what = "move" if self.made.change.cluster.mapping.addresses == "both" else "leave"
         self.follow_the_order(until=f"{first} {what}")
 
-    def put_default_route(self, host: Host) -> None:
+    def put_default_route(self, host: LabHost) -> None:
         """Where hosts reach each other through a router: the way through it, once the new address is there."""
-        if self.workers:
-            subnets.put_ways(host, self.change)
-        if self.gateway and self.has(host.name, self.member(host.name).new):
+        if self.non_members:
+            subnets.add_routes(host, self.change)
+        if self.gateway and self.has_address(host.name, self.member(host.name).new):
             way = ["via", self.gateway, "dev", self.device]
-            host.must(["ip", "route", "replace", "default", *way, "metric", "50"])
+            host.run_or_fail(["ip", "route", "replace", "default", *way, "metric", "50"])
 
     # --- what the cluster says ---
 
-    def writer(self, writers: int = 4, rate: float = 30) -> AbstractContextManager[Writer]:
+    def writer(self, writers: int = 4, rate: float = 30) -> AbstractContextManager[WriteLoad]:
         """Writers against every member's client addresses, those that come later too."""
-        return self.bed.writer(writers, rate)
+        return self.lab.writer(writers, rate)
 
     def ids(self, host: str) -> dict[str, str]:
         """Name to id, of members that are down too."""
         return {name: row[0] for name, row in self.members(host).items()}
 
     def cluster_id(self, host: str) -> str:
-        text = self.bed[host].etcdctl("endpoint", "status", "-w", "fields").out
+        text = self.lab[host].etcdctl("endpoint", "status", "-w", "fields").out
         return re.findall(r'"ClusterID" : (\d+)', text)[0]
 
     def leader(self) -> str:
         """The name of the member that leads."""
         for m in self.made.members:
-            text = self.bed[m.name].etcdctl("endpoint", "status", "-w", "fields").out
+            text = self.lab[m.name].etcdctl("endpoint", "status", "-w", "fields").out
             own, lead = re.findall(r'"MemberID" : (\d+)', text), re.findall(r'"Leader" : (\d+)', text)
             if own and own == lead:
                 return m.name
@@ -224,7 +226,7 @@ class Rig(Replica):
         """This member leads from now on."""
         leader = self.leader()
         if leader != name:
-            moved = self.bed[leader].etcdctl("move-leader", self.members(leader)[name][0])
+            moved = self.lab[leader].etcdctl("move-leader", self.members(leader)[name][0])
             assert moved.exit == 0, moved.text
 
     def urls(self, which: str) -> dict[str, tuple[str, str]]:

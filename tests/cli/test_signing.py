@@ -27,7 +27,7 @@ def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
         Problem("not compared", severity=severity, code="other-release"),
         Problem("unrelated", severity="note", code="bootstrap-member"),
     ]
-    monkeypatch.setattr("etcd_renumber.artifacts.sign.review", lambda folder: found)
+    monkeypatch.setattr("etcd_renumber.artifacts.signatures.review", lambda folder: found)
     ran = CliRunner().invoke(app, ["sign", str(made.folder), "--key", str(made.folder / "missing")])
     assert codes(ran.stderr, "warning") == ["other-release"]
     assert isinstance(ran.exception, Refused) and ran.exception.problems[0].code == "public-key-unreadable"
@@ -48,7 +48,7 @@ def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
 def test_verify_needs_a_list_of_signers_or_checksums_only(
     made: Scenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("etcd_renumber.artifacts.verify.ALLOWED_SIGNERS", tmp_path / "missing")
+    monkeypatch.setattr("etcd_renumber.artifacts.signatures.ALLOWED_SIGNERS", tmp_path / "missing")
     refused = CliRunner().invoke(app, ["verify", str(made.folder)]).exception
     assert isinstance(refused, Refused)
     assert [(p.code, "--checksums-only" in p.hint) for p in refused.problems] == [("allowed-signers-unreadable", True)]

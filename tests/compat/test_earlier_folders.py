@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.earlier_releases import RELEASES
-from etcd_renumber.artifacts.write import sums_of
+from etcd_renumber.artifacts.files import read_checksums
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.run import last_rehearsal
-from etcd_renumber.rehearsal.open_change import opened
+from etcd_renumber.rehearsal.change_reader import open_change_folder
 from tests.support.recorded import VERSIONS, command, recorded_files, unpack
 
 METHODS = ("rolling", "bridge", "restore")
@@ -35,7 +35,7 @@ def replace_in(path: Path, old: str, new: str) -> None:
 def update_checksums(folder: Path) -> None:
     """Write every SHA256SUMS again, as somebody would after an edit."""
     for top in (*folder.glob("hosts/*/"), folder):
-        lines = [f"{sha256((top / name).read_bytes())}  {name}\n" for name, _ in sums_of(top)]
+        lines = [f"{sha256((top / name).read_bytes())}  {name}\n" for name, _ in read_checksums(top)]
         if lines:
             (top / "SHA256SUMS").write_text("".join(lines))
 
@@ -72,7 +72,9 @@ def test_it_is_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_
     text = (folder / "change.json").read_bytes()
     command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
     assert sha256(text)[:12] in (tmp_path / "fleet/inventory.yml").read_text()
-    assert [step.phase for step in opened(folder).order] == [step["phase"] for step in json.loads(text)["order"]]
+    assert [step.phase for step in open_change_folder(folder).order] == [
+        step["phase"] for step in json.loads(text)["order"]
+    ]
 
 
 @every_release

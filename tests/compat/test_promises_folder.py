@@ -17,12 +17,11 @@ from typing import Any
 import pytest
 import yaml
 
-from etcd_renumber.artifacts.sign import NAMESPACE
-from etcd_renumber.artifacts.verify import ALLOWED_SIGNERS, SIGNATURES_NEEDED
+from etcd_renumber.artifacts.signatures import ALLOWED_SIGNERS, NAMESPACE, SIGNATURES_NEEDED
 from etcd_renumber.model import run
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.rehearsal.drills import drills
-from etcd_renumber.reports.run_report import reports
+from etcd_renumber.rehearsal.drills import parse_drills
+from etcd_renumber.reports.run_report import render_rehearsal_pages
 from harness.paths import ROOT
 from harness.scenario import Scenario, hosts, scenario
 from tests.support.lib_call import call
@@ -80,12 +79,12 @@ def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json() -> None:
     text = recorded_files("0.3.0")["finished/out/test/rehearsal/run.json"][0].decode()
     assert (run.FOLDER, run.FILE, run.FORMAT) == ("rehearsal", "run.json", 1)
     assert json.loads(text).keys() <= {field.name for field in fields(run.Run)}
-    assert {"REPORT.md", "REPORT.html", "COMMANDS.md"} <= reports(run.from_json(text)).keys()
+    assert {"REPORT.md", "REPORT.html", "COMMANDS.md"} <= render_rehearsal_pages(run.from_json(text)).keys()
 
 
 def test_rehearse_takes_both_kinds_of_failure(planned: Scenario) -> None:
-    none = drills([], planned.change)
-    assert drills(["master1:move:2"], planned.change) != none != drills(["master3:down"], planned.change)
+    none = parse_drills([], planned.change)
+    assert parse_drills(["master1:move:2"], planned.change) != none != parse_drills(["master3:down"], planned.change)
 
 
 def key_paths(data: Any, above: str = "") -> set[str]:

@@ -8,24 +8,24 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual, worker
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
 from harness.lab_change import Real, sums
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
 
-SHAPES = [Spec(version, workers=(worker(1),)) for version in (NOW, OLD)]
+SHAPES = [ClusterSpec(version, workers=(worker(1),)) for version in (NOW, OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tmp_path: Path) -> None:
+def test_the_same_cluster_comes_back_with_everything_it_had(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
     before = real.members("master1")
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         load.wait_for(200)
-        real.everybody_moves(crash=True)
+        real.reboot_on_new_addresses(crash=True)
         untouched = sums(cluster)
         began, known = time.monotonic(), len(load.acked)
         real.follow_the_order(until="master1 preflight")
@@ -50,25 +50,28 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: Cluster, tm
 
 
 @pytest.mark.parametrize(
-    "cluster", [Spec(NOW, nodes=usual(1, 1), workers=(worker(1),), endpoint="none")], indirect=True, ids=named
+    "cluster",
+    [ClusterSpec(NOW, nodes=moving_masters(1, 1), workers=(worker(1),), endpoint="none")],
+    indirect=True,
+    ids=named,
 )
-def test_a_worker_that_calls_the_old_address_of_its_master_comes_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_a_worker_that_calls_the_old_address_of_its_master_comes_back(cluster: LabCluster, tmp_path: Path) -> None:
     """By `on`, the line of the page for its kubelet.conf, and `off` once nothing there names the old address."""
     real = Real(cluster, tmp_path, method="bridge")
     old, new = str(cluster.spec.nodes[0].old), str(cluster.spec.nodes[0].new)
     at = cluster["worker1"]
     at.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
-    real.everybody_moves(crash=True)
+    real.reboot_on_new_addresses(crash=True)
     real.apply("master1", "reconnect")
-    at.must(["bash", "/root/reconnect.sh", "on"])
+    at.run_or_fail(["bash", "/root/reconnect.sh", "on"])
     cluster.wait_ready(["master1", "worker1"])
     state.leases_are_renewed(cluster)
     real.follow_the_order(start="master1 preflight", until="master1 release")
     page = (real.folder / "RUNBOOK.md").read_text()
     line = next(row.strip() for row in page.splitlines() if row.strip().startswith(f"sed -i 's#https://{old}:#"))
-    at.must(["bash", "-c", line])
+    at.run_or_fail(["bash", "-c", line])
     real.follow_the_order(start="master1 release")
-    at.must(["bash", "/root/reconnect.sh", "off"])
+    at.run_or_fail(["bash", "/root/reconnect.sh", "off"])
     state.leases_are_renewed(cluster)
     assert f"server: https://{new}:6443" in at.read_text("/etc/kubernetes/kubelet.conf")
     accept(cluster)

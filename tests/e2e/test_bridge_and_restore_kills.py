@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
 
-SHAPES = [Spec(NOW), Spec(OLD)]
+SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
 KILLED = {
     "bridge": ("reconnect", "prepare", "move", "release", "finish"),
     "restore": ("prepare", "quiesce", "restore", "reopen"),
@@ -37,16 +37,16 @@ def everything_is_killed(real: Real, method: str, start: str = "", until: str = 
         elif doing and line.kind == "phase":
             real.apply(host, line.phase)
         elif doing:
-            real.person(host, line.action)
+            real.do_address_step(host, line.action)
     return found
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         load.wait_for(200)
-        real.everybody_moves(crash=True)
+        real.reboot_on_new_addresses(crash=True)
         met = everything_is_killed(real, "bridge", until="master1 release")
         assert real.killed_at_every_command("master1", "undo", "move") > 1
         state.leases_are_renewed(cluster, A_MINUTE)
@@ -62,18 +62,18 @@ def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: Cluster, tmp_pa
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_restore_goes_on_after_each_and_goes_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_restore_goes_on_after_each_and_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="restore")
     state.a_deployment_gets_its_pods(cluster)
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         load.wait_for(200)
         real.follow_the_order(until="master1 quiesce")
-        load.tell("pause")
+        load.send("pause")
         met = everything_is_killed(real, "restore", start="master1 quiesce", until="master1 reopen")
         assert real.killed_at_every_command("master3", "undo", "restore") > 1
         assert real.killed_at_every_command("master3", "apply", "restore") > 1
         met |= everything_is_killed(real, "restore", start="master1 reopen")
-        load.tell("resume")
+        load.send("resume")
         load.wait_for(100, A_MINUTE)
     print(load.summary(), met, sep="\n")
     assert load.lost() == []

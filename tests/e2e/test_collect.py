@@ -9,8 +9,8 @@ from pathlib import Path
 
 from etcd_renumber.model.about_host import about_host
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from harness.lab_change import on_workstation, operator_at_work
 from harness.scenario import hosts
@@ -44,7 +44,7 @@ def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp:
     for host in hosts(3):
         bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
         bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
-        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].must(["bash", "-c", PLANT]))
+        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].run_or_fail(["bash", "-c", PLANT]))
     operator("etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
     brought = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
     assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]
@@ -67,8 +67,8 @@ def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp:
 
 
 def test_a_real_control_plane_from_collect_to_the_report(tmp_path: Path) -> None:
-    with lab_cluster(Spec(NOW)) as cluster:
-        with Load(cluster) as load, operator_at_work(cluster, tmp_path / "out/prod"):
+    with lab_cluster(ClusterSpec(NOW)) as cluster:
+        with ApiLoad(cluster) as load, operator_at_work(cluster, tmp_path / "out/prod"):
             operator = partial(on_workstation, cluster, tmp_path)
             as_readme_says(cluster, operator, ADDRESS_COMMAND, tmp_path, "review", "rehearse")
             load.wait_for(100)

@@ -7,26 +7,26 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import Real
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster
 
-SPEC = Spec(version="1.20.3", docker=True)
+SPEC = ClusterSpec(version="1.20.3", docker=True)
 
 
 @pytest.mark.parametrize("method", ["rolling", "restore"])
 def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
     with lab_cluster(SPEC) as cluster:
         real = Real(cluster, tmp_path, method=method, objects="kubeadm")
-        with Load(cluster) as load:
+        with ApiLoad(cluster) as load:
             load.wait_for(100)
             if method == "restore":
                 real.follow_the_order(until="master1 replace")
-                load.tell("pause")
+                load.send("pause")
                 real.follow_the_order(start="master1 replace")
-                load.tell("resume")
+                load.send("resume")
             else:
                 real.follow_the_order(until="master2 move")
                 assert real.killed("master2", "apply", "move", before="mv /etc/kubernetes/").exit == 137

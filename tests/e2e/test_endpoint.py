@@ -69,7 +69,7 @@ def files_of(members: list[Node], *, unicast: bool, bind: Address | str = "*") -
 
 def remove_old_addresses(lab: EndpointLab) -> None:
     for name in lab.masters:
-        lab.machines[name].must(["sysctl", "-w", "net.ipv4.conf.all.promote_secondaries=1"])
+        lab.machines[name].run_or_fail(["sysctl", "-w", "net.ipv4.conf.all.promote_secondaries=1"])
         lab.machines[name].remove_address(f"{lab.change.cluster.nodes[name].old}/24")
 
 
@@ -102,7 +102,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
             assert lab.holders(VIP.new) == []
             for name in EVERY_NODE:
                 lab.run(name, "apply", "open-endpoint")
-        assert watcher.runs
+        assert watcher.is_running
         lab.run("master2", "verify", "open-endpoint")
 
         lab.reboot("master1")
@@ -115,8 +115,8 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
 
         inside = lab.watch(VIP.old, WORKER.old)
         assert "(ID vip-client:worker1)" in lab.run("master1", "apply", "close-endpoint", expect=3).err
-        assert inside.runs
-        lab.machines["worker1"].must(["ss", "-Kt", "dst", str(VIP.old)])
+        assert inside.is_running
+        lab.machines["worker1"].run_or_fail(["ss", "-Kt", "dst", str(VIP.old)])
         watcher = lab.watch(VIP.old, OUTSIDE)
         with lab.probing(VIP.new, "127.0.0.1"), lab.one_master_of(VIP.new), lab.one_master_of(INGRESS_VIP):
             assert OUTSIDE in lab.run_at_once(EVERY_NODE, "apply", "close-endpoint")["master1"].out
@@ -145,7 +145,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         with lab.probing(VIP.old):
             for name in reversed(EVERY_NODE):
                 lab.run(name, "undo", "open-endpoint")
-        assert not through_own_haproxy.runs
+        assert not through_own_haproxy.is_running
         assert lab.holders(VIP.new) == []
         assert [lab.texts(path) for path in (HAPROXY, KEEPALIVED, CHECK_SCRIPT)] == originals
 
@@ -154,13 +154,13 @@ def test_a_firewall_that_splits_the_new_vip_is_found_before_any_client_switches(
     rules = "add table ip lab; add chain ip lab input { type filter hook input priority 0; }; "
     rules += "add rule ip lab input ip saddr 192.168.110.0/24 ip protocol 112 drop"
     with endpoint_lab(tmp_path, files_of(MASTERS, unicast=False, bind="*"), VIP) as lab:
-        lab.machines["master2"].must(["nft", rules])
+        lab.machines["master2"].run_or_fail(["nft", rules])
         for name in lab.masters:
             lab.run(name, "apply", "open-endpoint")
         lab.machines["master2"].wait_for(lambda: "master2" in lab.holders(VIP.new), 40, "the VIP is split")
         assert "(ID split-vip)" in lab.run("master2", "apply", "test-paths", expect=3).err
 
-        lab.machines["master2"].must(["nft", "delete table ip lab"])
+        lab.machines["master2"].run_or_fail(["nft", "delete table ip lab"])
         lab.wait_for_holder(VIP.new, "master1")
         lab.run_at_once(lab.masters, "apply", "test-paths")
 
@@ -230,4 +230,4 @@ def test_programs_in_containers_check_and_load_their_single_files(tmp_path: Path
 
             lab.run("master1", "undo", "open-endpoint")
         assert lab.holders(VIP.new) == []
-        assert master.must(["ss", "-Hltn", "src", str(VIP.new)]) == ""
+        assert master.run_or_fail(["ss", "-Hltn", "src", str(VIP.new)]) == ""

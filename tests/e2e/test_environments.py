@@ -5,15 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.replica import FOLDER
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import Real
 from tests.support import environments
 from tests.support import real_state as state
 
 
-def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: Cluster, tmp_path: Path) -> None:
+def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: LabCluster, tmp_path: Path) -> None:
     hosts = list(cluster.hosts.values())
     environments.convert(hosts, tmp_path / "pki")
     cluster.reboot()
@@ -38,28 +38,28 @@ def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: Cluster, 
     accept(cluster)
 
 
-def wait_for_control_plane(lab: Cluster) -> None:
+def wait_for_control_plane(lab: LabCluster) -> None:
     lab.wait_healthy(180)
     for node in lab.spec.nodes:
-        lab.must_kubectl("get", "--raw=/readyz", f"--server=https://{node.old}:6443", seconds=180)
+        lab.kubectl_or_fail("get", "--raw=/readyz", f"--server=https://{node.old}:6443", seconds=180)
 
 
-def check_that_collect_lists_the_members(lab: Cluster) -> None:
+def check_that_collect_lists_the_members(lab: LabCluster) -> None:
     host = lab["master1"]
     host.write_text("/root/collect.sh", script())
-    facts = host.must(["bash", "-c", "bash /root/collect.sh | tar -xO --wildcards '*host.txt'"], timeout=180)
+    facts = host.run_or_fail(["bash", "-c", "bash /root/collect.sh | tar -xO --wildcards '*host.txt'"], timeout=180)
     assert {line.split("\t")[1] for line in facts.splitlines() if line.startswith("member\t")} == set(lab.hosts)
 
 
 def check_that_a_missing_connection_is_noticed(real: Real) -> None:
     """Run this part of the health check for a member that is connected, and for one that does not exist."""
-    declarations = "".join(f"etcd_member {member.name} {member.old} {member.new}\n" for member in real.roster)
-    code = f"""cd {FOLDER}; source lib/all.sh
+    declarations = "".join(f"etcd_member {member.name} {member.old} {member.new}\n" for member in real.planned_members)
+    code = f"""cd {FOLDER_ON_HOST}; source lib/all.sh
         {declarations}etcd_member absent 192.168.100.99 192.168.110.99
         this_member master1; etcd_ports 2379 2380
         with_retries member_is_connected master2 && ! member_is_connected absent && echo "$problem_code"
     """
-    assert real["master1"].must(["bash", "-c", code]) == "member-not-connected\n"
+    assert real["master1"].run_or_fail(["bash", "-c", code]) == "member-not-connected\n"
 
 
 def check_that_quiesce_reads_the_database(real: Real) -> None:
@@ -67,7 +67,7 @@ def check_that_quiesce_reads_the_database(real: Real) -> None:
     for phase in ("preflight", "prepare", "quiesce"):
         real.apply("master1", phase)
     assert environments.installed_tools(real, "master1") == {"etcdctl", "etcdutl"}
-    revision, _, _ = real.held["master1"]
+    revision, _, _ = real.snapshots["master1"]
     assert revision > 0
     real.undo("master1", "quiesce")
     real.undo("master1", "prepare")

@@ -5,22 +5,22 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import Real
 from harness.versions import NOW
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster
 
-SPEC = Spec(NOW, etcd_service=True)
+SPEC = ClusterSpec(NOW, etcd_service=True)
 
 
 def test_members_move_and_roll_back_even_if_a_unit_is_not_enabled(tmp_path: Path) -> None:
     """systemd unloads a stopped unit that is not enabled, and `systemctl reset-failed` then fails."""
     with lab_cluster(SPEC) as cluster:
-        cluster["master1"].must(["systemctl", "disable", "etcd"])
+        cluster["master1"].run_or_fail(["systemctl", "disable", "etcd"])
         real = Real(cluster, tmp_path, objects="kubeadm")
-        with Load(cluster, pause=0.1) as load:
+        with ApiLoad(cluster, pause=0.1) as load:
             real.follow_the_order(until="master1 move")
             real.apply("master1", "move")
             real.undo("master1", "move")
@@ -31,5 +31,5 @@ def test_members_move_and_roll_back_even_if_a_unit_is_not_enabled(tmp_path: Path
         print(load.summary(), real.seconds(), sep="\n")
         assert load.lost() == []
         state.the_change_is_whole(cluster, real)
-        cluster["master1"].must(["systemctl", "enable", "etcd"])
+        cluster["master1"].run_or_fail(["systemctl", "enable", "etcd"])
         accept(cluster)

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, etcd_hosts, staying
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, etcd_hosts, staying_masters
 from harness.lab_change import START, STOP, Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
@@ -19,23 +19,26 @@ from tests.support.lab_cluster import named
 from tests.support.pki import openssl
 
 CA, CA_KEY = "/etc/kubernetes/pki/etcd/ca.crt", "/etc/kubernetes/pki/etcd/ca.key"
-SHAPES = [Spec(version, nodes=staying(1, 2), joining=staying(3, 3), etcd_hosts=etcd_hosts()) for version in (NOW, OLD)]
+SHAPES = [
+    ClusterSpec(version, nodes=staying_masters(1, 2), joining=staying_masters(3, 3), etcd_hosts=etcd_hosts())
+    for version in (NOW, OLD)
+]
 
 
-def servers(cluster: Cluster, host: str) -> set[str]:
+def servers(cluster: LabCluster, host: str) -> set[str]:
     """The members that the kube-apiserver which runs there calls, by its arguments."""
     (pid,) = cluster[host].processes("kube-apiserver")
     return set(re.findall(r"https://([0-9.]+):2379", Path(f"/proc/{pid}/cmdline").read_text()))
 
 
-def addresses(cluster: Cluster, *which: str) -> set[str]:
+def addresses(cluster: LabCluster, *which: str) -> set[str]:
     return {str(getattr(node, side)) for node in cluster.spec.members for side in which}
 
 
 def killed_and_carried_on(real: Real, host: str, phase: str) -> None:
     """It dies at the rename, kubelet stopped; the same line goes on."""
     ran = real.killed(host, "apply", phase, before="mv /etc/kubernetes/")
-    assert ran.exit == 137 and STOP in commands(ran) and START not in commands(ran), ran.text
+    assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
     real.apply(host, phase)
 
 
@@ -53,12 +56,12 @@ def signed_on_the_first(real: Real, host: str) -> None:
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_the_members_move_and_the_api_is_never_away(cluster: Cluster, tmp_path: Path) -> None:
+def test_the_members_move_and_the_api_is_never_away(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, objects="kubeadm")
     before, without_key = real.members("etcd1"), ("etcd2", "etcd3")
     for host in without_key:
-        real[host].must(["rm", CA_KEY])
-    with Load(cluster) as load:
+        real[host].run_or_fail(["rm", CA_KEY])
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until="etcd2 prepare")
         for host in without_key:
             signed_on_the_first(real, host)

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import START, Real, under_load
 from tests.support import real_state as state
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
@@ -19,7 +19,7 @@ FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
 
 
 @pytest.fixture(scope="module")
-def real(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
     """Everything before the move of HOST is done; each test leaves it so, and nothing acknowledged is lost in any."""
     with under_load(cluster, tmp_path_factory.mktemp("trouble"), f"{HOST} move") as (made, _):
         yield made
@@ -103,8 +103,8 @@ def test_an_apiserver_that_cannot_start_leaves_the_way_back(real: Real) -> None:
         ran = real.apply(HOST, "move", expect=5)
         assert "[api-not-ready]" in ran.text and "Rollback" in ran.text
         refused = real.apply("master3", "move", expect=3)
-        assert re.search(r"192.168.110.11.*\[api-not-ready\]", refused.text) and commands(refused) == []
+        assert re.search(r"192.168.110.11.*\[api-not-ready\]", refused.text) and printed_commands(refused) == []
     finally:
         machine.write_text(ca, good)
     goes_back(real)
-    assert commands(real.undo(HOST, "move")) == []
+    assert printed_commands(real.undo(HOST, "move")) == []

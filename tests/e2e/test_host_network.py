@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import Ran
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, Worker, booted_worker
 
 FAMILIES = pytest.mark.parametrize("at", [IPV4, IPV6], ids=["IPv4", "IPv6"])
@@ -18,7 +18,7 @@ TO_GATEWAY = ("preflight", "add-address", "test-paths")
 BACK = ("release", "remove-address", "confirm-gateway", "gateway", "add-address")
 
 
-def failure(ran: Ran) -> tuple[int, list[str]]:
+def failure(ran: CommandResult) -> tuple[int, list[str]]:
     return ran.exit, re.findall(r"\[([a-z-]+)\]$", ran.err, re.MULTILINE)
 
 
@@ -31,7 +31,7 @@ def no_packet_lost(worker: Worker, *addresses: str) -> Iterator[None]:
     ]
     yield
     for address, ping in zip(addresses, pings, strict=True):
-        worker.router.must(["kill", "-INT", worker.router.read_text(f"/run/ping-{address}").strip()])
+        worker.router.run_or_fail(["kill", "-INT", worker.router.read_text(f"/run/ping-{address}").strip()])
         answered = {int(number) for number in re.findall(r"bytes from .* icmp_seq=(\d+)", ping.wait().out)}
         assert len(answered) == max(answered) > 10, address
 
@@ -65,8 +65,8 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
     with booted_worker(manager, at, tmp_path) as worker:
         node = worker.node
         worker.must("apply", *TO_GATEWAY)
-        node.must(["ip", "address", "add", at.vip, "dev", "eth0", *(["nodad"] if at.version == 6 else [])])
-        node.must(["ip", "route", "add", at.remote, "via", at.old_gateway, "src", at.new, "proto", "147"])
+        node.run_or_fail(["ip", "address", "add", at.vip, "dev", "eth0", *(["nodad"] if at.version == 6 else [])])
+        node.run_or_fail(["ip", "route", "add", at.remote, "via", at.old_gateway, "src", at.new, "proto", "147"])
 
         with no_packet_lost(worker, at.new, at.vip):
             output = worker.must("apply", "gateway", "confirm-gateway", "check-references", "remove-address")
@@ -163,7 +163,7 @@ def test_every_phase_is_killed_at_ever_later_commands_and_run_again(manager: str
         run_with_kills("undo", *BACK)
         worker.expect({at.old}, at.old_gateway, at.old)
         assert worker.node.read_text(worker.path) == worker.original
-        assert worker.node.must(["find", "/etc", "/run", "-name", "*etcd-renumber*"]) == ""
+        assert worker.node.run_or_fail(["find", "/etc", "/run", "-name", "*etcd-renumber*"]) == ""
         assert worker.undeclared_commands() == []
 
 
@@ -180,7 +180,7 @@ def test_a_new_address_in_the_old_subnet_becomes_the_source(manager: str, with_v
         for name in ("all", "eth0"):
             node.sysctl(f"net.ipv4.conf.{name}.promote_secondaries", "0")
         for vip in vips:
-            node.must(["ip", "address", "add", f"{vip}/24", "dev", "eth0"])
+            node.run_or_fail(["ip", "address", "add", f"{vip}/24", "dev", "eth0"])
         worker.must("apply", *TO_GATEWAY, "check-references")
         assert failure(worker.run("apply", "gateway")) == (2, ["unknown-phase"])
 
@@ -199,7 +199,7 @@ def test_a_new_address_in_the_old_subnet_becomes_the_source(manager: str, with_v
 def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> None:
     with booted_worker("networkd", IPV4, tmp_path) as worker:
         worker.node.write_text("/etc/resolv.conf", "nameserver 192.0.2.53\nnameserver 203.0.113.53\n")
-        worker.node.must(["ip", "route", "add", "10.9.0.0/16", "via", "192.0.2.254"])
+        worker.node.run_or_fail(["ip", "route", "add", "10.9.0.0/16", "via", "192.0.2.254"])
         assert failure(worker.run("apply", "preflight")) == (3, ["blocking-reference"])
         ran = worker.run("apply", "preflight", "--allow-reference", "route:10.9.0.0/16")
         assert ran.exit == 0, ran.text
@@ -213,7 +213,7 @@ def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> Non
 
 def test_networkmanager_is_not_reloaded_if_that_would_remove_an_ipv6_vip(tmp_path: Path) -> None:
     with booted_worker("NetworkManager", SAME_SUBNET, tmp_path) as worker:
-        worker.node.must(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
+        worker.node.run_or_fail(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
         worker.must("apply", *TO_GATEWAY, "check-references", "remove-address", "release")
         assert "[reload-due]" in worker.must("apply", "finish")
-        assert "fd00:9::5" in worker.node.must(["ip", "address", "show", "dev", "eth0"])
+        assert "fd00:9::5" in worker.node.run_or_fail(["ip", "address", "show", "dev", "eth0"])

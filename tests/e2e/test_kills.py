@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import Real, under_load
 from tests.support import real_state as state
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
@@ -30,7 +30,7 @@ KILL_POINTS = [
 
 
 @pytest.fixture(scope="module")
-def real(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
     """Everything before the move of HOST is done, and all is under load until the last kill."""
     with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
         yield made

@@ -5,13 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import Real
 from harness.versions import NOW
 from tests.support import real_state as state
 
-SPEC = Spec(NOW, nodes=usual(1, 1))
+SPEC = ClusterSpec(NOW, nodes=moving_masters(1, 1))
 OLD, NEW = str(SPEC.nodes[0].old), str(SPEC.nodes[0].new)
 FLAGS, CONFIG = "/etc/kubernetes/kubelet.env", "/etc/kubernetes/kubelet-config.yaml"
 UNIT = f"""[Service]
@@ -28,19 +28,19 @@ KUBELET_ARGS="--config={CONFIG} --kubeconfig=/etc/kubernetes/kubelet.conf"
 """
 
 
-def test_its_kubelet_follows_and_goes_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_its_kubelet_follows_and_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
     host = cluster["master1"]
     files = {FLAGS: ENV, CONFIG: host.read_text("/var/lib/kubelet/config.yaml") + f'address: "{OLD}"\n'}
     for path, text in {**files, "/etc/systemd/system/kubelet.service": UNIT}.items():
         host.write_text(path, text)
-    host.must(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
-    host.must(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
+    host.run_or_fail(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
+    host.run_or_fail(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
     real = Real(cluster, tmp_path)
     real.follow_the_order(until="master1 remove")
     real.undo("master1", "move")
     assert {path: host.read_text(path) for path in files} == files
     real.follow_the_order(start="master1 move")
     assert {path: host.read_text(path) for path in files} == {p: text.replace(OLD, NEW) for p, text in files.items()}
-    assert f"{NEW}:10250" in host.must(["ss", "-Hltn"])
+    assert f"{NEW}:10250" in host.run_or_fail(["ss", "-Hltn"])
     state.the_change_is_whole(cluster, real)
     accept(cluster)

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support.lab_cluster import named
@@ -24,30 +24,32 @@ def blocks(page: str) -> list[list[str]]:
     return [found.split("\n    ") for found in re.findall(r"(?m)^    (.*(?:\n    .*)*)", section)]
 
 
-@pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD, nodes=usual(1, 5))], indirect=True, ids=named)
-def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "cluster", [ClusterSpec(NOW), ClusterSpec(OLD, nodes=moving_masters(1, 5))], indirect=True, ids=named
+)
+def test_it_joins_again_with_the_commands_of_the_page(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
-    names = [m.name for m in real.roster]
+    names = [m.name for m in real.planned_members]
     left, gone = names[: len(names) // 2 + 1], names[len(names) // 2 + 1 :]
     without = [word for name in gone for word in ("--without", name)]
-    with Load(cluster, writers=1) as load:
+    with ApiLoad(cluster, writers=1) as load:
         load.wait_for(200)
-        real.everybody_moves(crash=True)
+        real.reboot_on_new_addresses(crash=True)
         for name in gone:
-            cluster[name].must(["bash", "-c", f"mv {MANIFESTS} /root/; rm -rf /var/lib/etcd/member"])
+            cluster[name].run_or_fail(["bash", "-c", f"mv {MANIFESTS} /root/; rm -rf /var/lib/etcd/member"])
         for line in (line for line in real.change.order if line.host in left):
             accepts = ["--accept-outage"] * (line.phase == "move")
             if line.phase == "preflight":
                 cluster.wait_ready(left)
-            real.say(line.host, *real.words_of(line.phase, line.host), *without, *accepts)
+            real.say(line.host, *real.prepare_apply(line.phase, line.host), *without, *accepts)
         load.wait_for(100)
     assert load.lost() == []
     well, lost = blocks((real.folder / "RUNBOOK.md").read_text())
     define_etcdctl, list_members, remove_member = well[:3]
-    ctl = cluster["master1"].must(["bash", "-c", f"{define_etcdctl}\n{list_members}"])
+    ctl = cluster["master1"].run_or_fail(["bash", "-c", f"{define_etcdctl}\n{list_members}"])
     for name in gone:  # all of them first
         member = next(row.split(",")[0] for row in ctl.splitlines() if f" {name}," in row)
-        cluster["master1"].must(["bash", "-c", f"{define_etcdctl}\n{remove_member.replace('ID', member)}"])
+        cluster["master1"].run_or_fail(["bash", "-c", f"{define_etcdctl}\n{remove_member.replace('ID', member)}"])
     for name in gone:
         joins(real, name, well, lost)
     cluster.wait_ready(names)
@@ -57,17 +59,17 @@ def test_it_joins_again_with_the_commands_of_the_page(cluster: Cluster, tmp_path
 
 
 def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
-    new = {m.name: str(m.new) for m in real.roster}
+    new = {m.name: str(m.new) for m in real.planned_members}
     typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[3:]]).replace("NAME", host)
     typed = typed.replace(
         "kubectl delete", "until kubectl get nodes; do sleep 1; done\nkubectl delete"
     )  # its API comes and goes
-    said = real["master1"].must(["bash", "-c", typed], timeout=120)
+    said = real["master1"].run_or_fail(["bash", "-c", typed], timeout=120)
     join = next(line for line in said.splitlines() if line.startswith("kubeadm join"))
     assert "--control-plane" in join
     for command in lost:
         if command == "reboot":
-            real[host].must(["sync"])
+            real[host].run_or_fail(["sync"])
             real.cluster.reboot(host)
             continue
         typed = command.replace("kubeadm reset", "kubeadm reset -f").replace("ITS-NEW-ADDRESS", new[host])
@@ -75,4 +77,4 @@ def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
         ran = real[host].run(["bash", "-c", typed], timeout=300)
         assert ran.exit == 0 or typed.startswith("mv /etc/kubernetes"), f"{typed}\n{ran.text}"
     # kubeadm taints a control plane node. The lab's nodes have no taint, so that its workload runs on all of them.
-    real.cluster.must_kubectl("patch", "node", host, '--patch={"spec":{"taints":null}}')
+    real.cluster.kubectl_or_fail("patch", "node", host, '--patch={"spec":{"taints":null}}')

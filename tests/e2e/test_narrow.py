@@ -7,19 +7,19 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
 
 # Alone, a host is what kube-proxy of every node calls.
-ALONE = {"nodes": usual(1, 1), "endpoint": "none"}
-SHAPES = [Spec(NOW, **ALONE), Spec(OLD, **ALONE), Spec(NOW)]
+ALONE = {"nodes": moving_masters(1, 1), "endpoint": "none"}
+SHAPES = [ClusterSpec(NOW, **ALONE), ClusterSpec(OLD, **ALONE), ClusterSpec(NOW)]
 pytestmark = pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
 PEER, ADDRESS = "/etc/kubernetes/pki/etcd/peer", r"192\.168\.1[01]0\.[0-9]+"
 
@@ -28,7 +28,9 @@ def shown(real: Real, host: str, port: int) -> list[str]:
     """The addresses of both networks in the certificate that is served there, by openssl on the host itself."""
     own = "" if port == 6443 else f"-cert {PEER}.crt -key {PEER}.key"
     ask = f"openssl s_client -connect {real.member(host).new}:{port} {own} </dev/null 2>/dev/null"
-    return re.findall(ADDRESS, real[host].must(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"]))
+    return re.findall(
+        ADDRESS, real[host].run_or_fail(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
+    )
 
 
 def containers(real: Real, host: str) -> dict[str, list[int]]:
@@ -36,31 +38,31 @@ def containers(real: Real, host: str) -> dict[str, list[int]]:
     return {name: real[host].processes(name) for name in ("etcd", "kube-apiserver", "kubelet")}
 
 
-def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: Cluster, tmp_path: Path) -> None:
+def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, certificates="narrow", objects="kubeadm")
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until="master1 cluster")
         assert ("kube-proxy" in state.objects_with_old(cluster)) == (cluster.spec.endpoint == "none")
         real.follow_the_order(start="master1 cluster", until="master1 narrow")
         assert state.objects_with_old(cluster) == []
         assert str(real.member("master1").old) in shown(real, "master1", 6443)
-        before = {m.name: containers(real, m.name) for m in real.roster}
+        before = {m.name: containers(real, m.name) for m in real.planned_members}
         real.follow_the_order(start="master1 narrow")
         load.wait_for(100)
     print(load.summary(), real.seconds(), sep="\n")
     assert load.lost() == [] and (load.unanswered == [] or cluster.spec.endpoint == "none")
-    assert {m.name: containers(real, m.name) for m in real.roster} == before
-    for member in real.roster:
+    assert {m.name: containers(real, m.name) for m in real.planned_members} == before
+    for member in real.planned_members:
         for port in (2379, 2380, 6443):
             assert shown(real, member.name, port) == [str(member.new)], f"{member.name}, port {port}"
-        assert commands(real.say(member.name, "apply", "narrow")) == []
-        assert commands(real.say(member.name, "apply", "prepare")) == []
+        assert printed_commands(real.say(member.name, "apply", "narrow")) == []
+        assert printed_commands(real.say(member.name, "apply", "prepare")) == []
         said = real.undo(member.name, "move", expect=3)
-        assert "bash runbook.sh undo " in said.text and commands(said) == []
+        assert "bash runbook.sh undo " in said.text and printed_commands(said) == []
     state.the_change_is_whole(cluster, real)
     state.its_owner_works(cluster)  # renews all certificates of master1, which keeps the SANs that are there
     for name in ("apiserver", "etcd/server", "etcd/peer"):
         words = ["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", f"/etc/kubernetes/pki/{name}.crt"]
-        assert re.findall(ADDRESS, real["master1"].must(words)) == [str(real.member("master1").new)], name
+        assert re.findall(ADDRESS, real["master1"].run_or_fail(words)) == [str(real.member("master1").new)], name
     state.old_addresses_are_off(cluster, real)
     accept(cluster)

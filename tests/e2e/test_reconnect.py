@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec, worker
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, worker
 from harness.lab_change import Real, sums
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
@@ -22,11 +22,13 @@ from tests.support.lab_cluster import named
 SCRIPT = "/root/reconnect.sh"
 
 
-def masters(count: int, old: str, new: str) -> tuple[Node, ...]:
-    return tuple(Node(f"master{n}", ip_address(old.format(n)), ip_address(new.format(n))) for n in range(1, count + 1))
+def masters(count: int, old: str, new: str) -> tuple[NodeSpec, ...]:
+    return tuple(
+        NodeSpec(f"master{n}", ip_address(old.format(n)), ip_address(new.format(n))) for n in range(1, count + 1)
+    )
 
 
-def on(*specs: Spec) -> pytest.MarkDecorator:
+def on(*specs: ClusterSpec) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("cluster", specs, indirect=True, ids=named)
 
 
@@ -37,12 +39,12 @@ def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
     hosts = [cluster[node.name] for node in (*spec.nodes, *spec.workers)]
     for host in hosts:
         host.write_text(SCRIPT, (real.folder / "reconnect.sh").read_text())
-    with Load(cluster, pause=0.1) as load:
+    with ApiLoad(cluster, pause=0.1) as load:
         load.wait_for(100)
         die()
         untouched, began, known = sums(cluster), time.monotonic(), len(load.acked)
         for host in hosts:
-            host.must(["bash", SCRIPT, "on"])
+            host.run_or_fail(["bash", SCRIPT, "on"])
         load.wait_for(50, 90)
         cluster.wait_healthy(60)
         print(f"every member is back {time.monotonic() - began:.1f} s after the first `on`")
@@ -58,52 +60,52 @@ def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
     accept(cluster)
 
 
-@on(Spec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
-def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: Cluster, tmp_path: Path) -> None:
+@on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
+def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: LabCluster, tmp_path: Path) -> None:
     """And `on` of one host, killed after each of its commands, with `off` before each."""
     three = cluster["master3"]
     for host in cluster.hosts.values():
         host.write_text("/usr/local/sbin/nft", "#!/bin/sh\nexit 1\n", 0o755)
     real = Real(cluster, tmp_path, method="bridge")
-    with reconnected(real, lambda: real.everybody_moves(crash=True)):
-        assert " via 192.168.113.1 " in three.must(["ip", "route", "get", "192.168.100.11"])
-        assert "etcd_renumber" in three.must(["iptables", "-w", "-t", "nat", "-S"])
+    with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):
+        assert " via 192.168.113.1 " in three.run_or_fail(["ip", "route", "get", "192.168.100.11"])
+        assert "etcd_renumber" in three.run_or_fail(["iptables", "-w", "-t", "nat", "-S"])
         after, killed = 0, True
         while killed:
             after += 1
-            three.must(["bash", SCRIPT, "off"])
+            three.run_or_fail(["bash", SCRIPT, "off"])
             kill = f"ran=0\nprint_command() {{ ((++ran <= {after})) || kill -9 $$;"
             three.write_text("/root/cut.sh", three.read_text(SCRIPT).replace("print_command() {", kill, 1))
             killed = three.run(["bash", "/root/cut.sh", "on"]).exit == 137
-            three.must(["bash", SCRIPT, "on"])
+            three.run_or_fail(["bash", SCRIPT, "on"])
             cluster.wait_healthy(60)
         assert after > 10
         state.leases_are_renewed(cluster)
 
 
-@on(Spec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
-def test_five_hosts_in_their_old_subnet_where_an_old_address_is_taken(cluster: Cluster, tmp_path: Path) -> None:
+@on(ClusterSpec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
+def test_five_hosts_in_their_old_subnet_where_an_old_address_is_taken(cluster: LabCluster, tmp_path: Path) -> None:
     """The gateway takes that of master1."""
     real, stranger = Real(cluster, tmp_path, method="bridge"), cluster.gateway
 
     def die() -> None:
-        real.everybody_moves(crash=True)
+        real.reboot_on_new_addresses(crash=True)
         stranger.add_address("192.168.100.11/24")
 
     with reconnected(real, die):
-        stranger.must(["ip", "neigh", "flush", "all"])  # it still knows who had the old addresses
+        stranger.run_or_fail(["ip", "neigh", "flush", "all"])  # it still knows who had the old addresses
         asked = stranger.run(["bash", "-c", "exec 3<>/dev/tcp/192.168.100.12/2380"])
         assert "No route to host" in asked.text, "nobody claims an old address on the wire"
 
 
-@on(Spec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
-def test_one_host_of_three(cluster: Cluster, tmp_path: Path) -> None:
+@on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
+def test_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
     """The others have quorum, so the method is `rolling`, whose `preflight` names the line that helps."""
     real = Real(cluster, tmp_path)
 
     def die() -> None:
         cluster["master3"].down()
-        real.person("master3", "replace")
+        real.do_address_step("master3", "replace")
         cluster["master3"].up()
         assert "bash reconnect.sh on" in real.apply("master1", "preflight", expect=3).text
 
@@ -111,8 +113,8 @@ def test_one_host_of_three(cluster: Cluster, tmp_path: Path) -> None:
         assert cluster["master3"].etcdctl("put", "back", "again").exit == 0
 
 
-@on(Spec(NOW, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"))
-def test_with_ipv6(cluster: Cluster, tmp_path: Path) -> None:
+@on(ClusterSpec(NOW, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"))
+def test_with_ipv6(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
-    with reconnected(real, lambda: real.everybody_moves(crash=True)):
-        assert "fd00:a::11" in cluster["master1"].must(["ip", "-6", "address", "show", "lo"])
+    with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):
+        assert "fd00:a::11" in cluster["master1"].run_or_fail(["ip", "-6", "address", "show", "lo"])

@@ -6,11 +6,11 @@ import re
 import time
 from pathlib import Path
 
+from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.kubeadm import acceptance, configs
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
-from etcd_renumber.rehearsal.open_change import opened
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import sums
 from harness.lab_move import SINGLE, WHOLE, Move, assert_cluster_is_on
 from harness.lab_recovery import (
@@ -29,11 +29,11 @@ from harness.lab_recovery import (
 from harness.versions import NOW
 from tests.support.lab_cluster import lab_cluster
 
-ALONE = Spec(NOW, nodes=usual(1, 1), endpoint="none")
+ALONE = ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none")
 
 
-def cut_power_under_load(cluster: Cluster) -> Load:
-    with Load(cluster) as load:
+def cut_power_under_load(cluster: LabCluster) -> ApiLoad:
+    with ApiLoad(cluster) as load:
         load.wait_for(200)
         boot_in_new_subnet(cluster)
     return load
@@ -44,7 +44,7 @@ def test_one_node_is_recovered_on_itself_without_sshd() -> None:
         machine = cluster["master1"]
         install_tool(machine)
         load = cut_power_under_load(cluster)
-        machine.must(["systemctl", "stop", "ssh"])
+        machine.run_or_fail(["systemctl", "stop", "ssh"])
 
         assert as_admin(machine, "etcd-renumber recover --yes").exit == 0
 
@@ -67,7 +67,7 @@ def test_workers_are_recovered_and_then_one_gets_the_control_plane_nodes_address
         recover(cluster, tmp_path, running_nodes(cluster))
         for node in running_nodes(cluster):
             for other in running_nodes(cluster):
-                assert cluster[node.name].must(["getent", "ahostsv4", other.name]).split()[0] == str(other.new)
+                assert cluster[node.name].run_or_fail(["getent", "ahostsv4", other.name]).split()[0] == str(other.new)
         assert_reports_pass(cluster, tmp_path)
         assert_recovered(cluster)
 
@@ -90,10 +90,12 @@ def test_edited_manifests_and_a_worker_without_ssh_are_recovered(tmp_path: Path)
     with lab_cluster(SINGLE) as cluster:
         master, worker = cluster.spec.nodes[0], cluster["worker2"]
         boot_in_new_subnet(cluster)
-        cluster["master1"].must(["bash", "-c", f"sed -i s/{master.old}/{master.new}/g /etc/kubernetes/manifests/*"])
-        cluster["master1"].must(["systemctl", "restart", "kubelet"])
+        cluster["master1"].run_or_fail(
+            ["bash", "-c", f"sed -i s/{master.old}/{master.new}/g /etc/kubernetes/manifests/*"]
+        )
+        cluster["master1"].run_or_fail(["systemctl", "restart", "kubelet"])
         cluster.wait_healthy(120)
-        worker.must(["systemctl", "disable", "--now", "ssh"])
+        worker.run_or_fail(["systemctl", "disable", "--now", "ssh"])
 
         ran = recover(cluster, tmp_path, [master], expect=1)
 
@@ -115,7 +117,7 @@ def test_a_cluster_is_recovered_after_kubeadm_init_over_its_data(tmp_path: Path)
             "systemctl stop kubelet; pkill -KILL -f ^kube-; "
             "cd /etc/kubernetes; rm *.conf manifests/* pki/apiserver.* pki/etcd/peer.*"
         )
-        machine.must(["bash", "-c", recipe])
+        machine.run_or_fail(["bash", "-c", recipe])
         config = machine.read_text(configs.CONFIG).replace(str(master.old), str(master.new))
         cluster.kubeadm("init", machine, config, "--skip-phases=addon/coredns")
 
@@ -135,16 +137,16 @@ def test_a_recovery_after_reconnect_is_rolled_back(tmp_path: Path) -> None:
         script = (change_folders(tmp_path)[0] / "reconnect.sh").read_text()
         for node in nodes:
             cluster[node.name].write_text("/root/reconnect.sh", script)
-            cluster[node.name].must(["bash", "/root/reconnect.sh", "on"], timeout=120)
+            cluster[node.name].run_or_fail(["bash", "/root/reconnect.sh", "on"], timeout=120)
         cluster.wait_healthy()
         reissue = "rm /etc/kubernetes/pki/etcd/peer.*; kubeadm init phase certs etcd-peer"
-        cluster["master2"].must(["bash", "-c", reissue])
+        cluster["master2"].run_or_fail(["bash", "-c", reissue])
 
         recover(cluster, tmp_path, nodes)
         assert_cluster_is_on(cluster, "new")
         for node in nodes:
-            assert "reconnect is off" in cluster[node.name].must(["bash", "/root/reconnect.sh"], timeout=60)
-        cluster.must_kubectl("create", "configmap", "written-after-the-recovery")
+            assert "reconnect is off" in cluster[node.name].run_or_fail(["bash", "/root/reconnect.sh"], timeout=60)
+        cluster.kubectl_or_fail("create", "configmap", "written-after-the-recovery")
 
         folder = change_folders(tmp_path)[-1]
         Move(cluster, folder).run_sh("undo")
@@ -153,7 +155,7 @@ def test_a_recovery_after_reconnect_is_rolled_back(tmp_path: Path) -> None:
         assert "ran exactly the commands" in (folder / "evidence/REPORT.md").read_text()
         # The reissued certificate is back too, and lacks the old address.
         boot_with_addresses(cluster, "old")
-        cluster["master2"].must(["bash", "-c", reissue])
+        cluster["master2"].run_or_fail(["bash", "-c", reissue])
         acceptance.wait_until_working(cluster, 300)
         assert_cluster_is_on(cluster, "old")
         cluster.get("configmap", "written-after-the-recovery")
@@ -167,7 +169,7 @@ def test_a_recovery_is_killed_at_every_command_and_finishes(tmp_path: Path) -> N
         move = Move(cluster, change_folders(tmp_path)[0])
         move.run_sh("apply", "--to", move.lines("preflight")[-1].line)
 
-        for line in opened(move.folder).order:
+        for line in open_change_folder(move.folder).order:
             if line.host in ("master1", "worker1") and line.phase in ("repair", "redirect", "register", "cluster"):
                 print(line.host, line.phase, move.kill_at_every_command(line), "kills")
             elif line.phase in ("repair", "redirect"):
@@ -192,7 +194,7 @@ def test_the_command_is_killed_again_and_again_and_finishes(tmp_path: Path) -> N
         for count in range(1, 9):
             running = start_recover(cluster, tmp_path, cluster.spec.nodes)
             deadline = time.monotonic() + 3 * count
-            while running.runs and time.monotonic() < deadline:
+            while running.is_running and time.monotonic() < deadline:
                 time.sleep(0.1)
             running.kill_all()
             print(f"run {count}:", running.wait().text[-300:])

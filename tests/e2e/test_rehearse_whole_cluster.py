@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.plan import plan
@@ -15,7 +15,7 @@ from tests.support.rehearsing import rehearse
 
 def folder_of(tmp: Path) -> tuple[Change, Path]:
     change = plan(load(write_cluster(tmp)))
-    write(tmp / "out/prod", render(change), change.digest)
+    write_folder(tmp / "out/prod", render(change), change.digest)
     return change, tmp / "out/prod"
 
 

@@ -9,30 +9,30 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster, named
 
-SHAPES = [Spec(NOW), Spec(OLD)]
+SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_nothing_of_before_the_snapshot_is_lost(cluster: Cluster, tmp_path: Path) -> None:
+def test_nothing_of_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="restore", objects="kubeadm")
     state.a_deployment_gets_its_pods(cluster)
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         load.wait_for(200, 120)
         real.follow_the_order(until="master1 quiesce")
         began = time.monotonic()
         real.follow_the_order(start="master1 quiesce", until="master1 replace")  # the load goes on until nobody answers
-        load.tell("pause")
+        load.send("pause")
         real.follow_the_order(start="master1 replace")
         resumed = time.monotonic()
-        load.tell("resume")
+        load.send("resume")
         load.wait_for(100, 120)
     first = next(at for _, at in load.acked if at > resumed)
     print(
@@ -52,14 +52,14 @@ def test_nothing_of_before_the_snapshot_is_lost(cluster: Cluster, tmp_path: Path
 @pytest.mark.parametrize("version", [NOW, OLD])
 def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path: Path) -> None:
     """Two of three disks are lost under load. What that host did not yet know to be committed may be missing."""
-    with lab_cluster(Spec(version)) as made:
+    with lab_cluster(ClusterSpec(version)) as made:
         real = Real(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
-        with Load(made) as load:
+        with ApiLoad(made) as load:
             load.wait_for(200, 120)
             lost = [made["master2"], made["master3"]]
             for host in lost:
                 host.down()
-            load.tell("pause")
+            load.send("pause")
             for host in lost:
                 stopped = host.path(f"{state.MANIFESTS}.stopped")  # as RUNBOOK.md says
                 stopped.mkdir()
@@ -69,8 +69,8 @@ def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path
                 host.up()
             last = {name for name, _ in load.acked[-4:]}  # one of each writer
             real.follow_the_order()
-            assert list(real.held) == ["master1"]
-            load.tell("resume")
+            assert list(real.snapshots) == ["master1"]
+            load.send("resume")
             load.wait_for(100, 120)
         print(load.summary(), real.seconds(), sep="\n")
         assert set(load.lost()) <= last

@@ -4,35 +4,35 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import START, STOP, Real
 from harness.versions import NOW
 from tests.support import real_state as state
 
-SPEC = Spec(NOW, joining=usual(4, 4))
+SPEC = ClusterSpec(NOW, joining=moving_masters(4, 4))
 GAP = 5.0  # seconds; what it is on a quiet machine `make real` and `make bench` say
 
 
 def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
     """`apply move` dies at the first rename, kubelet stopped; status says so, and the same line goes on."""
     ran = real.killed(host, "apply", "move", before="mv /etc/kubernetes/")
-    assert ran.exit == 137 and STOP in commands(ran) and START not in commands(ran), ran.text
+    assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
     said = real.status(host)
     assert "kubelet: not running" in said
     assert said.rstrip().endswith(": bash runbook.sh apply move")
     real.apply(host, "move")
 
 
-def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster: Cluster, tmp_path: Path) -> None:
+def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster: LabCluster, tmp_path: Path) -> None:
     state.a_virtual_ip_pod_runs(cluster, "master1")
     real = Real(cluster, tmp_path)
     # etcd drops what is proposed while it hands leadership over. Each of the busy writers may wait 7 s for such a request:
     # the slow one shows whether the cluster took writes meanwhile.
-    with Load(cluster) as load, Load(cluster, writers=1, pause=1) as slow:
+    with ApiLoad(cluster) as load, ApiLoad(cluster, writers=1, pause=1) as slow:
         real.follow_the_order(until="master2 move")
         killed_in_its_middle_and_carried_on(real, "master2")
         real.follow_the_order(start="master2 move", until="master3 move")
@@ -46,7 +46,7 @@ def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster
     assert min(load.largest_gap(), slow.largest_gap()) < GAP
     state.the_change_is_whole(cluster, real)
     state.virtual_ip_pod_has(cluster, "master1", "192.168.110.10")
-    for member in real.roster:
-        assert commands(real.say(member.name, "apply", "move")) == []
+    for member in real.planned_members:
+        assert printed_commands(real.say(member.name, "apply", "move")) == []
     state.its_owner_works(cluster, drained="master2")
     accept(cluster)

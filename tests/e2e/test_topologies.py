@@ -7,35 +7,35 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
 
 SHAPES = [
-    Spec(NOW, joining=usual(4, 4)),
-    Spec(OLD, joining=usual(4, 4)),
-    Spec(NOW, endpoint="vip", node_ip=False),
-    Spec(NOW, endpoint="dns"),
-    Spec(OLD, endpoint="dns"),
-    Spec(NOW, endpoint="first"),
-    Spec(OLD, endpoint="first"),
-    Spec(NOW, node_ip=False),
-    Spec(OLD, node_ip=False),
-    Spec(NOW, nodes=usual(1, 1), endpoint="none"),
-    Spec(OLD, nodes=usual(1, 1), endpoint="none"),
+    ClusterSpec(NOW, joining=moving_masters(4, 4)),
+    ClusterSpec(OLD, joining=moving_masters(4, 4)),
+    ClusterSpec(NOW, endpoint="vip", node_ip=False),
+    ClusterSpec(NOW, endpoint="dns"),
+    ClusterSpec(OLD, endpoint="dns"),
+    ClusterSpec(NOW, endpoint="first"),
+    ClusterSpec(OLD, endpoint="first"),
+    ClusterSpec(NOW, node_ip=False),
+    ClusterSpec(OLD, node_ip=False),
+    ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none"),
+    ClusterSpec(OLD, nodes=moving_masters(1, 1), endpoint="none"),
 ]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_every_line_ends_well_and_the_cluster_works(cluster: Cluster, tmp_path: Path) -> None:
+def test_every_line_ends_well_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
     spec, first = cluster.spec, cluster.spec.nodes[0]
     of_the_endpoint = {"endpoint": first.name} if spec.endpoint == "first" else {}
     real = Real(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until=f"{first.name} move")
         if not spec.node_ip:  # kubelet takes the address that its host's name leads to
             cluster.rename({node.name: str(node.new) for node in spec.nodes})

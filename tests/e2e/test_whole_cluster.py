@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.spec import Node
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
 from harness.lab_move import (
     SINGLE,
     WHOLE,
@@ -56,7 +56,7 @@ def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path
     """A manifest that changes has a password, which must stay on its host."""
     manifest, password = "/etc/kubernetes/manifests/kube-apiserver.yaml", "correct-horse"
     with lab_cluster(replace(SINGLE, version=version)) as cluster:
-        cluster["master1"].must(["sed", "-i", f"$a # proxy_password: {password}", manifest])
+        cluster["master1"].run_or_fail(["sed", "-i", f"$a # proxy_password: {password}", manifest])
         move = collect(cluster, tmp_path)
         assert [line.host for line in move.lines("switch")] == ["worker1", "worker2", "master1"]
         with unnoticed(cluster):
@@ -127,50 +127,50 @@ def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_pat
 
         # This is the state that a restart of kube-proxy 1.33 to 1.35 can leave.
         worker = cluster["worker2"]
-        chain = re.findall(r"chain (endpoint-\S+/udp/dns__\S+)", worker.must(["nft", "list", "ruleset"]))[0]
-        worker.must(["nft", "flush", "chain", "ip", "kube-proxy", chain])
+        chain = re.findall(r"chain (endpoint-\S+/udp/dns__\S+)", worker.run_or_fail(["nft", "list", "ruleset"]))[0]
+        worker.run_or_fail(["nft", "flush", "chain", "ip", "kube-proxy", chain])
         verified = worker.run(["bash", f"{move.change.state_directory}/folder/runbook.sh", "verify", "finish"])
         assert verified.exit == 1 and chain.split("-", 2)[2] in verified.out, verified.text
 
 
-def put_haproxy_on(cluster: Cluster, name: str) -> None:
+def put_haproxy_on(cluster: LabCluster, name: str) -> None:
     """Make kubelet connect to a load balancer on its own node, as Kubespray and kubeasz do."""
     machine = cluster[name]
     machine.write_text("/etc/haproxy/haproxy.cfg", LOCAL_HAPROXY)
     machine.write_text("/etc/hosts", machine.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
-    machine.must(["systemctl", "enable", "--now", "haproxy"])
-    machine.must(["sed", "-i", "s#192.168.100.10:6443#kubernetes:7443#", "/etc/kubernetes/kubelet.conf"])
-    machine.must(["systemctl", "restart", "kubelet"])
+    machine.run_or_fail(["systemctl", "enable", "--now", "haproxy"])
+    machine.run_or_fail(["sed", "-i", "s#192.168.100.10:6443#kubernetes:7443#", "/etc/kubernetes/kubelet.conf"])
+    machine.run_or_fail(["systemctl", "restart", "kubelet"])
 
 
-def kube_proxy_settings(cluster: Cluster) -> dict:
+def kube_proxy_settings(cluster: LabCluster) -> dict:
     return yaml.safe_load(cluster.get("configmap", "kube-proxy", "--namespace=kube-system")["data"]["config.conf"])
 
 
-def use_nftables(cluster: Cluster) -> None:
+def use_nftables(cluster: LabCluster) -> None:
     """The reboot removes the rules of the other mode."""
     settings = yaml.safe_dump(kube_proxy_settings(cluster) | {"mode": "nftables"})
     patch = json.dumps({"data": {"config.conf": settings}})
-    cluster.must_kubectl("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
+    cluster.kubectl_or_fail("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
     cluster.reboot()
     acceptance.wait_until_working(cluster)
-    assert "kube-proxy" in cluster["worker2"].must(["nft", "list", "tables"])
+    assert "kube-proxy" in cluster["worker2"].run_or_fail(["nft", "list", "tables"])
 
 
-def request_serving_certificates(cluster: Cluster) -> None:
+def request_serving_certificates(cluster: LabCluster) -> None:
     """Switch serverTLSBootstrap on for the workers, and approve their first requests."""
     for node in cluster.spec.workers:
         path = "/var/lib/kubelet/config.yaml"
         cluster[node.name].write_text(path, cluster[node.name].read_text(path) + "serverTLSBootstrap: true\n")
-        cluster[node.name].must(["systemctl", "restart", "kubelet"])
+        cluster[node.name].run_or_fail(["systemctl", "restart", "kubelet"])
 
     def pending() -> list[str]:
         return [item["metadata"]["name"] for item in cluster.get("csr")["items"] if not item.get("status")]
 
     real_state.wait_for("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
-    cluster.must_kubectl("certificate", "approve", *pending())
+    cluster.kubectl_or_fail("certificate", "approve", *pending())
 
 
-def serves_certificate(cluster: Cluster, node: Node) -> bool:
+def serves_certificate(cluster: LabCluster, node: NodeSpec) -> bool:
     connect = ["openssl", "s_client", "-connect", f"{node.new}:10250", "-CAfile", "/etc/kubernetes/pki/ca.crt"]
     return cluster["master1"].run([*connect, "-verify_return_error", "-verify_ip", str(node.new)], stdin="").exit == 0

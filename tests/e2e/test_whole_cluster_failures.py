@@ -9,8 +9,8 @@ import pytest
 
 from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import (
     NEW_SUBNET,
     NEWCOMER,
@@ -41,7 +41,9 @@ KILLED = {
 
 
 @pytest.mark.parametrize("spec", [WHOLE, SINGLE], ids=["vip", "single"])
-def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(spec: Spec, tmp_path: Path) -> None:
+def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(
+    spec: ClusterSpec, tmp_path: Path
+) -> None:
     with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path)
         with unnoticed(cluster):
@@ -61,7 +63,7 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
             move.run_sh("undo", "--confirm", "check-references")
         assert_cluster_is_on(cluster, "old")
         assert "--node-ip" not in cluster["worker1"].read_text("/var/lib/kubelet/kubeadm-flags.env")
-        assert "node-public-ip" not in cluster.must_kubectl(
+        assert "node-public-ip" not in cluster.kubectl_or_fail(
             "get", "nodes", "--output=yaml", "--show-managed-fields=false"
         )
 
@@ -69,7 +71,7 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
         with unnoticed(cluster):
             move.run_sh("apply", "--to", move.lines("move")[0].line)
             move.run_sh("undo")
-        assert "192.168.110." not in cluster.must_kubectl("get", "pods", "--all-namespaces", "--output=wide")
+        assert "192.168.110." not in cluster.kubectl_or_fail("get", "pods", "--all-namespaces", "--output=wide")
         cluster.retire_subnet(NEW_SUBNET)
         acceptance.accept(cluster)
 
@@ -77,7 +79,7 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
 def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: Path) -> None:
     with lab_cluster(WHOLE) as cluster:
         move = collect(cluster, tmp_path)
-        with Load(cluster, pause=0.1) as load:
+        with ApiLoad(cluster, pause=0.1) as load:
             for line in move.change.order:
                 if KILLED.get(line.phase) == line.host:
                     # run.sh would run a confirming phase together with the one before it.
@@ -98,15 +100,15 @@ def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: P
 def test_with_a_wrong_gateway_the_host_comes_back_by_itself(tmp_path: Path) -> None:
     """The wrong gateway is a machine that answers but does not route, and the operator is in a third network."""
     with lab_cluster(SINGLE) as cluster:
-        cluster[NEWCOMER.name].must(["sysctl", "-w", "net.ipv4.ip_forward=0"])
-        cluster.gateway.must(["ip", "address", "add", OPERATOR, "dev", "lo"])
+        cluster[NEWCOMER.name].run_or_fail(["sysctl", "-w", "net.ipv4.ip_forward=0"])
+        cluster.gateway.run_or_fail(["ip", "address", "add", OPERATOR, "dev", "lo"])
         for subnet in (OLD_SUBNET, NEW_SUBNET):
-            cluster.gateway.must(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR])
+            cluster.gateway.run_or_fail(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR])
         move = collect(cluster, tmp_path, lambda mapping: mapping["networks"][0].update(gateway=str(NEWCOMER.new)))
 
         assert "[rolled-back]" in move.run_sh("apply", expect=5).text
         master = cluster["master1"]
-        assert "via 192.168.100.1 " in master.must(["ip", "route", "show", "default"])
-        assert str(NEWCOMER.new) not in master.must(["grep", "-r", "", "/etc/netplan"])
+        assert "via 192.168.100.1 " in master.run_or_fail(["ip", "route", "show", "default"])
+        assert str(NEWCOMER.new) not in master.run_or_fail(["grep", "-r", "", "/etc/netplan"])
         move.run_sh("status")
         acceptance.accept(cluster)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec, usual, worker
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
 from harness.lab_change import Real
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
@@ -18,8 +18,10 @@ from tests.support.lab_cluster import named
 # Before, a kubelet said NotReady in its first report after each start (kubernetes/kubernetes, pull request 124430).
 SAYS_READY_AT_ONCE = (1, 31)
 CONF, WORKER = "/etc/kubernetes/kubelet.conf", "worker1"
-SHAPES = [Spec(version, nodes=usual(1, 1), workers=(worker(1),), endpoint="none") for version in (NOW, OLD)]
-BALANCED = Spec(NOW, nodes=usual(1, 1), workers=(worker(1),))
+SHAPES = [
+    ClusterSpec(version, nodes=moving_masters(1, 1), workers=(worker(1),), endpoint="none") for version in (NOW, OLD)
+]
+BALANCED = ClusterSpec(NOW, nodes=moving_masters(1, 1), workers=(worker(1),))
 POD = """apiVersion: v1
 kind: Pod
 metadata: {{name: stays}}
@@ -30,7 +32,7 @@ spec:
 """
 
 
-def a_pod_runs_on_the_worker(made: Cluster) -> str:
+def a_pod_runs_on_the_worker(made: LabCluster) -> str:
     """The id of its container."""
     ran = made.kubectl("apply", "-f", "-", stdin=POD.format(image=made.programs.pause))
     assert ran.exit == 0, ran.text
@@ -38,17 +40,17 @@ def a_pod_runs_on_the_worker(made: Cluster) -> str:
     return container(made)
 
 
-def container(made: Cluster) -> str:
+def container(made: LabCluster) -> str:
     return state.field(made, "{.status.containerStatuses[0].containerID}", "pod", "stays")
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_path: Path) -> None:
+def test_it_follows_its_master_and_nothing_on_it_stops(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     old, new = (str(getattr(cluster.spec.nodes[0], which)) for which in ("old", "new"))
     assert f"server: https://{old}:6443" in cluster[WORKER].read_text(CONF)
     before, ready = a_pod_runs_on_the_worker(cluster), state.ready_since(cluster)[WORKER]
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until=f"{WORKER} move")
         assert real.killed_at_every_command(WORKER, "apply", "move") > 3
         real.say(WORKER, "verify", "move")
@@ -70,7 +72,7 @@ def test_it_follows_its_master_and_nothing_on_it_stops(cluster: Cluster, tmp_pat
 
 
 @pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named, scope="function")
-def test_with_an_endpoint_there_is_nothing_to_do(cluster: Cluster, tmp_path: Path) -> None:
+def test_with_an_endpoint_there_is_nothing_to_do(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     conf = cluster[WORKER].read_text(CONF)
     real.follow_the_order()
@@ -92,22 +94,22 @@ listen api
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: Cluster, tmp_path: Path) -> None:
+def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: LabCluster, tmp_path: Path) -> None:
     """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
     worker1, (master,) = cluster[WORKER], cluster.spec.nodes
 
     def balance(*addresses: object) -> None:
         servers = "".join(f"  server {n} {address}:6443 check\n" for n, address in enumerate(addresses))
         worker1.write_text("/etc/haproxy/haproxy.cfg", PROXY + servers)
-        worker1.must(["systemctl", "restart", "haproxy"])
+        worker1.run_or_fail(["systemctl", "restart", "haproxy"])
 
     worker1.enable("haproxy")
     balance(master.old)
     worker1.write_text("/etc/hosts", worker1.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
-    worker1.must(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
-    worker1.must(["systemctl", "restart", "kubelet"])
+    worker1.run_or_fail(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
+    worker1.run_or_fail(["systemctl", "restart", "kubelet"])
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
-    with Load(cluster) as load:
+    with ApiLoad(cluster) as load:
         real.follow_the_order(until=f"{WORKER} move")
         refused = real.say(WORKER, "apply", "move", expect=3).text
         assert "/etc/haproxy/haproxy.cfg" in refused and "[endpoint-not-updated]" in refused

@@ -9,8 +9,8 @@ from functools import cache
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.binaries.etcd_choice import choose
-from etcd_renumber.rehearsal.requirements import probe
+from etcd_renumber.rehearsal.binaries.etcd_choice import choose_etcd
+from etcd_renumber.rehearsal.requirements import check_machine
 from harness.etcd import INSTALLED
 from harness.paths import ROOT
 
@@ -24,7 +24,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.get_closest_marker("smoke"):
         if reason := missing_prerequisites():
             pytest.skip(f"no change on real etcd was tried: {reason}")
-        INSTALLED["3.5"] = choose(None, ()).folder
+        INSTALLED["3.5"] = choose_etcd(None, ()).folder
 
 
 @cache
@@ -35,7 +35,7 @@ def missing_prerequisites() -> str:
     if result.returncode:
         return "; ".join(result.stderr.splitlines())
     try:
-        probe(nat=True)
+        check_machine(needs_nat=True)
     except Refused as refused:
         return "; ".join(f"{p.fact}; hint: {p.hint}" for p in refused.problems)
     return ""

@@ -17,7 +17,7 @@ import pytest
 
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import releases
-from etcd_renumber.rehearsal.kubeadm.spec import ETCD
+from etcd_renumber.rehearsal.kubeadm.spec import ETCD_VERSIONS
 from harness.etcd import etcd_folder
 
 TOKEN = "an-administrator-of-this-test"
@@ -140,7 +140,7 @@ def free_port() -> int:
 def api_server(folder: Path, version: str, advertises: str) -> Iterator[Api]:
     """Both programs, ended at the end. `version` is Kubernetes', "1.34.3"."""
     folder.mkdir(parents=True, exist_ok=True)
-    api = Api(folder, kubernetes(version), etcd_folder(ETCD[version.rpartition(".")[0]]), advertises)
+    api = Api(folder, kubernetes(version), etcd_folder(ETCD_VERSIONS[version.rpartition(".")[0]]), advertises)
     try:
         api.start_etcd()
         api.start()

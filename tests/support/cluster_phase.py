@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.replica import KILLER
+from etcd_renumber.rehearsal.driver import KILL_SCRIPT
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness import command_coverage
 from harness.scenario import Scenario
 from tests.support.api_server import Api
@@ -95,11 +95,11 @@ class Member:
         self.killing = (*words, str(after), command)
         return self
 
-    def wait(self, seconds: float) -> Ran:
+    def wait(self, seconds: float) -> CommandResult:
         *words, after, before = self.killing
         time.sleep(1)  # kubectl restarts a DaemonSet once a second at most
-        env = {**os.environ, "BASH_ENV": str(KILLER), "KILL_AFTER": after, "KILL_BEFORE": before}
+        env = {**os.environ, "BASH_ENV": str(KILL_SCRIPT), "KILL_AFTER": after, "KILL_BEFORE": before}
         argv = ("bash", str(self.script()), *words)
         ran = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=seconds, check=False)
         text = ran.stdout + ran.stderr
-        return Ran(argv, 137 if ran.returncode == -9 else ran.returncode, ran.stdout, ran.stderr, text, 0)
+        return CommandResult(argv, 137 if ran.returncode == -9 else ran.returncode, ran.stdout, ran.stderr, text, 0)

@@ -10,15 +10,15 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.model.change import Address, ApiAddress, Change
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.nodes import ConfigFile, Node
 from etcd_renumber.rehearsal.kubeadm import lab
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.node_image import node_image
-from etcd_renumber.rehearsal.lab.process import Ran, Running
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from etcd_renumber.render.change_folder import render
 from harness.command_audit import strange
 from tests.support.pki import make_ca, make_leaf
@@ -94,18 +94,18 @@ class EndpointLab:
     def masters(self) -> list[str]:
         return [member.name for member in self.change.cluster.mapping.members]
 
-    def start(self, name: str, *words: str) -> Running:
+    def start(self, name: str, *words: str) -> RunningCommand:
         return self.machines[name].start(["bash", "/root/change/runbook.sh", *words])
 
-    def run(self, name: str, *words: str, expect: int = 0) -> Ran:
+    def run(self, name: str, *words: str, expect: int = 0) -> CommandResult:
         """Run the runbook, and check its exit status and that its phase declares every command."""
         return self._checked(name, words, self.start(name, *words).wait(200), expect)
 
-    def run_at_once(self, names: Sequence[str], *words: str) -> dict[str, Ran]:
+    def run_at_once(self, names: Sequence[str], *words: str) -> dict[str, CommandResult]:
         started = {name: self.start(name, *words) for name in names}
         return {name: self._checked(name, words, running.wait(200), 0) for name, running in started.items()}
 
-    def _checked(self, name: str, words: tuple[str, ...], ran: Ran, expect: int) -> Ran:
+    def _checked(self, name: str, words: tuple[str, ...], ran: CommandResult, expect: int) -> CommandResult:
         print(ran.text)
         assert ran.exit == expect, ran.text + self.machines[name].log("keepalived")
         assert strange(self.change, name, words, ran) == []
@@ -125,7 +125,7 @@ class EndpointLab:
 
     def holders(self, vip: Address) -> list[str]:
         def has_vip(machine: Machine) -> bool:
-            words = Path(f"/proc/{machine.place.pid}/net/fib_trie").read_text().split()
+            words = Path(f"/proc/{machine.namespaces.pid}/net/fib_trie").read_text().split()
             return any(words[n : n + 4] == [str(vip), "/32", "host", "LOCAL"] for n in range(len(words)))
 
         return [name for name in self.masters if has_vip(self.machines[name])]
@@ -133,12 +133,12 @@ class EndpointLab:
     def wait_for_holder(self, vip: Address, name: str) -> None:
         self.machines[name].wait_for(lambda: self.holders(vip) == [name], 40, f"only {name} has {vip}")
 
-    def watch(self, vip: Address | str, source: Address | str) -> Running:
+    def watch(self, vip: Address | str, source: Address | str) -> RunningCommand:
         """Open a connection from the worker that stays open."""
         worker = self.machines["worker1"]
         running = worker.start(["python3", "-c", WATCHER, str(vip), str(source)])
         connections = ["ss", "-Htn", "state", "established", "src", str(source), "dst", str(vip)]
-        worker.wait_for(lambda: bool(worker.must(connections)), 20, "the client is connected")
+        worker.wait_for(lambda: bool(worker.run_or_fail(connections)), 20, "the client is connected")
         return running
 
     @contextmanager
@@ -187,7 +187,7 @@ def run_in_container(machine: Machine, source: str, target: str, *argv: str) -> 
     """Start a program that sees the host's file or directory `source` as `target`."""
     unshare = ["unshare", "--mount", "--pid", "--fork", "bash", "/etc/container.sh"]
     machine.write_text("/etc/container.sh", CONTAINER)
-    machine.must(["systemd-run", *unshare, argv[0], source, target, *argv])
+    machine.run_or_fail(["systemd-run", *unshare, argv[0], source, target, *argv])
     machine.wait_for(lambda: len(machine.processes(argv[0])) > 1, 30, f"{argv[0]} runs")
 
 
@@ -210,13 +210,13 @@ def endpoint_lab(
     """
     nodes = [replace(node, files=tuple(_reviewed(*file) for file in own.items())) for node, own in files.items()]
     change = planned(tmp, nodes[:-1], nodes[-1:], api_address=vip if vip.old != vip.new else None)
-    write(tmp / "change", render(change), change.digest)
+    write_folder(tmp / "change", render(change), change.digest)
     addresses = {"127.0.0.1", vip.old, vip.new, *(address for node in nodes for address in (node.old, node.new))}
     ca = make_ca(tmp / "pki")
     make_leaf(tmp / "pki/api.crt", ca, names=", ".join(f"IP:{address}" for address in addresses))
     make_leaf(tmp / "pki/node.crt", ca, subject="/CN=system:node:worker1")
 
-    image = node_image(docker=False, tell=lambda line: None)
+    image = node_image(docker=False, report=lambda line: None)
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()
         machines = {}

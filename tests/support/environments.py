@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcd_renumber.planning.command_values import INSTALLED_TOOLS
-from etcd_renumber.rehearsal.replica import Replica
-from etcd_renumber.rehearsal.simulated.host import Host
+from etcd_renumber.rehearsal.driver import ChangeDriver
+from etcd_renumber.rehearsal.lab.host import LabHost
 from tests.support.pki import KUBESPRAY, cross_sign, make_ca, make_leaf, x509
 
 PKI = "/etc/kubernetes/pki"
@@ -19,7 +19,7 @@ WILDCARD = "--listen-peer-urls=https://0.0.0.0:2380"
 PROFILE = ("-subject", "-issuer", "-ext", "keyUsage,extendedKeyUsage,basicConstraints,subjectKeyIdentifier")
 
 
-def convert(hosts: Sequence[Host], tmp: Path) -> None:
+def convert(hosts: Sequence[LabHost], tmp: Path) -> None:
     """Write intermediate CAs, Kubespray's etcd certificates and a wildcard peer listener. etcd must then restart."""
     root = make_ca(tmp / "root", "company-root")
     for name in ("ca", "etcd/ca"):
@@ -49,24 +49,24 @@ def convert(hosts: Sequence[Host], tmp: Path) -> None:
         host.write_text(ETCD_MANIFEST, manifest.replace(listener, WILDCARD), 0o600)
 
 
-def mount_state_with_noexec(host: Host) -> None:
+def mount_state_with_noexec(host: LabHost) -> None:
     """The mount lasts until the next boot."""
-    host.must(["mkdir", "-p", STATE_ROOT])
-    host.must(["mount", "--bind", STATE_ROOT, STATE_ROOT])
-    host.must(["mount", "-o", "remount,bind,noexec", STATE_ROOT])
+    host.run_or_fail(["mkdir", "-p", STATE_ROOT])
+    host.run_or_fail(["mount", "--bind", STATE_ROOT, STATE_ROOT])
+    host.run_or_fail(["mount", "-o", "remount,bind,noexec", STATE_ROOT])
     host.write_text(f"{STATE_ROOT}/program", "#!/bin/sh\n", 0o755)
     assert host.run(["bash", "-c", f"{STATE_ROOT}/program"]).exit == 126
-    host.must(["rm", f"{STATE_ROOT}/program"])
+    host.run_or_fail(["rm", f"{STATE_ROOT}/program"])
 
 
-def has_wildcard_listener(host: Host) -> bool:
-    return bool({"*:2380", "0.0.0.0:2380"} & set(host.must(["ss", "-Hltn"]).split()))
+def has_wildcard_listener(host: LabHost) -> bool:
+    return bool({"*:2380", "0.0.0.0:2380"} & set(host.run_or_fail(["ss", "-Hltn"]).split()))
 
 
-def certificate_profiles(hosts: Sequence[Host]) -> list[str]:
+def certificate_profiles(hosts: Sequence[LabHost]) -> list[str]:
     return [x509(host.path(f"{PKI}/etcd/{name}.crt"), *PROFILE) for host in hosts for name in ("server", "peer")]
 
 
-def installed_tools(replica: Replica, host: str) -> set[str]:
+def installed_tools(replica: ChangeDriver, host: str) -> set[str]:
     """Return the names of the tools that this change has installed outside its state directory."""
     return {path.name for path in replica[host].path(f"{INSTALLED_TOOLS}/{replica.change.digest}").iterdir()}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from harness.paths import ROOT
 
 FACTS = ROOT / "examples" / "three-masters" / "facts"

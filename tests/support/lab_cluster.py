@@ -8,29 +8,29 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcd_renumber.rehearsal.kubeadm.bring_up import running
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.versions import NOW, OLD
 
 
 @pytest.fixture(scope="module")
-def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+def cluster(request: pytest.FixtureRequest) -> Iterator[LabCluster]:
     """Three masters behind a load balancer; `SPEC` in the test file, or its parameter, asks for another one."""
-    with lab_cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", Spec(NOW))) as made:
+    with lab_cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", ClusterSpec(NOW))) as made:
         yield made
 
 
 @contextmanager
-def lab_cluster(spec: Spec) -> Iterator[Cluster]:
+def lab_cluster(spec: ClusterSpec) -> Iterator[LabCluster]:
     """Provide a cluster for one test. It is booted from the cache if an earlier test has saved this topology."""
     if os.geteuid():
         pytest.skip("a lab cluster needs root: its nodes mount file systems and create cgroups")
-    with running(spec, print) as made:
+    with running_cluster(spec, print) as made:
         yield made
 
 
-def named(spec: Spec) -> str:
+def named(spec: ClusterSpec) -> str:
     """For a test's name."""
     without = "" if spec.node_ip else ", no --node-ip"
     apart = f", etcd on {len(spec.etcd_hosts)} of its own" if spec.etcd_hosts else ""
@@ -39,4 +39,4 @@ def named(spec: Spec) -> str:
 
 
 # For `pytestmark`: every test of a file on one cluster of today, then on one of the old version.
-ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [Spec(NOW), Spec(OLD)], indirect=True, ids=named)
+ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [ClusterSpec(NOW), ClusterSpec(OLD)], indirect=True, ids=named)

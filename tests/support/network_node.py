@@ -18,9 +18,9 @@ from etcd_renumber.planning.command_values import is_allowed
 from etcd_renumber.rehearsal.kubeadm import lab
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.node_image import node_image
-from etcd_renumber.rehearsal.lab.namespaces import ip
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.network import run_ip
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.change_folder import render
 from tests.support.whole_cluster import masters, planned
 
@@ -156,7 +156,7 @@ class Worker:
         runbook = node.read_text("/opt/workers/runbook.sh")
         node.write_text("/opt/workers/test.sh", runbook.replace('main "$@"\n', WITHOUT_KUBERNETES))
 
-    def run(self, *words: str, **environment: object) -> Ran:
+    def run(self, *words: str, **environment: object) -> CommandResult:
         return self.node.run(["bash", "/opt/workers/test.sh", *words], {k: str(v) for k, v in environment.items()}, 120)
 
     def must(self, verb: str, *phases: str, **environment: object) -> str:
@@ -168,7 +168,7 @@ class Worker:
         return output
 
     def ip(self, *words: str) -> list[dict]:
-        return json.loads(self.node.must(["ip", "-json", f"-{self.addresses.version}", *words]))
+        return json.loads(self.node.run_or_fail(["ip", "-json", f"-{self.addresses.version}", *words]))
 
     def state(self) -> tuple[set[str], set[str], str]:
         """Return the addresses, the gateways of all routes, and the source address of the static route."""
@@ -189,7 +189,7 @@ class Worker:
         finally:
             assert self.state() == wanted
         for address in (self.addresses.remote, self.addresses.branch):
-            self.node.must(["ping", "-c", "1", "-w", "10", address])
+            self.node.run_or_fail(["ping", "-c", "1", "-w", "10", address])
 
     def reboot(self) -> None:
         self.node.down()
@@ -197,25 +197,27 @@ class Worker:
 
     def unplug_briefly(self) -> None:
         """Take the carrier away for longer than NetworkManager ignores it."""
-        ip(self.node.lab.place, "link", "set", f"h{self.node.number}", "down")
+        run_ip(self.node.lab.namespaces, "link", "set", f"h{self.node.number}", "down")
         time.sleep(8)
-        ip(self.node.lab.place, "link", "set", f"h{self.node.number}", "up")
+        run_ip(self.node.lab.namespaces, "link", "set", f"h{self.node.number}", "up")
         time.sleep(3)
 
     @contextmanager
     def machine_that_forwards_nothing(self, address: str) -> Iterator[None]:
         """Give this address to the lab's bridge, which has no route to the networks behind the router."""
         words = (f"{address}/{self.addresses.prefix}", "dev", "wire")
-        ip(self.node.lab.place, "address", "add", *words)
+        run_ip(self.node.lab.namespaces, "address", "add", *words)
         yield
-        ip(self.node.lab.place, "address", "del", *words)
+        run_ip(self.node.lab.namespaces, "address", "del", *words)
 
     def has_timer(self) -> bool:
-        return bool(self.node.must(["systemctl", "list-units", "--no-legend", "etcd-renumber-rollback*"]).strip())
+        return bool(
+            self.node.run_or_fail(["systemctl", "list-units", "--no-legend", "etcd-renumber-rollback*"]).strip()
+        )
 
     def completed(self) -> list[str]:
         script = f"source /opt/workers/lib/progress.sh; completed_phases {self.change.state_directory}/journal.jsonl"
-        return self.node.must(["bash", "-c", script]).split()
+        return self.node.run_or_fail(["bash", "-c", script]).split()
 
     def undeclared_commands(self) -> list[str]:
         """Return the commands in the journal that `report` would not allow."""
@@ -244,17 +246,17 @@ def _select_service(node: Machine, service: str) -> None:
 @contextmanager
 def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[Worker]:
     """Provide a worker with its old address. The router has both gateways."""
-    image = node_image(docker=False, tell=lambda line: None, more_packages=("ifupdown", "network-manager"))
+    image = node_image(docker=False, report=lambda line: None, more_packages=("ifupdown", "network-manager"))
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()
         router = Machine(HostSpec("router"), namespaces, 1, image.root, Path())
         _select_service(router, "none")
         router.up()
-        router.must(["ip", "link", "set", "eth0", "up"])
+        router.run_or_fail(["ip", "link", "set", "eth0", "up"])
         for gateway in {addresses.old_gateway, addresses.new_gateway}:
             router.add_address(f"{gateway}/{addresses.prefix}")
         for address in (addresses.remote, addresses.branch):
-            router.must(["ip", "address", "add", address, "dev", "lo"])
+            router.run_or_fail(["ip", "address", "add", address, "dev", "lo"])
 
         worker = Worker(Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp)
         worker.node.up()

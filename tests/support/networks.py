@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, Leg
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
 from harness.scenario import Host, hosts
 from harness.simulated_change import Rig
 
-ROUTER = HostSpec("router", addresses=("192.168.100.1/24",), also=(Leg("new", ("192.168.110.1/24",)),), forwards=True)
+ROUTER = HostSpec(
+    "router", addresses=("192.168.100.1/24",), extra_nics=(Nic("new", ("192.168.110.1/24",)),), forwards=True
+)
 
 
 def without(*tools: str) -> Callable[[Rig], None]:
@@ -35,7 +37,7 @@ def tracked(rig: Rig) -> None:
     for member in rig.made.members:
         tool = "ip6tables" if ":" in member.old else "iptables"
         rule = "-w -A INPUT -m conntrack --ctstate INVALID -j DROP"
-        rig[member.name].must([f"/usr/sbin/{tool}", *rule.split()])
+        rig[member.name].run_or_fail([f"/usr/sbin/{tool}", *rule.split()])
 
 
 @dataclass(frozen=True)
@@ -53,7 +55,7 @@ class Shape:
 def management(members: list[Host]) -> dict[str, object]:
     """The default route is on an interface that etcd has nothing to do with."""
     legs = {
-        m.name: [Leg("wire", (f"{m.old}/24",)), Leg("mgmt", (f"10.0.0.{n}/24",), "10.0.0.254")]
+        m.name: [Nic("wire", (f"{m.old}/24",)), Nic("mgmt", (f"10.0.0.{n}/24",), "10.0.0.254")]
         for n, m in enumerate(members, 1)
     }
     return {"legs": legs}
@@ -61,7 +63,7 @@ def management(members: list[Host]) -> dict[str, object]:
 
 def across(members: list[Host]) -> dict[str, object]:
     """Old and new addresses are on two networks with a router between them."""
-    legs = {m.name: [Leg("wire", (f"{m.old}/24",), "192.168.100.1"), Leg("new")] for m in members}
+    legs = {m.name: [Nic("wire", (f"{m.old}/24",), "192.168.100.1"), Nic("new")] for m in members}
     return {"legs": legs, "extra": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
 
 

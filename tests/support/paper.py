@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.reports.change_report import change_report
+from etcd_renumber.reports.change_report import render_change_report
 from harness.scenario import Scenario, hosts, scenario
 
 NAMES = ("master1", "master2", "master3")
@@ -117,8 +117,8 @@ def made_paper(tmp_path: Path) -> Paper:
 
 
 def report(paper: Paper) -> str:
-    return change_report(paper.made.folder)[0]["REPORT.md"]
+    return render_change_report(paper.made.folder)[0]["REPORT.md"]
 
 
 def serious(paper: Paper) -> list[str]:
-    return [p.fact for p in change_report(paper.made.folder)[1] if p.severity != "note"]
+    return [p.fact for p in render_change_report(paper.made.folder)[1] if p.severity != "note"]

@@ -6,8 +6,8 @@ import re
 import time
 from collections.abc import Callable
 
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN, Cluster
-from etcd_renumber.rehearsal.replica import Replica
+from etcd_renumber.rehearsal.driver import ChangeDriver
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from harness.lab_change import Real
 
 LEASES = ("kube-controller-manager", "kube-scheduler")
@@ -42,14 +42,14 @@ def wait_for(what: str, seconds: float, holds: Callable[[], bool], said: Callabl
         time.sleep(0.5)
 
 
-def field(cluster: Cluster, path: str, *words: str) -> str:
+def field(cluster: LabCluster, path: str, *words: str) -> str:
     """kubectl's answer by jsonpath. Fails when there is none."""
     ran = cluster.kubectl("get", *words, "-o", f"jsonpath={path}")
     assert ran.exit == 0, ran.text
     return ran.out.strip()
 
 
-def renewals(cluster: Cluster) -> dict[str, str]:
+def renewals(cluster: LabCluster) -> dict[str, str]:
     """Lease to the time of its last renewal: of controller-manager, scheduler and every Node."""
     path = '{range .items[*]}{.metadata.name} {.spec.renewTime}{"\\n"}{end}'
     names = {*LEASES, *(n.name for n in cluster.spec.nodes)}
@@ -58,7 +58,7 @@ def renewals(cluster: Cluster) -> dict[str, str]:
     return {name: at for name, at in pairs if name in names}
 
 
-def leases_are_renewed(cluster: Cluster, seconds: float = 40) -> None:
+def leases_are_renewed(cluster: LabCluster, seconds: float = 40) -> None:
     before = renewals(cluster)
     assert len(before) == len(LEASES) + len(cluster.spec.nodes)
     wait_for(
@@ -69,7 +69,7 @@ def leases_are_renewed(cluster: Cluster, seconds: float = 40) -> None:
     )
 
 
-def node_addresses(cluster: Cluster) -> dict[str, set[str]]:
+def node_addresses(cluster: LabCluster) -> dict[str, set[str]]:
     """Node to its InternalIP and the podIPs of the static pods on it."""
     internal = '{range .items[*]}{.metadata.name} {.status.addresses[?(@.type=="InternalIP")].address}{"\\n"}{end}'
     pod = '{range .items[*]}{.spec.nodeName} {.status.podIP}{"\\n"}{end}'
@@ -82,7 +82,7 @@ def node_addresses(cluster: Cluster) -> dict[str, set[str]]:
     return found
 
 
-def ready_since(cluster: Cluster) -> dict[str, str]:
+def ready_since(cluster: LabCluster) -> dict[str, str]:
     """Node to the time at which it became Ready; "" while it is not."""
     path = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status} '
     path += '{.status.conditions[?(@.type=="Ready")].lastTransitionTime}{"\\n"}{end}'
@@ -90,14 +90,14 @@ def ready_since(cluster: Cluster) -> dict[str, str]:
     return {name: at if status == "True" else "" for name, status, at in rows}
 
 
-def nodes_have(cluster: Cluster, which: str, *names: str) -> None:
+def nodes_have(cluster: LabCluster, which: str, *names: str) -> None:
     """Every Node, or these, and its static pods have their `old` or `new` address and no other."""
     wanted = {n.name: {str(getattr(n, which))} for n in cluster.spec.nodes if not names or n.name in names}
     found = {name: a for name, a in node_addresses(cluster).items() if name in wanted}
     assert found == wanted
 
 
-def files_with(cluster: Cluster, which: str, *names: str) -> list[str]:
+def files_with(cluster: LabCluster, which: str, *names: str) -> list[str]:
     """HOST FILE, of every kubeconfig, manifest and file of kubelet, on all hosts or these, that names an `old` (or `new`) one
     of theirs: of the members'. Drafts, which nobody reads, do not count."""
     spec = cluster.spec
@@ -114,7 +114,7 @@ def files_with(cluster: Cluster, which: str, *names: str) -> list[str]:
     return found
 
 
-def objects_with_old(cluster: Cluster) -> list[str]:
+def objects_with_old(cluster: LabCluster) -> list[str]:
     """The ConfigMaps of kubeadm, and the masterleases, that name an old address."""
     ends = "|".join(re.escape(str(n.old)) for n in cluster.spec.members)
     old = re.compile(rf"(?<![0-9.])(?:{ends})(?![0-9]|\.[0-9])")
@@ -131,7 +131,7 @@ def objects_with_old(cluster: Cluster) -> list[str]:
     ]
 
 
-def a_virtual_ip_pod_runs(cluster: Cluster, name: str) -> None:
+def a_virtual_ip_pod_runs(cluster: LabCluster, name: str) -> None:
     """On this host, beside the static pods of kubeadm."""
     node = next(n for n in cluster.spec.nodes if n.name == name)
     image = cluster.programs.pause
@@ -140,7 +140,7 @@ def a_virtual_ip_pod_runs(cluster: Cluster, name: str) -> None:
     virtual_ip_pod_has(cluster, name, str(node.old))
 
 
-def virtual_ip_pod_has(cluster: Cluster, name: str, address: str) -> None:
+def virtual_ip_pod_has(cluster: LabCluster, name: str, address: str) -> None:
     """One process, with this address in its environment."""
 
     def said() -> list[str]:
@@ -150,26 +150,26 @@ def virtual_ip_pod_has(cluster: Cluster, name: str, address: str) -> None:
     wait_for(f"kube-vip with {address}", 60, lambda: said() == [f"bgp_routerid={address}"], lambda: str(said()))
 
 
-def no_draft_is_left(real: Replica) -> None:
-    for member in real.roster:
+def no_draft_is_left(real: ChangeDriver) -> None:
+    for member in real.planned_members:
         ran = real[member.name].run(["bash", "-c", "find / -xdev -name '.*.etcd-renumber*' 2>/dev/null"])
         assert ran.out == ""
 
 
-def a_deployment_gets_its_pods(cluster: Cluster, name: str = "web", replicas: int = 3) -> None:
+def a_deployment_gets_its_pods(cluster: LabCluster, name: str = "web", replicas: int = 3) -> None:
     image = f"--image={cluster.programs.pause}"
     made = cluster.kubectl("create", "deployment", name, image, f"--replicas={replicas}")
     assert made.exit == 0, made.text
     pods_are_ready(cluster, replicas, name)
 
 
-def pods_are_ready(cluster: Cluster, count: int, name: str = "web") -> None:
+def pods_are_ready(cluster: LabCluster, count: int, name: str = "web") -> None:
     """So many pods of the Deployment, within 90 s."""
     path = "{.status.readyReplicas}"
     wait_for(f"{count} pods of {name}", 90, lambda: field(cluster, path, "deployment", name) == str(count))
 
 
-def a_node_can_be_drained(cluster: Cluster, name: str, deployment: str = "web") -> None:
+def a_node_can_be_drained(cluster: LabCluster, name: str, deployment: str = "web") -> None:
     """Its pods go elsewhere, and it takes pods again afterwards."""
     words = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s")
     ran = cluster.kubectl("drain", name, *words, timeout=120)
@@ -180,18 +180,18 @@ def a_node_can_be_drained(cluster: Cluster, name: str, deployment: str = "web") 
     assert cluster.kubectl("uncordon", name).exit == 0
 
 
-def kubeadm_works(cluster: Cluster, name: str) -> None:
+def kubeadm_works(cluster: LabCluster, name: str) -> None:
     """kubeadm checks and renews the certificates, and plans an upgrade."""
     for words in (
         ["certs", "check-expiration"],
         ["certs", "renew", "all"],
         ["upgrade", "plan", "--ignore-preflight-errors=all", f"v{cluster.spec.version}"],
     ):
-        ran = cluster[name].run(["kubeadm", *words], {"KUBECONFIG": ADMIN}, timeout=180)
+        ran = cluster[name].run(["kubeadm", *words], {"KUBECONFIG": ADMIN_CONF}, timeout=180)
         assert ran.exit == 0, f"kubeadm {' '.join(words)}: exit {ran.exit}\n{ran.text}"
 
 
-def the_change_is_whole(cluster: Cluster, real: Replica) -> None:
+def the_change_is_whole(cluster: LabCluster, real: ChangeDriver) -> None:
     """On new addresses only, and whoever must renew a Lease does."""
     assert real.old_connections() == []
     leases_are_renewed(cluster)
@@ -201,7 +201,7 @@ def the_change_is_whole(cluster: Cluster, real: Replica) -> None:
     no_draft_is_left(real)
 
 
-def its_owner_works(cluster: Cluster, drained: str = "") -> None:
+def its_owner_works(cluster: LabCluster, drained: str = "") -> None:
     """What the owner of a cluster does: a Deployment, a drain, certificates, an upgrade planned, a further host joined."""
     a_deployment_gets_its_pods(cluster)
     if drained:
@@ -215,8 +215,8 @@ def its_owner_works(cluster: Cluster, drained: str = "") -> None:
             assert further.name in cluster[cluster.spec.nodes[0].name].etcdctl("member", "list").out
 
 
-def old_addresses_are_off(cluster: Cluster, real: Real, seconds: float = 120) -> None:
+def old_addresses_are_off(cluster: LabCluster, real: Real, seconds: float = 120) -> None:
     """The Leases are still renewed this long after the last old address was removed."""
-    assert not [m.name for m in real.roster if real.has(m.name, m.old)]
+    assert not [m.name for m in real.planned_members if real.has_address(m.name, m.old)]
     time.sleep(max(0.0, real.last_removal + seconds - time.monotonic()))
     leases_are_renewed(cluster)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import SUMS
+from etcd_renumber.artifacts.files import SHA256SUMS
 from etcd_renumber.model.run import Run, last_rehearsal
 from harness.paths import ROOT
 from tests.support.ordinary import NOBODY, WHOEVER_TESTS, User, ordinary_user
@@ -69,10 +69,10 @@ def lines_of(run: Run) -> list[tuple[int, str, str]]:
 def hash_again(folder: Path) -> None:
     """Make the lists agree with the files again."""
     for top in [*(folder / "hosts").iterdir(), folder]:
-        if (top / SUMS).is_file():
-            names = [line.split("  ", 1)[1] for line in (top / SUMS).read_text().splitlines()]
+        if (top / SHA256SUMS).is_file():
+            names = [line.split("  ", 1)[1] for line in (top / SHA256SUMS).read_text().splitlines()]
             rows = (f"{hashlib.sha256((top / n).read_bytes()).hexdigest()}  {n}\n" for n in names)
-            (top / SUMS).write_text("".join(rows))
+            (top / SHA256SUMS).write_text("".join(rows))
 
 
 def edited(folder: Path, old: str, new: str) -> None:

@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import Ran, Running
-from etcd_renumber.rehearsal.simulated.host import Host
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host import LabHost
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.scenario import Scenario
 from harness.simulated_change import Rig
 
@@ -64,7 +64,7 @@ def key(folder: Path, name: str) -> tuple[str, str]:
     return path.read_text(), path.with_name(f"{name}.pub").read_text()
 
 
-def serve(host: Host, keys: Path) -> Running:
+def serve(host: LabHost, keys: Path) -> RunningCommand:
     """Start the host's sshd, and create the users and files that it needs."""
     host.write_text("/etc/ssh/host_key", key(keys, host.name)[0], 0o600)
     host.write_text("/etc/ssh/sshd_config", SSHD)
@@ -74,12 +74,12 @@ def serve(host: Host, keys: Path) -> Running:
         host.write_text("/etc/group", host.read_text("/etc/group") + f"{ADMIN}:x:1000:\n")
     for user in ("root", ADMIN):
         host.write_text(f"/etc/ssh/keys/{user}", key(keys, "operator")[1])
-    host.must(["install", "-d", "-m", "0755", "/run/sshd"])
-    host.must(["install", "-d", "-o", ADMIN, f"/home/{ADMIN}"])
+    host.run_or_fail(["install", "-d", "-m", "0755", "/run/sshd"])
+    host.run_or_fail(["install", "-d", "-o", ADMIN, f"/home/{ADMIN}"])
     host.write_text("/etc/sudoers", f"root ALL=(ALL) ALL\n{ADMIN} ALL=(ALL) NOPASSWD: ALL\n", 0o440)
     host.write_text("/etc/pam.d/sudo", PAM)
     server = host.start(["/usr/sbin/sshd", "-D", "-e", "-f", "/etc/ssh/sshd_config"])
-    host.wait_for(lambda: ":22 " in host.must(["ss", "-Htln"]), 10, f"sshd: {server.text}")
+    host.wait_for(lambda: ":22 " in host.run_or_fail(["ss", "-Htln"]), 10, f"sshd: {server.text}")
     return server
 
 
@@ -90,7 +90,7 @@ def ssh_config(keys: Path, known: Mapping[str, str], ways: str = "") -> Path:
     return keys / "config"
 
 
-def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
+def at_desk(host: LabHost, config: Path, *words: object, expect: int = 0) -> str:
     """Run a program of this machine in the host's network with this ssh configuration, and return its output."""
     desk = config.parents[1]
     for program in ("ssh", "sftp", "scp"):
@@ -106,7 +106,7 @@ def at_desk(host: Host, config: Path, *words: object, expect: int = 0) -> str:
     }
     with tempfile.TemporaryDirectory() as sockets:  # the path of a socket is limited to 108 bytes
         env |= {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
-        argv = [*host.place.enter("net"), *map(str, words)]
+        argv = [*host.namespaces.enter("net"), *map(str, words)]
         ran = subprocess.run(
             argv, cwd=desk, env=os.environ | env, input="", capture_output=True, text=True, timeout=1200
         )
@@ -119,8 +119,8 @@ class Jump:
 
     def __init__(self, rig: Rig, keys: Path, user: str = "root") -> None:
         self.rig, self.keys, self.user = rig, keys, user
-        self.host: Host = rig.bed["jump"]
-        self.servers: dict[str, Running] = {}
+        self.host: LabHost = rig.lab["jump"]
+        self.servers: dict[str, RunningCommand] = {}
         keys.mkdir(exist_ok=True)
         for member in rig.made.members:
             self.serve(member.name)
@@ -139,30 +139,32 @@ class Jump:
 
     def connections(self, name: str) -> list[int]:
         """Return the host's sshd processes that serve a connection."""
-        first = self.servers[name].inside
+        first = self.servers[name].pid
         return [pid for pid in self.rig[name].processes("sshd") if pid != first]
 
     # --- run.sh ---
 
-    def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> Running:
+    def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> RunningCommand:
         return self.host.start(["bash", f"{OUT}/run.sh", *words], env=env, stdin=stdin)
 
-    def run(self, *words: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None) -> Ran:
+    def run(
+        self, *words: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None
+    ) -> CommandResult:
         ran = self.start(*words, env=env, stdin=stdin).wait(600)
         assert ran.exit == expect, f"run.sh {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
         return ran
 
-    def until(self, running: Running, text: str, seconds: float = 180) -> None:
+    def until(self, running: RunningCommand, text: str, seconds: float = 180) -> None:
         """Wait until the process has printed this text."""
         deadline = time.monotonic() + seconds
         while text not in running.text:
-            assert running.first.poll() is None, f"it exited without printing {text!r}:\n{running.text}"
+            assert running.popen.poll() is None, f"it exited without printing {text!r}:\n{running.text}"
             assert time.monotonic() < deadline, f"it has not printed {text!r}:\n{running.text}"
             time.sleep(0.02)
 
 
 @contextmanager
-def people(rig: Rig, running: Running) -> Iterator[None]:
+def people(rig: Rig, running: RunningCommand) -> Iterator[None]:
     """Act as the operator: make each address change that run.sh prints, until the block ends."""
     over = threading.Event()
     thread = threading.Thread(target=_obey, args=(rig, running, over), daemon=True)
@@ -174,7 +176,7 @@ def people(rig: Rig, running: Running) -> Iterator[None]:
         thread.join()
 
 
-def _obey(rig: Rig, running: Running, over: threading.Event) -> None:
+def _obey(rig: Rig, running: RunningCommand, over: threading.Event) -> None:
     done = 0
     while not over.wait(0.1):
         asked = re.findall(r"^(\S+) +\| NOW: (add|remove|replace) ", running.text, re.M)

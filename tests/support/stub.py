@@ -13,9 +13,9 @@ import pytest
 
 from etcd_renumber.model.change import Member, Worker
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.rehearsal.lab.process import Ran, Running, start
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
-from etcd_renumber.rehearsal.simulated.testbed import Bed
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand, start
+from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from harness.etcd import etcd_folder
 from harness.scenario import Scenario, hosts, scenario
 
@@ -57,19 +57,19 @@ def only_step(number: int) -> tuple[str, ...]:
     return "--from", str(number), "--to", str(number)
 
 
-def error_code(ran: Ran) -> str:
+def error_code(ran: CommandResult) -> str:
     """Return the code of the error with which run.sh has exited. A hint must follow the error."""
     (code,) = re.findall(r"^run\.sh: .* \[([a-z0-9-]+)\]\nrun\.sh: hint: \S", ran.text, re.M)
     return str(code)
 
 
-def step_states(ran: Ran) -> dict[int, str]:
+def step_states(ran: CommandResult) -> dict[int, str]:
     """Return "done" or "open" for each step in the output of run.sh without a verb."""
     rows = re.findall(r"^ +(\d+)  .*  (done|open)(?:  <- next)?$", ran.text, re.M)
     return {int(number): state for number, state in rows}
 
 
-def next_step(ran: Ran) -> int:
+def next_step(ran: CommandResult) -> int:
     """Return the step that the output of run.sh without a verb marks as the next one."""
     (number,) = re.findall(r"^ +(\d+)  .*<- next$", ran.text, re.M)
     return int(number)
@@ -78,29 +78,31 @@ def next_step(ran: Ran) -> int:
 class Stubs:
     """The test hosts and the folder. run.sh runs on this machine, and enters the hosts with nsenter."""
 
-    def __init__(self, bed: Bed, made: Scenario) -> None:
+    def __init__(self, bed: SimulatedCluster, made: Scenario) -> None:
         self.bed, self.made = bed, made
 
     @property
     def env(self) -> dict[str, str]:
-        pids = " ".join(str(host.place.pid) for host in self.bed.hosts.values())
+        pids = " ".join(str(host.namespaces.pid) for host in self.bed.hosts.values())
         user = "--user --preserve-credentials" if os.geteuid() else ""
         scratch = str(self.made.folder.parent)  # a run.sh that is killed can leave temporary files
         return {**os.environ, "ETCD_RENUMBER_SSH": f"bash {ENTER}", "BED": pids, "BED_USER": user, "TMPDIR": scratch}
 
-    def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> Running:
+    def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> RunningCommand:
         command = ["bash", str(self.made.folder / "run.sh"), *words]
         return start(command, env=self.env | dict(env or {}), stdin=stdin)
 
-    def run(self, *words: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None) -> Ran:
+    def run(
+        self, *words: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None
+    ) -> CommandResult:
         ran = self.start(*words, env=env, stdin=stdin).wait(120)
         assert ran.exit == expect, f"run.sh {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
         return ran
 
-    def run_on_the_host(self, *words: str, expect: int = 0) -> Ran:
+    def run_on_the_host(self, *words: str, expect: int = 0) -> CommandResult:
         """Run run.sh on the first host, which has its own /etc. From there, it can reach only that host."""
         host = self.bed[self.made.members[0].name]
-        host.must(["rm", "-rf", "/root/out"])
+        host.run_or_fail(["rm", "-rf", "/root/out"])
         host.copy_in(self.made.folder, "/root/out/test")
         host.write_text("/root/self.sh", 'exec bash -c "$2"\n')
         ran = host.run(["bash", "/root/out/test/run.sh", *words], {"ETCD_RENUMBER_SSH": "bash /root/self.sh"})
@@ -110,11 +112,11 @@ class Stubs:
     def step(self, host: str, name: str, occurrence: int = 0) -> int:
         return step_number(self.made, host, name, occurrence)
 
-    def apply_through(self, host: str, name: str, *words: str, expect: int = 0) -> Ran:
+    def apply_through(self, host: str, name: str, *words: str, expect: int = 0) -> CommandResult:
         """Run all open steps up to and including this one."""
         return self.run("apply", "--yes", "--to", str(self.step(host, name)), *words, expect=expect)
 
-    def apply_only(self, host: str, name: str, *words: str, expect: int = 0) -> Ran:
+    def apply_only(self, host: str, name: str, *words: str, expect: int = 0) -> CommandResult:
         """Run this step, even if it is done."""
         return self.run("apply", "--yes", *only_step(self.step(host, name)), *words, expect=expect)
 
@@ -146,7 +148,7 @@ def stubs(made: Scenario, workers: Sequence[HostSpec] = ()) -> Iterator[Stubs]:
     """Start the members, with manifests but without etcd, and the workers. Put fake runbooks into the folder."""
     stub_runbooks(made)
     specs = [HostSpec(m.name, made.facts[m.name], (f"{m.old}/24",)) for m in made.members]
-    with Bed([*specs, *workers], etcd_folder("3.5"), found=False) as bed:
+    with SimulatedCluster([*specs, *workers], etcd_folder("3.5"), bootstrap=False) as bed:
         for host in bed.hosts.values():
             host.install()
         yield Stubs(bed, made)

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import write
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.artifacts.folder_writer import write_folder
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.render.change_folder import render
 from harness.scenario import Host, Scenario
 from tests.support.stub import ENTER, Stubs, stubs
@@ -24,7 +24,7 @@ def stub_cluster(tmp: Path, others: Sequence[HostSpec] = (), **keys: object) -> 
     (member,), nodes = masters(1, HOSTS, NETPLAN), workers(3, HOSTS, NETPLAN)
     change = planned(tmp, [member], nodes, **{"batch_size": 2, **keys})
     folder = tmp / "whole" / "test"
-    write(folder, render(change), change.digest)
+    write_folder(folder, render(change), change.digest)
     manifests = {member.name: dict(change.cluster.facts[member.name].manifests)}
     made = Scenario([Host(member.name, str(member.old), str(member.new))], folder, change, manifests)
     specs = [HostSpec(node.name, {}, (f"{node.old}/24",), calls=f"{member.old}:6443") for node in nodes]

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Change
 from etcd_renumber.render.change_folder import render
@@ -58,7 +58,7 @@ def written(planner: Callable[[Path], Change], tmp: Path) -> Scenario:
     """Write the change folder of a plan that was built from nodes instead of facts."""
     change = planner(tmp)
     folder = tmp / "whole" / "test"
-    write(folder, render(change), change.digest)
+    write_folder(folder, render(change), change.digest)
     return Scenario(
         [Host(one.name, str(one.old), str(one.new)) for one in change.cluster.mapping.members], folder, change
     )

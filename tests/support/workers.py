@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from ipaddress import ip_address
 
 from etcd_renumber.model.change import Line
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.replica import FOLDER
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness import command_coverage
 from harness.scenario import Scenario, bracketed
 from harness.simulated_change import Rig
@@ -49,7 +49,7 @@ class WithWorkers(Rig):
     def __enter__(self) -> WithWorkers:
         super().__enter__()
         for one in self.has_kubelets:
-            self[one.name].copy_in(self.folder / "workers", FOLDER)
+            self[one.name].copy_in(self.folder / "workers", FOLDER_ON_HOST)
             self[one.name].write_text(command_coverage.THERE, command_coverage.LISTENER.read_text())
         self._stack.callback(self._note)
         return self
@@ -58,18 +58,18 @@ class WithWorkers(Rig):
         for one in self.has_kubelets:
             command_coverage.note(self[one.name].path(command_coverage.NOTES))
 
-    def carry_out(self, line: Line, *words: str) -> Ran:
+    def carry_out(self, line: Line, *words: str) -> CommandResult:
         if self.made.change.cluster.mapping.is_worker(line.host):
             return self.apply(line.host, line.phase, *words)
         return super().carry_out(line, *words)
 
-    def killed_worker(self, host: str, verb: str, after: int) -> Ran:
+    def killed_worker(self, host: str, verb: str, after: int) -> CommandResult:
         """Its `move` ended by SIGKILL after that many commands, or at its own end."""
         return self.start_killed(host, verb, "move", after=after).wait(300)
 
     def calls_now(self, host: str) -> set[str]:
         """The addresses at the other end of its kubelet's connections."""
-        rows = self[host].must(["ss", "-Htnp", "state", "established"]).splitlines()
+        rows = self[host].run_or_fail(["ss", "-Htnp", "state", "established"]).splitlines()
         ends = [row.split()[3] for row in rows if '"kubelet"' in row]
         return {str(ip_address(end.rpartition(":")[0].strip("[]").removeprefix("::ffff:"))) for end in ends}
 
@@ -79,7 +79,7 @@ class WithWorkers(Rig):
 
     def restart_kubelet(self, host: str) -> None:
         """So that it has a connection: the one of its first start found no API."""
-        self[host].must(["systemctl", "restart", "kubelet"])
+        self[host].run_or_fail(["systemctl", "restart", "kubelet"])
 
 
 def at(address: str) -> str:

@@ -1,1 +1,1 @@
-"""The folder of a change: written whole, linted, reviewed, signed, bundled."""
+"""Writes, lints, reviews, signs and bundles change folders."""

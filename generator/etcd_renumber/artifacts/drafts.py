@@ -1,4 +1,7 @@
-"""Many change folders, all or none: each is a draft beside its place until the last one has been rendered."""
+"""Writes several change folders so that either all of them or none of them appear.
+
+Each folder stays a hidden draft until the last one has been rendered.
+"""
 
 from __future__ import annotations
 
@@ -8,13 +11,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from etcd_renumber.artifacts.write import SUMS, may_write, mode_of, sums_of, write
+from etcd_renumber.artifacts.files import SHA256SUMS, mode_of, read_checksums
+from etcd_renumber.artifacts.folder_writer import check_writable, write_folder
 from etcd_renumber.model.problem import refusing
 
 
 @contextmanager
-def drafts_in(out: Path) -> Iterator[Path]:
-    """A hidden folder on the file system of `out`, gone afterwards. So is `out`, where it was made for nothing."""
+def drafts_folder(out: Path) -> Iterator[Path]:
+    """Yield a hidden folder for drafts on the file system of `out`, and remove it afterwards.
+
+    If `out` was created here and is still empty, it is removed too.
+    """
     is_new = not out.exists()
     with refusing(out, "choose another folder with -o"):
         out.mkdir(parents=True, exist_ok=True)
@@ -29,23 +36,27 @@ def drafts_in(out: Path) -> Iterator[Path]:
 
 
 def write_draft(draft: Path, folder: Path, files: dict[str, str], digest: str) -> None:
-    """What is to become `folder`. Raises Refused where `write` would."""
+    """Write the files for `folder` into `draft`. Raises Refused in the same cases as `write_folder`."""
     with refusing(folder, "fix the cause and render again; nothing was written"):
-        may_write(folder, files, digest)
-        for below in sorted({os.path.dirname(name) for name in files}):
-            os.makedirs(f"{draft}/{below}")
+        check_writable(folder, files, digest)
+        for subfolder in sorted({os.path.dirname(name) for name in files}):
+            os.makedirs(f"{draft}/{subfolder}")
         for name, text in files.items():
             with open(f"{draft}/{name}", "xb") as file:
                 file.write(text.encode())
                 os.fchmod(file.fileno(), mode_of(name))
 
 
-def put_in_place(draft: Path, folder: Path, digest: str) -> str:
-    """A new folder by one rename; one that is there keeps what people have added. Says which it was. Raises Refused."""
+def install_draft(draft: Path, folder: Path, digest: str) -> str:
+    """Move a draft to its folder, and return "new", "changed" or "unchanged". Raises Refused if that fails.
+
+    A new folder appears with one rename. An existing folder keeps the files that people have added.
+    """
     with refusing(folder, "fix the cause and render again"):
         if not folder.exists():
             draft.rename(folder)
             return "new"
-        files = {name: (draft / name).read_bytes().decode() for name in [SUMS, *dict(sums_of(draft))]}
-    done = write(folder, files, digest)
-    return "changed" if done.added or done.changed or done.removed else "unchanged"
+        names = [SHA256SUMS, *(name for name, _ in read_checksums(draft))]
+        files = {name: (draft / name).read_bytes().decode() for name in names}
+    summary = write_folder(folder, files, digest)
+    return "changed" if summary.added or summary.changed or summary.removed else "unchanged"

@@ -62,11 +62,11 @@ def release_of(change: Mapping[str, Any]) -> Release | None:
 
 def render_with(release: Release, change_json: str) -> dict[str, str]:
     """Return the text of each file that the release renders from this change.json. Raises Refused if that fails."""
-    files: dict[str, str] = run_in(release, RENDER.format(render_module=release.render_module), change_json)
+    files: dict[str, str] = run_in_release(release, RENDER.format(render_module=release.render_module), change_json)
     return files
 
 
-def run_in(release: Release, code: str, request: object) -> Any:
+def run_in_release(release: Release, code: str, request: object) -> Any:
     """Run Python code that imports the release, reads `request` and sets `result`. Both values are passed as JSON.
 
     Return the result. Raises Refused if the code fails.
@@ -74,19 +74,21 @@ def run_in(release: Release, code: str, request: object) -> Any:
     archive = ARCHIVES / f"{release.version}.tar.gz"
     with refusing(archive), tempfile.TemporaryDirectory(prefix="etcd-renumber-") as checkout:
         _unpack(archive, Path(checkout))
-        ran = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-B", "-c", PROGRAM.format(code=code)],
             cwd=checkout,
             input=json.dumps(request).encode(),
             capture_output=True,
             check=False,
         )
-    if ran.returncode:
-        reason = ran.stderr.decode(errors="replace").strip().rpartition("\n")[2] or f"exit status {ran.returncode}"
+    if process.returncode:
+        reason = (
+            process.stderr.decode(errors="replace").strip().rpartition("\n")[2] or f"exit status {process.returncode}"
+        )
         fact = f"release {release.version} cannot read this change.json: {reason}"
         hint = "do not use this folder; render it again"
         raise Refused(Problem(fact, "change.json", hint=hint, code="change-json-unusable"))
-    return json.loads(ran.stdout)
+    return json.loads(process.stdout)
 
 
 def _unpack(archive: Path, checkout: Path) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.artifacts.bundle import as_folder
+from etcd_renumber.artifacts.bundle import open_folder_or_bundle
 from etcd_renumber.artifacts.lint import lint
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.cli import messages
@@ -43,6 +43,6 @@ def linted(change: Change) -> dict[str, str]:
 
 def reviewed(path: Path) -> list[Problem]:
     """Return the problems of a change folder or a bundle, and a note on whether it was rehearsed."""
-    with as_folder(path) as source:
+    with open_folder_or_bundle(path) as source:
         rehearsal = messages.rehearsed(last_rehearsal(source.folder), source.folder)
         return source.report([*review(source.folder), rehearsal])

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.output import complain, say
-from etcd_renumber.export.ansible import INVENTORY, export
+from etcd_renumber.export.ansible import INVENTORY, export_fleet
 
 
 def ansible(
@@ -21,6 +21,6 @@ def ansible(
     on its hosts.
     """
     folders = list(dict.fromkeys(folders))  # `out/canary out/*` puts one first
-    complain(export(folders, out))
+    complain(export_fleet(folders, out))
     say(f"{out}: wrote {INVENTORY}, clusters.yml and hosts.yml; change folders: {len(folders)}")
     say(f"next: read {out}/clusters.yml, then run ansible-playbook -i {out}/{INVENTORY} {out}/clusters.yml --check")

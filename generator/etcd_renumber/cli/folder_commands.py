@@ -10,24 +10,24 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.artifacts.bundle import as_folder
-from etcd_renumber.artifacts.bundle import bundle as bundle_of
-from etcd_renumber.artifacts.review import must_be_a_change_folder
-from etcd_renumber.artifacts.sign import sign as sign_of
-from etcd_renumber.artifacts.verify import Signature, verify_checksums
-from etcd_renumber.artifacts.verify import verify as verify_of
-from etcd_renumber.artifacts.write import put
+from etcd_renumber.artifacts.bundle import open_folder_or_bundle
+from etcd_renumber.artifacts.bundle import write_bundle as bundle_of
+from etcd_renumber.artifacts.files import write_file
+from etcd_renumber.artifacts.integrity import require_change_folder, verify_checksums
+from etcd_renumber.artifacts.signatures import Signature
+from etcd_renumber.artifacts.signatures import sign_folder as sign_of
+from etcd_renumber.artifacts.signatures import verify_folder as verify_of
 from etcd_renumber.cli import many, messages
 from etcd_renumber.cli.checked import reviewed
 from etcd_renumber.cli.output import AsJson, complain, refused_as_json, say, stay, watch
 from etcd_renumber.export.ansible import INVENTORY
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import last_rehearsal
-from etcd_renumber.rehearsal.build_record import Options
-from etcd_renumber.rehearsal.control_plane.rehearse import rehearse as rehearse_on_control_plane
-from etcd_renumber.rehearsal.rehearse import rehearse as rehearse_of
-from etcd_renumber.reports.change_report import change_report, verdict
-from etcd_renumber.reports.fleet_report import fleet_report
+from etcd_renumber.rehearsal.control_plane.kubeadm_rehearsal import rehearse_on_kubeadm as rehearse_on_control_plane
+from etcd_renumber.rehearsal.options import Options
+from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes as rehearse_of
+from etcd_renumber.reports.change_report import change_verdict, render_change_report
+from etcd_renumber.reports.fleet_report import write_fleet_report
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="A change folder, such as out/prod.")]
 FolderOrBundle = Annotated[
@@ -142,7 +142,7 @@ def sign(
 
     The signature covers SHA256SUMS and is written to signatures/.
     """
-    must_be_a_change_folder(folder)
+    require_change_folder(folder)
     rehearsed = messages.rehearsed(last_rehearsal(folder), folder)
     if rehearsed.code == messages.REHEARSAL_FAILED and not is_despite:
         hint = "read the report, fix the cause and rehearse again, or sign with --despite-failed-rehearsal"
@@ -180,7 +180,7 @@ def verify(
     if checksums_only and (allowed_signers or needed):
         raise typer.BadParameter("--checksums-only cannot be combined with --allowed-signers or --needed")
     valid: list[Signature] = []
-    with as_folder(folder) as source:
+    with open_folder_or_bundle(folder) as source:
         if checksums_only:
             problems = verify_checksums(source.folder)
         else:
@@ -206,15 +206,15 @@ def report(folder: Folder) -> None:
     For a folder from `export`, writes one page for all clusters, and exits with status 1 until all of them are done.
     """
     if (folder / INVENTORY).is_file() and (folder / "changes").is_dir():
-        counts = fleet_report(folder)
+        counts = write_fleet_report(folder)
         say(f"{folder / 'REPORT.html'}: {'; '.join(f'{count} {state}' for state, count in counts.items())}")
         raise typer.Exit(0 if set(counts) == {"done"} else 1)
-    must_be_a_change_folder(folder)
-    files, problems = change_report(folder)
+    require_change_folder(folder)
+    files, problems = render_change_report(folder)
     for name, text in files.items():
-        put(folder / "evidence" / name, text.encode())
+        write_file(folder / "evidence" / name, text.encode())
     complain(problems)
-    say(f"{folder}/evidence/REPORT.md: {verdict(problems)}")
+    say(f"{folder}/evidence/REPORT.md: {change_verdict(problems)}")
     if any(p.severity != "note" for p in problems):
         raise typer.Exit(1)
 

@@ -15,8 +15,9 @@ import typer
 from typer.core import TyperCommand
 
 from etcd_renumber import __version__
+from etcd_renumber.artifacts.files import SHA256SUMS, write_file
+from etcd_renumber.artifacts.folder_writer import check_voided_signatures, write_folder
 from etcd_renumber.artifacts.lint import lint
-from etcd_renumber.artifacts.write import SUMS, put, voided_signatures, write
 from etcd_renumber.cli import folder_commands, many, messages
 from etcd_renumber.cli.checked import linted, planned
 from etcd_renumber.cli.collect import collect
@@ -115,8 +116,8 @@ def render(
     folder = out / change.cluster.mapping.cluster
     with status(LINTING):
         files = linted(change)
-    voided = voided_signatures(folder, files[SUMS].encode())
-    done = write(folder, files, change.digest)
+    voided = check_voided_signatures(folder, files[SHA256SUMS].encode())
+    done = write_folder(folder, files, change.digest)
     complain(voided)
     say(f"{folder}: {messages.written(done)}; plan {change.digest}")
     say(f"next: etcd-renumber review {folder}, then read {folder}/RUNBOOK.md")
@@ -144,7 +145,7 @@ def reconnect(
     if out.is_file() and "# reconnect.sh -- " not in out.read_text(encoding="utf-8", errors="replace"):
         fact = "the file already exists and is not a reconnect script"
         raise Refused(Problem(fact, str(out), hint="choose another file with -o", code="output-file-exists"))
-    put(out, text.encode())
+    write_file(out, text.encode())
     names = ", ".join(m.name for m in found.members)
     say(f"{out}: written for the etcd members {names}")
     say("check that no member is missing: compare the list with --initial-cluster in etcd.yaml of the newest member")

@@ -18,8 +18,9 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.artifacts.drafts import drafts_in, put_in_place, write_draft
-from etcd_renumber.artifacts.write import SUMS, voided_signatures
+from etcd_renumber.artifacts.drafts import drafts_folder, install_draft, write_draft
+from etcd_renumber.artifacts.files import SHA256SUMS
+from etcd_renumber.artifacts.folder_writer import check_voided_signatures
 from etcd_renumber.cli import messages
 from etcd_renumber.cli.checked import linted, planned, reviewed
 from etcd_renumber.cli.output import LINTING, say, status
@@ -71,7 +72,7 @@ def plan(paths: Sequence[Path], method: str | None, jobs: int | None, as_json: b
 
 def render(paths: Sequence[Path], out: Path, method: str | None, jobs: int | None) -> None:
     """No folder is touched unless all can be written: `out/*` must not be a mix of old and new plans."""
-    with drafts_in(out) as drafts:
+    with drafts_folder(out) as drafts:
         results = _named_once(_each(partial(_draft, method, drafts, out), _given(paths), jobs, "render", LINTING))
         if refused := sum(r.has("error") for r in results):
             _show(results)
@@ -113,8 +114,8 @@ def _draft(method: str | None, drafts: Path, out: Path, result: Result) -> Resul
 
 def _put(drafts: Path, out: Path, result: Result) -> Result:
     draft, folder = drafts / str(result.number), out / result.cluster
-    voided = voided_signatures(folder, (draft / SUMS).read_bytes())
-    return replace(result, summary=put_in_place(draft, folder, result.digest), problems=(*result.problems, *voided))
+    voided = check_voided_signatures(folder, (draft / SHA256SUMS).read_bytes())
+    return replace(result, summary=install_draft(draft, folder, result.digest), problems=(*result.problems, *voided))
 
 
 def _review(result: Result) -> Result:

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 
-from etcd_renumber.artifacts.sign import OTHER_RELEASE
-from etcd_renumber.artifacts.write import SUMS, Written
+from etcd_renumber.artifacts.files import SHA256SUMS
+from etcd_renumber.artifacts.folder_writer import WriteSummary
+from etcd_renumber.artifacts.review import OTHER_RELEASE
 from etcd_renumber.cli import cluster_summary
 from etcd_renumber.importers.arrows import HEADINGS, UNKNOWN
 from etcd_renumber.importers.reading import Table
@@ -22,9 +23,9 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.quorum import silence, tolerance
 from etcd_renumber.model.run import Run
+from etcd_renumber.rehearsal.driver import ChangeDriver
 from etcd_renumber.rehearsal.progress import Progress
-from etcd_renumber.rehearsal.replica import Replica
-from etcd_renumber.reports.run_report import verdict
+from etcd_renumber.reports.run_report import rehearsal_verdict
 
 CONSISTENT = "checksums, scripts and manifests match the plan"
 MOST_PROBLEMS = 20  # of one code
@@ -223,7 +224,7 @@ def understood(table: Table) -> str:
     return "\n".join(rows)
 
 
-def written(done: Written) -> str:
+def written(done: WriteSummary) -> str:
     """How many files are new, changed, gone, the same."""
     counts = [(done.added, "new"), (done.changed, "changed"), (done.removed, "removed"), (done.same, "unchanged")]
     return ", ".join(f"{len(names)} {what}" for names, what in counts if names) or "nothing"
@@ -231,17 +232,17 @@ def written(done: Written) -> str:
 
 def progress(p: Progress) -> str:
     """One line of a rehearsal while it is carried out, and once it is; of what comes before its first line, the words alone."""
-    if not p.of:
-        return p.what
-    number = f"{p.number:>3}/{p.of}" if p.number else f"{'':>{4 + len(str(p.of))}}"
+    if not p.total:
+        return p.activity
+    number = f"{p.number:>3}/{p.total}" if p.number else f"{'':>{4 + len(str(p.total))}}"
     exit_ = "" if p.exit in (None, 0) else f"  exit status {p.exit}"
-    return f"{number}  {p.host:<12} {p.what:<10} {p.seconds:>6.1f} s  {p.acked:>7,} writes{exit_}"
+    return f"{number}  {p.host:<12} {p.activity:<10} {p.seconds:>6.1f} s  {p.acked:>7,} writes{exit_}"
 
 
 def outcome(run: Run) -> str:
     """What came of a rehearsal: one line when it passed, else every fault."""
     if run.passed:
-        return verdict(run)
+        return rehearsal_verdict(run)
     return "\n".join(["the rehearsal FAILED:", *(f"  {fault}" for fault in run.faults)])
 
 
@@ -251,7 +252,7 @@ def rehearsed(run: Run | None, folder: Path) -> Problem:
     if run is None:
         fact = "this change has not been rehearsed"
         return Problem(fact, str(folder), hint=again, severity="note", code="not-rehearsed")
-    if run.folder_sha256 != sha256((folder / SUMS).read_bytes()):
+    if run.folder_sha256 != sha256((folder / SHA256SUMS).read_bytes()):
         fact = f"the files have changed since the rehearsal at {run.began}"
         return Problem(fact, str(folder), hint=again, severity="note", code="rehearsal-outdated")
     what, code = "exactly these files were rehearsed", "rehearsal-passed"
@@ -259,14 +260,17 @@ def rehearsed(run: Run | None, folder: Path) -> Problem:
         what = "this mapping was rendered again for a lab cluster with another version or other flags, and rehearsed"
         code = "rehearsal-passed-with-other-files"
     options = f" ({' '.join(run.options)})" if run.options else ""
-    fact = f"{what} at {run.began}{options}: {verdict(run)}"
+    fact = f"{what} at {run.began}{options}: {rehearsal_verdict(run)}"
     report = str(folder / "rehearsal" / "REPORT.md")
     if not run.passed:
         return Problem(fact, report, severity="warning", code=REHEARSAL_FAILED)
     return Problem(fact, report, severity="note", code=code)
 
 
-def doors(replica: Replica) -> str:
+def doors(replica: ChangeDriver) -> str:
     """The line that leads into each host of a replica."""
-    words = {m.name: " ".join(replica[m.name].place.enter("net", "mount", "pid", "uts")) for m in replica.roster}
+    words = {
+        m.name: " ".join(replica[m.name].namespaces.enter("net", "mount", "pid", "uts"))
+        for m in replica.planned_members
+    }
     return "\n".join(f"{name}: {enter} bash" for name, enter in words.items())

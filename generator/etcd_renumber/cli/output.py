@@ -16,8 +16,8 @@ from rich.text import Text
 
 from etcd_renumber.cli import messages
 from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.rehearsal.driver import ChangeDriver
 from etcd_renumber.rehearsal.progress import Progress
-from etcd_renumber.rehearsal.replica import Replica
 
 LINTING = "running ShellCheck on the scripts (the first run takes a few seconds)"
 ERASE_LINE = "\r\x1b[2K"
@@ -79,7 +79,7 @@ def watch() -> Callable[[Progress], None]:
     return tell if sys.stdout.isatty() else lambda progress: None
 
 
-def stay(replica: Replica) -> None:
+def stay(replica: ChangeDriver) -> None:
     """The replica runs until the user ends it; its reports are written already."""
     say(f"{messages.doors(replica)}\nthe test cluster is still running; press Enter or Ctrl-C to remove it")
     try:

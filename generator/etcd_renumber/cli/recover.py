@@ -17,8 +17,8 @@ from typing import Annotated, NoReturn
 
 import typer
 
-from etcd_renumber.artifacts.lint import unsafe_values
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
+from etcd_renumber.artifacts.lint import find_unsafe_values
 from etcd_renumber.cli import recover_text
 from etcd_renumber.cli.checked import planned
 from etcd_renumber.cli.output import complain, say, status
@@ -195,10 +195,10 @@ class Session:
         self._warn(problem for problem in (*problems, *warnings) if problem.severity == "warning")
         files = render(change)
         # ShellCheck would prolong the outage by seconds. It has checked the templates, and `review` runs it.
-        if unsafe := unsafe_values(files):
+        if unsafe := find_unsafe_values(files):
             raise Refused(*unsafe)
         folder = folder / "out" / change.cluster.mapping.cluster
-        write(folder, files, change.digest)
+        write_folder(folder, files, change.digest)
         say(f"{recover_text.impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
         return read_recovery(folder)
 

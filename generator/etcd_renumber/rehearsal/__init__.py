@@ -1,4 +1,6 @@
-"""A replica of a control plane on this machine: namespaces as hosts, a real etcd, a kubelet stand-in, a writer.
+"""Rehearsals: a change folder runs on a test cluster on this machine, under a write load.
 
-Nothing in here leaves its namespaces: no address, no route, no mount, no process outlives the process that made it.
+`simulated_rehearsal` uses a real etcd and fakes of Kubernetes. `control_plane` uses a cluster that kubeadm creates.
+
+Each host is a set of Linux namespaces. No address, route, mount or process outlives the process that created them.
 """

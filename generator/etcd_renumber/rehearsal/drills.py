@@ -1,4 +1,4 @@
-"""Failure drills: what `--fail` asks for, checked against the plan before anything is built."""
+"""Failure drills: the values of `--fail`. They are checked against the plan before a test cluster starts."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from etcd_renumber.model.problem import Problem, Refused
 
 
 @dataclass(frozen=True)
-class Kill:
-    """The runbook of `host` is killed after its `after`th command in `phase`, then run again."""
+class KillDrill:
+    """The runbook of `host` is killed after `after` commands of `phase`, and then run again."""
 
     host: str
     phase: str
@@ -18,23 +18,28 @@ class Kill:
 
 
 @dataclass(frozen=True)
-class Down:
-    """`host` is down when the first gated phase begins on another host (at `line`): the gate must hold."""
+class DownDrill:
+    """`host` is down when another host begins its first phase with a health check. That check must fail."""
 
     host: str
-    line: int
+    # The number of the step that runs this phase.
+    step: int
 
 
 @dataclass(frozen=True)
 class Drills:
-    """All that was asked for."""
+    """All drills of one rehearsal."""
 
-    kills: tuple[Kill, ...] = ()
-    downs: tuple[Down, ...] = ()
+    kills: tuple[KillDrill, ...] = ()
+    downs: tuple[DownDrill, ...] = ()
 
-    def kill(self, line: Line) -> Kill | None:
-        """The kill that belongs to this line."""
-        return next((k for k in self.kills if (k.host, k.phase) == (line.host, line.phase)), None)
+    def kill_for(self, step: Line) -> KillDrill | None:
+        """Return the drill that kills this step, if there is one."""
+        return next((kill for kill in self.kills if (kill.host, kill.phase) == (step.host, step.phase)), None)
+
+    def down_for(self, step: Line) -> DownDrill | None:
+        """Return the drill that stops a member before this step, if there is one."""
+        return next((down for down in self.downs if down.step == step.line), None)
 
 
 class InvalidDrill(ValueError):
@@ -45,17 +50,19 @@ class InvalidDrill(ValueError):
         self.code = code
 
 
-def drills(asked: list[str], change: Change) -> Drills:
-    """`asked` are HOST:PHASE:N and HOST:down. Raises Refused with everything that the plan does not have."""
-    kills, downs, problems = [], [], []
-    for text in asked:
+def parse_drills(values: list[str], change: Change) -> Drills:
+    """Parse values of the forms HOST:PHASE:N and HOST:down. Raises Refused with all that do not fit the plan."""
+    kills = []
+    downs = []
+    problems = []
+    for value in values:
         try:
-            drill = _drill(text, change)
+            drill = _parse_drill(value, change)
         except InvalidDrill as error:
             hint = "use HOST:PHASE:N to kill the runbook after N commands of that phase, or HOST:down to stop a member"
-            problems.append(Problem(f"--fail {text}: {error}", hint=hint, code=error.code))
+            problems.append(Problem(f"--fail {value}: {error}", hint=hint, code=error.code))
             continue
-        if isinstance(drill, Kill):
+        if isinstance(drill, KillDrill):
             kills.append(drill)
         else:
             downs.append(drill)
@@ -64,24 +71,26 @@ def drills(asked: list[str], change: Change) -> Drills:
     return Drills(tuple(kills), tuple(downs))
 
 
-def _drill(text: str, change: Change) -> Kill | Down:
-    host, _, rest = text.partition(":")
-    phase, _, number = rest.partition(":")
-    names = [m.name for m in change.cluster.mapping.members]
+def _parse_drill(value: str, change: Change) -> KillDrill | DownDrill:
+    host, _, rest = value.partition(":")
+    names = [member.name for member in change.cluster.mapping.members]
     if host not in names:
         raise InvalidDrill(f"there is no member {host!r}; the members are {', '.join(names)}", "drill-unknown-member")
     if rest == "down":
-        line = next(
-            (n.line for n in change.order_with() if n.phase in change.method.gated and n.host not in (host, "-")), 0
-        )
-        if not line:
-            raise InvalidDrill(
-                "no other member runs a health check that could detect this failure", "drill-not-detectable"
-            )
-        return Down(host, line)
-    phases = list(dict.fromkeys(n.phase for n in change.order if n.kind == "phase" and n.host in (host, "-")))
+        return _down_drill(host, change)
+
+    phase, _, count = rest.partition(":")
+    steps = [step for step in change.order if step.kind == "phase" and step.host in (host, "-")]
+    phases = list(dict.fromkeys(step.phase for step in steps))
     if phase not in phases:
         raise InvalidDrill(f"{host} has no phase {phase!r}; its phases are {', '.join(phases)}", "drill-unknown-phase")
-    if not number.isdecimal():
-        raise InvalidDrill(f"{number!r} is not a number of commands", "drill-invalid-count")
-    return Kill(host, phase, int(number))
+    if not count.isdecimal():
+        raise InvalidDrill(f"{count!r} is not a number of commands", "drill-invalid-count")
+    return KillDrill(host, phase, int(count))
+
+
+def _down_drill(host: str, change: Change) -> DownDrill:
+    for step in change.order_with():
+        if step.phase in change.method.gated and step.host not in (host, "-"):
+            return DownDrill(host, step.line)
+    raise InvalidDrill("no other member runs a health check that could detect this failure", "drill-not-detectable")

@@ -1,4 +1,4 @@
-"""The part of a move of the whole cluster that can be rehearsed on fakes: that of etcd and the control plane."""
+"""The steps of a whole-cluster move that can be rehearsed on fakes: those of etcd and the control plane."""
 
 from __future__ import annotations
 
@@ -13,38 +13,38 @@ PHASES = ("prepare", "move")
 ACTIONS = {"add-address": "add", "remove-address": "remove"}
 
 
-def etcd_steps(change: Change) -> Change:
+def reduce_to_etcd_steps(change: Change) -> Change:
     """Return the change with only the steps that fakes can run. Raises Refused if there is none."""
-    mapping = change.cluster.mapping
-    if not mapping.moves_cluster:
+    if not change.cluster.mapping.moves_cluster:
         return change
-    order = []
-    for line in change.order_with():
-        if line.phase in ACTIONS:
-            order.append(Line(line.line, line.host, "address", action=ACTIONS[line.phase]))
-        elif line.kind == "address" or line.phase in PHASES:
-            order.append(line)
-    if not order:
+    steps = []
+    for step in change.order_with():
+        if step.phase in ACTIONS:
+            steps.append(Line(step.line, step.host, "address", action=ACTIONS[step.phase]))
+        elif step.kind == "address" or step.phase in PHASES:
+            steps.append(step)
+    if not steps:
         fact = "only workers move, and none of their steps can be rehearsed without a Kubernetes cluster"
         raise Refused(Problem(fact, hint="use rehearse --control-plane", code="nothing-to-rehearse"))
-    return replace(change, order=tuple(order), method=replace(change.method, last_change="move"))
+    return replace(change, order=tuple(steps), method=replace(change.method, last_change="move"))
 
 
 def skipped_steps(whole: Change, rehearsed: Change) -> list[Line]:
     """Return the steps that the rehearsal leaves out, or replaces with a plain change of address."""
-    same = set(rehearsed.order)
-    return [line for line in whole.order if line not in same]
+    rehearsed_steps = set(rehearsed.order)
+    return [step for step in whole.order if step not in rehearsed_steps]
 
 
-def describe(lines: list[Line]) -> str:
+def describe_steps(steps: list[Line]) -> str:
     """Return the steps by name, for example "switch (21, 23), finish (50-54)"."""
-    numbers: dict[str, list[int]] = defaultdict(list)
-    for line in lines:
-        numbers[line.phase or line.action].append(line.line)
-    return ", ".join(f"{name} ({_ranges(found)})" for name, found in numbers.items())
+    numbers_by_name: dict[str, list[int]] = defaultdict(list)
+    for step in steps:
+        numbers_by_name[step.phase or step.action].append(step.line)
+    return ", ".join(f"{name} ({_format_ranges(numbers)})" for name, numbers in numbers_by_name.items())
 
 
-def _ranges(numbers: list[int]) -> str:
+def _format_ranges(numbers: list[int]) -> str:
     present = set(numbers)
-    starts, ends = ([number for number in numbers if number + step not in present] for step in (-1, 1))
+    starts = [number for number in numbers if number - 1 not in present]
+    ends = [number for number in numbers if number + 1 not in present]
     return ", ".join(str(start) if start == end else f"{start}-{end}" for start, end in zip(starts, ends, strict=True))

@@ -1,17 +1,22 @@
 #!/bin/sh
-# openssl.sh -- stands before openssl on a rehearsal's hosts, whose CA is a throwaway one: nobody gives a rehearsal their CA's key.
-# The real openssl does all the work and gives every answer. Only in the answer to `-fingerprint` is the throwaway CA's
-# fingerprint, and no other, shown as the reviewed one: so a runbook passes here, and a wrong CA is still a wrong CA.
-# It is started hundreds of times, hence sh.
+# A wrapper around openssl for the hosts of a rehearsal.
+#
+# These hosts have a temporary CA, because a rehearsal never gets the key of the real one. The real
+# openssl does all the work. In the output of `-fingerprint`, the wrapper replaces the temporary
+# CA's fingerprint with the reviewed one, so that a runbook's check passes. Any other CA still
+# fails that check.
+#
+# The wrapper uses sh, because it is started hundreds of times.
 set -o errexit -o nounset
 
-PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin # this folder is not in it
+# This PATH does not contain the wrapper's own folder.
+PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 case " $* " in
   *' -fingerprint '*)
-    read -r throwaway reviewed </etc/rehearsal-ca
-    answer=$(openssl "$@")
-    printf '%s\n' "$answer" | sed "s/$throwaway/$reviewed/"
+    read -r temporary reviewed </etc/rehearsal-ca
+    output=$(openssl "$@")
+    printf '%s\n' "$output" | sed "s/$temporary/$reviewed/"
     ;;
   *) exec openssl "$@" ;;
 esac

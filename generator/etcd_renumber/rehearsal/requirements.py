@@ -1,4 +1,4 @@
-"""Before anything: does this machine let us have what a rehearsal is made of? The first thing that it refuses is named."""
+"""The check that this machine allows the namespaces, mounts and network devices of a simulated cluster."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ import subprocess
 from pathlib import Path
 
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.rehearsal.lab.namespaces import PATH, needed
+from etcd_renumber.rehearsal.lab.namespaces import PATH, require_programs
 
-# What failed: what it is, and its switch.
-SWITCHES = {
+SCRIPT = Path(__file__).with_name("requirements.sh")
+# A description and a hint for each feature that the script tries. Without namespaces, the script prints nothing.
+FEATURES = {
     "": (
         "creating namespaces",
         "as a non-root user, set the sysctls kernel.unprivileged_userns_clone=1 (Debian), "
@@ -29,29 +30,32 @@ SWITCHES = {
     "veth": ("creating a veth pair and a bridge", "run once as root: modprobe --all veth bridge"),
     "nat": (
         "adding a NAT rule",
-        "only the method bridge needs this; install nftables or iptables, and run once as root: modprobe --all nf_nat nf_tables",
+        "only the method bridge needs this; install nftables or iptables, and run once as root: "
+        "modprobe --all nf_nat nf_tables",
     ),
 }
 
 
-def probe(nat: bool) -> None:
-    """Tries it all in one go; `nat` says whether a nat rule will be needed. Raises Refused with the switch to turn."""
-    needed()
-    user = ["--user", "--map-root-user"] if os.geteuid() else []
-    words = ["unshare", *user, "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child"]
-    script = str(Path(__file__).with_name("requirements.sh"))
+def check_machine(needs_nat: bool) -> None:
+    """Try every feature that a rehearsal needs. Raises Refused with the first one that fails, and how to enable it."""
+    require_programs()
+    user_namespace = ["--user", "--map-root-user"] if os.geteuid() else []
+    unshare = ["unshare", *user_namespace, "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child"]
     env = {"PATH": PATH, "LC_ALL": "C"}
-    ran = subprocess.run([*words, "bash", script], capture_output=True, text=True, env=env, check=False, timeout=60)
-    problem = verdict(ran.stdout, ran.stderr, nat)
+    result = subprocess.run(
+        [*unshare, "bash", SCRIPT], capture_output=True, text=True, env=env, check=False, timeout=60
+    )
+    problem = find_restriction(result.stdout, result.stderr, needs_nat)
     if problem:
         raise Refused(problem)
 
 
-def verdict(said: str, complained: str, nat: bool) -> Problem | None:
-    """What the probe's words mean: None when all that is needed works."""
-    reached = said.split()[-1] if said.split() else ""
-    if reached == "all" or (reached == "nat" and not nat):
+def find_restriction(stdout: str, stderr: str, needs_nat: bool) -> Problem | None:
+    """Return the problem that the output of requirements.sh shows, or None if every needed feature works."""
+    tried = stdout.split()
+    last_feature = tried[-1] if tried else ""
+    if last_feature == "all" or (last_feature == "nat" and not needs_nat):
         return None
-    what, switch = SWITCHES[reached]
-    why = " ".join(complained.split())[-300:] or "no reason was given"
-    return Problem(f"this machine does not allow {what} ({why})", hint=switch, code="machine-restricted")
+    description, hint = FEATURES[last_feature]
+    reason = " ".join(stderr.split())[-300:] or "no reason was given"
+    return Problem(f"this machine does not allow {description} ({reason})", hint=hint, code="machine-restricted")

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# requirements.sh -- tries what a rehearsal needs, in new namespaces. The last word on standard output names what did not work.
+# Tries each feature that a rehearsal needs. It must be started in new namespaces.
+# It prints the name of a feature before it tries it, so the last line names the one that failed.
 set -o errexit -o nounset -o pipefail
 
 main() {

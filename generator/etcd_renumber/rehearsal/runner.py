@@ -1,215 +1,406 @@
-"""The order carried out on a replica under load: each line timed, `status` asked everywhere, drills in between."""
+"""The runner of a plan on a test cluster under load. It times each step, runs the drills and checks `status`."""
 
 from __future__ import annotations
 
 import time
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import zip_longest
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
-from etcd_renumber.model.change import Line
+from etcd_renumber.model.change import Change, Line
 from etcd_renumber.model.run import Done
 from etcd_renumber.rehearsal.drills import Drills
-from etcd_renumber.rehearsal.lab.process import Ran, Running
-from etcd_renumber.rehearsal.progress import Progress, Tell
-from etcd_renumber.rehearsal.replica import Replica, commands
-from etcd_renumber.rehearsal.simulated.load_client import Writer
-from etcd_renumber.rehearsal.statuses import Statuses
+from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands
+from etcd_renumber.rehearsal.lab.load import WriteLoad
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
+from etcd_renumber.rehearsal.options import Options
+from etcd_renumber.rehearsal.progress import Progress, ProgressCallback
+from etcd_renumber.rehearsal.verdict import EtcdState, check_final_state, check_writes, query_etcd_state
 
-LIMIT, LAST_LINES = 900.0, 30
-KILLED, CLOSED = 137, 3
-LOOKS = "preflight"  # its lines stand first and go side by side
-READS_ONLY = (LOOKS, "release")
+# The rate of each writer.
+WRITES_PER_SECOND = 10.0
+STEP_TIMEOUT_SECONDS = 900.0
+STATUS_TIMEOUT_SECONDS = 120.0
+# The record keeps this many lines of a failed step's output.
+KEPT_OUTPUT_LINES = 30
+
+EXIT_CHECK_FAILED = 3
+EXIT_TIMED_OUT = 124
+EXIT_KILLED = 137
+
+READ_ONLY_PHASES = ("preflight", "release")
+# A runbook prints the title of each action after this prefix.
+TITLE_PREFIX = "==> "
 
 
-class Pausing(Protocol):
-    """A load that may hang up for a while."""
+class PausableLoad(Protocol):
+    """A write load that can disconnect for a while."""
 
     paused: bool
 
-    def tell(self, line: str, /) -> None:
-        """ "pause" or "resume"."""
+    def send(self, command: str, /) -> None:
+        """Send the command "pause" or "resume"."""
 
 
-class Stage:
-    """What has been done so far, and what did not go as it should. Times count from the moment this was made.
+@dataclass(frozen=True)
+class PlanOutcome:
+    """The result of running a plan."""
 
-    `api` are writers through the API of a real control plane. There, the order waits until every `status` has answered.
+    runner: PlanRunner
+    before: EtcdState
+    after: EtcdState
+    # Keys that were acknowledged but are missing.
+    lost_keys: tuple[str, ...]
+    # The faults of the steps come first, then those of the final checks.
+    faults: tuple[str, ...]
+
+
+def run_plan(
+    driver: ChangeDriver,
+    writer: WriteLoad,
+    options: Options,
+    drills: Drills,
+    on_progress: ProgressCallback,
+    api_load: PausableLoad | None = None,
+) -> PlanOutcome:
+    """Run the plan on a healthy cluster under load, stop the load, and check the result."""
+    method = driver.change.method
+    before = query_etcd_state(driver)
+    runner = PlanRunner(driver, writer, drills, on_progress, api_load)
+    try:
+        driver.add_preexisting_addresses()
+        writer.wait_for(options.writers * 5)
+        if options.crash or method.begins_down:
+            runner.reboot_members(options.crash)
+        if options.crash and not method.keeps_quorum:
+            driver.start_etcd_on_loopback()
+        runner.run_steps()
+        if not runner.faults:
+            writer.wait_for(options.writers * 5)
+    except (RuntimeError, TimeoutError) as error:
+        runner.faults.append(f"after {runner.describe_last_step()}: {error}")
+    writer.stop()
+
+    faults, lost_keys = check_writes(writer)
+    after = query_etcd_state(driver)
+    if not runner.faults:
+        faults += check_final_state(driver, before, after)
+    return PlanOutcome(runner, before, after, tuple(lost_keys), (*runner.faults, *faults))
+
+
+class PlanRunner:
+    """Runs the steps of a plan, and collects their results and faults.
+
+    `api_load` writes through the API of a real control plane. With it, each step waits for the `status` checks.
     """
 
     def __init__(
-        self, replica: Replica, writer: Writer, drills: Drills, tell: Tell, api: Pausing | None = None
+        self,
+        driver: ChangeDriver,
+        writer: WriteLoad,
+        drills: Drills,
+        on_progress: ProgressCallback,
+        api_load: PausableLoad | None = None,
     ) -> None:
-        self.replica, self.writer, self.drills, self.tell = replica, writer, drills, tell
-        self.api = api
-        self.zero = time.monotonic()
-        self.done: list[Done] = []
+        self.driver = driver
+        self.writer = writer
+        # The times in the results are relative to this one.
+        self.start_time = time.monotonic()
+        self.results: list[Done] = []
         self.faults: list[str] = []
-        self.begun: dict[int, Running] = {}  # by line: started before its turn
-        self.statuses = Statuses(replica, at_once=api is not None)
-        both = replica.change.method.keeps_quorum and replica.change.cluster.mapping.addresses == "both"
-        self.there_and_back = next((n for n in replica.change.order if both and n.phase == "move"), None)
+        self._drills = drills
+        self._on_progress = on_progress
+        self._api_load = api_load
+        # The runbooks that were started before their turn, by step number.
+        self._started_early: dict[int, RunningCommand] = {}
+        self._status_checks = StatusChecks(driver, blocking=api_load is not None)
+        self._rollback_step = _step_to_roll_back(driver.change)
 
-    def carry_out(self) -> None:
-        """Every line of the order but those on workers that the replica does not have, until one does not end as it should."""
-        order = self.replica.change.order_with(*self.replica.workers)
-        looks = [n for n in order if n.phase == LOOKS and not any(k.phase == LOOKS for k in self.drills.kills)]
-        for line, after in zip_longest(order, order[1:]):
-            if looks and line == looks[0]:  # side by side
-                self.begun = {n.line: self._started(n) for n in looks}
-            down = next((d for d in self.drills.downs if d.line == line.line), None)
-            held = self._with_one_down(line, down.host) if down else True
-            if not held or not (self._person(line) if line.kind == "address" else self._phase(line)):
+    def run_steps(self) -> None:
+        """Run the steps until one fails. Steps on workers that the test cluster does not have are skipped."""
+        steps = self.driver.change.order_with(*self.driver.non_members)
+        # The preflight steps come first. They run in parallel, unless a drill kills one of them.
+        kills_preflight = any(kill.phase == "preflight" for kill in self._drills.kills)
+        parallel_steps = [] if kills_preflight else [step for step in steps if step.phase == "preflight"]
+
+        for step, next_step in zip_longest(steps, steps[1:]):
+            if parallel_steps and step == parallel_steps[0]:
+                self._started_early = {parallel.line: self._start_phase(parallel) for parallel in parallel_steps}
+            if not self._run_step(step):
                 break
-            if line.kind == "address" and not (after and after.kind == "address"):
-                self.statuses.ask(f"after {self._where(line, line.host)}")
-        for line in (line for line in order if line.line in self.begun):
-            self._phase(line)  # one of those side by side has stopped the order; what the others say counts too
-        self.faults += self.statuses.hear()
+            # Consecutive address changes share one round of `status`.
+            if step.kind == "address" and not (next_step and next_step.kind == "address"):
+                self._status_checks.start_round(f"after {_describe_step(step)}")
 
-    def everybody_stops(self, crash: bool) -> None:
-        """All members die, or are asked to end; then every address changes, and kubelets come back."""
+        # If a parallel step has failed, the results of the others are reported too.
+        for step in steps:
+            if step.line in self._started_early:
+                self._run_phase(step)
+        self.faults += self._status_checks.collect_faults()
+
+    def reboot_members(self, crash: bool) -> None:
+        """Kill or stop all members, change every address, and start the hosts again."""
         began = time.monotonic()
-        self.replica.everybody_moves(crash)
-        what = "all members are killed" if crash else "all members are stopped"
-        self._note(began, "all hosts", f"{what}, then every address changes")
+        self.driver.reboot_on_new_addresses(crash)
+        event = "all members are killed" if crash else "all members are stopped"
+        self._record_action(began, "all hosts", f"{event}, then every address changes")
 
-    @property
-    def last(self) -> str:
-        """What was done last, in words."""
-        done = self.done[-1] if self.done else None
-        return f"step {done.line}, {done.what} on {done.host}" if done else "the start"
+    def describe_last_step(self) -> str:
+        """Return the name of the step that finished last, for a fault message."""
+        if not self.results:
+            return "the start"
+        last = self.results[-1]
+        return f"step {last.line}, {last.what} on {last.host}"
 
-    # --- one line ---
+    # --- One step. Each `_run_` method returns whether the plan can continue. ---
 
-    def _phase(self, line: Line) -> bool:
-        if line.phase == "quiesce" and self.api and not self.api.paused:
-            self.api.tell("pause")
-        host, kill = line.host, self.drills.kill(line)
-        if kill:
-            running = self.replica.start_killed(host, *self.replica.words_of(line.phase, host), after=kill.after)
-            killed = self._ended(line, host, running, KILLED, f"drill: killed after {kill.after} commands")
-            if killed.exit == 0:
-                self.faults.append(
-                    f"{self._where(line, host)}: not killed, because it runs at most {kill.after} commands"
-                )
+    def _run_step(self, step: Line) -> bool:
+        down = self._drills.down_for(step)
+        if down and not self._run_down_drill(step, down.host):
+            return False
+        if step.kind == "address":
+            return self._run_address_step(step)
+        return self._run_phase(step)
+
+    def _run_phase(self, step: Line) -> bool:
+        if step.phase == "quiesce" and self._api_load and not self._api_load.paused:
+            self._api_load.send("pause")
+
+        note = ""
+        if kill := self._drills.kill_for(step):
+            arguments = self.driver.prepare_apply(step.phase, step.host)
+            running = self.driver.start_killed(step.host, *arguments, after=kill.after)
+            status = self._finish_phase(step, running, EXIT_KILLED, f"drill: killed after {kill.after} commands")
+            if status == 0:
+                self.faults.append(f"{_describe_step(step)}: not killed, because it runs at most {kill.after} commands")
                 return True
-            if killed.exit != KILLED:
+            if status != EXIT_KILLED:
                 return False
-        note = "rerun after the kill" if kill else ""
-        ran = self._ended(line, host, self._started(line), 0, note)
-        if line.phase == "reopen":
-            for load in (self.writer, self.api):
-                if load and load.paused:
-                    load.tell("resume")
-        return ran.exit == 0 and (line != self.there_and_back or self._taken_back(line))
+            note = "rerun after the kill"
 
-    def _taken_back(self, line: Line) -> bool:
-        """`undo` of a line that has ended, and the line once more: people need the way back when nothing else goes well."""
-        back = self._ended(line, line.host, self.replica.start(line.host, "undo", line.phase), 0, "drill: rolled back")
-        return (
-            back.exit == 0
-            and self._ended(line, line.host, self._started(line), 0, "rerun after the rollback").exit == 0
-        )
+        status = self._finish_phase(step, self._start_phase(step), 0, note)
+        if step.phase == "reopen":
+            self._resume_loads()
+        if status != 0:
+            return False
+        if step == self._rollback_step:
+            return self._run_rollback_drill(step)
+        return True
 
-    def _started(self, line: Line) -> Running:
-        if begun := self.begun.pop(line.line, None):
-            return begun
-        host = line.host
-        return self.replica.start(host, *self.replica.words_of(line.phase, host))
+    def _run_address_step(self, step: Line) -> bool:
+        """Change an address. As RUNBOOK.md requires, `verify` must succeed before an old address is removed."""
+        began = time.monotonic()
+        phase = self.driver.phase_to_verify
+        verification = None
+        if step.action == "remove":
+            verification = self._wait_with_progress(step, self.driver.start(step.host, "verify", phase))
+        if verification and verification.exit:
+            self.faults.append(f"{_describe_step(step)}: verify {phase}: exit status {verification.exit}")
+            self._record_action(began, step.host, step.action, step, failure=verification)
+            return False
+        self.driver.do_address_step(step.host, step.action)
+        self._record_action(began, step.host, step.action, step)
+        return True
 
-    def _ended(self, line: Line, host: str, running: Running, expected: int, note: str) -> Done:
-        """Wait for a runbook, ask `status` everywhere where it has changed something, write it all down."""
+    def _run_rollback_drill(self, step: Line) -> bool:
+        """Undo a finished step and apply it again. Operators depend on the rollback when everything else has failed."""
+        undo = self.driver.start(step.host, "undo", step.phase)
+        if self._finish_phase(step, undo, 0, "drill: rolled back") != 0:
+            return False
+        return self._finish_phase(step, self._start_phase(step), 0, "rerun after the rollback") == 0
+
+    def _run_down_drill(self, step: Line, down_host: str) -> bool:
+        """Stop another member, check that the step's health check fails, and start the member again."""
+        began = time.monotonic()
+        self.driver[down_host].down()
+        self._record_action(began, down_host, "drill: this member is stopped")
+
+        note = f"drill: {down_host} is down, so the health check must fail"
+        status = self._finish_phase(step, self._start_phase(step), EXIT_CHECK_FAILED, note)
+
+        began = time.monotonic()
+        self.driver[down_host].up()
+        self.driver.lab.wait_healthy(120)
+        self._record_action(began, down_host, "drill: this member is started again")
+        return status == EXIT_CHECK_FAILED
+
+    def _resume_loads(self) -> None:
+        for load in (self.writer, self._api_load):
+            if load and load.paused:
+                load.send("resume")
+
+    # --- Runbook processes ---
+
+    def _start_phase(self, step: Line) -> RunningCommand:
+        if running := self._started_early.pop(step.line, None):
+            return running
+        return self.driver.start(step.host, *self.driver.prepare_apply(step.phase, step.host))
+
+    def _finish_phase(self, step: Line, running: RunningCommand, expected_status: int, note: str) -> int:
+        """Wait for a runbook, record its result, and return the recorded exit status.
+
+        If the phase changes a host, `status` is then started on all hosts.
+        """
         began = running.started
-        ran = self._watched(line, host, running)
-        ended = began + ran.seconds
-        row = Done(
-            line.line, host, "phase", line.phase, began - self.zero, ran.seconds, ran.exit, expected,
-            self.writer.largest_gap(began, ended), len(self.writer.acked), note=note,
-            ran=tuple(commands(ran)),
-        )  # fmt: skip
-        if ran.exit != expected and not (expected == KILLED and ran.exit == 0):
-            step = next((s[4:] for s in reversed(ran.text.splitlines()) if s.startswith("==> ")), "startup")
+        process = self._wait_with_progress(step, running)
+        result = Done(
+            line=step.line,
+            host=step.host,
+            kind="phase",
+            what=step.phase,
+            at=began - self.start_time,
+            seconds=process.seconds,
+            exit=process.exit,
+            expected=expected_status,
+            gap=self.writer.largest_gap(began, began + process.seconds),
+            acked=len(self.writer.acked),
+            note=note,
+            ran=tuple(printed_commands(process)),
+        )
+        ended_before_kill = expected_status == EXIT_KILLED and process.exit == 0
+        if process.exit != expected_status and not ended_before_kill:
             self.faults.append(
-                f"{self._where(line, host)}: exit status {ran.exit}, expected {expected}, during: {step}"
+                f"{_describe_step(step)}: exit status {process.exit}, expected {expected_status}, "
+                f"during: {_last_title(process)}"
             )
-            row = replace(row, said=tuple(ran.text.splitlines()[-LAST_LINES:]))
-        elif expected == 0:
+            result = replace(result, said=_last_lines(process))
+        elif expected_status == 0:
             try:
-                self.replica.heard(host, line.phase, ran)
+                self.driver.after_phase(step.host, step.phase, process)
             except RuntimeError as error:
-                self.faults.append(f"{self._where(line, host)}: {error}")
-                row = replace(row, exit=1, said=tuple(ran.text.splitlines()[-LAST_LINES:]))
-        row = replace(row, term=self._term(host))
-        if line.phase not in READS_ONLY and not line.manual:
-            self.statuses.ask(f"after {self._where(line, host)}")
-        self.done.append(row)
-        self.tell(self._progress(line, host, row.seconds, row.exit))
-        return row
+                self.faults.append(f"{_describe_step(step)}: {error}")
+                result = replace(result, exit=1, said=_last_lines(process))
+        result = replace(result, term=self._query_raft_term(step.host))
 
-    def _watched(self, line: Line, host: str, running: Running) -> Ran:
-        while running.first.poll() is None and time.monotonic() - running.started < LIMIT:
-            self.tell(self._progress(line, host, time.monotonic() - running.started))
+        if step.phase not in READ_ONLY_PHASES and not step.manual:
+            self._status_checks.start_round(f"after {_describe_step(step)}")
+        self.results.append(result)
+        self._report(step.line, step.host, step.phase or step.action, result.seconds, result.exit)
+        return result.exit
+
+    def _wait_with_progress(self, step: Line, running: RunningCommand) -> CommandResult:
+        while running.is_running and time.monotonic() - running.started < STEP_TIMEOUT_SECONDS:
+            self._report(step.line, step.host, step.phase or step.action, time.monotonic() - running.started)
             time.sleep(0.05)
         try:
             return running.wait(1)
         except TimeoutError as error:
-            return Ran(running.argv, 124, "", "", str(error), LIMIT)
+            return CommandResult(running.argv, EXIT_TIMED_OUT, "", "", str(error), STEP_TIMEOUT_SECONDS)
 
-    def _person(self, line: Line) -> bool:
-        """What a person does; before an old address goes, `verify` must hold, as the line says."""
-        began, ran = time.monotonic(), None
-        if line.action == "remove":
-            ran = self._watched(line, line.host, self.replica.start(line.host, "verify", self.replica.proof))
-        if ran and ran.exit:
-            self.faults.append(f"{self._where(line, line.host)}: verify {self.replica.proof}: exit status {ran.exit}")
-        else:
-            self.replica.person(line.host, line.action)
-        self._note(began, line.host, line.action, line, ran)
-        return not ran or ran.exit == 0
+    # --- Results and progress ---
 
-    # --- drills ---
-
-    def _with_one_down(self, line: Line, down: str) -> bool:
-        """While that member is down, the gate of this line must be closed and nothing changed; then it comes back."""
-        began = time.monotonic()
-        self.replica[down].down()
-        self._note(began, down, "drill: this member is stopped")
-        row = self._ended(
-            line, line.host, self._started(line), CLOSED, f"drill: {down} is down, so the health check must fail"
-        )
-        began = time.monotonic()
-        self.replica[down].up()
-        self.replica.bed.wait_healthy(120)
-        self._note(began, down, "drill: this member is started again")
-        return row.exit == CLOSED
-
-    # --- words and figures ---
-
-    def _note(self, began: float, host: str, what: str, line: Line | None = None, ran: Ran | None = None) -> None:
+    def _record_action(
+        self, began: float, host: str, action: str, step: Line | None = None, failure: CommandResult | None = None
+    ) -> None:
+        """Record an address step or, without `step`, an event that is not in the plan."""
         ended = time.monotonic()
-        self.done.append(
-            Done(
-                line.line if line else 0, host, "address" if line else "event", what, began - self.zero, ended - began,
-                ran.exit if ran else 0, 0, self.writer.largest_gap(began, ended), len(self.writer.acked),
-                said=tuple(ran.text.splitlines()[-LAST_LINES:]) if ran and ran.exit else (),
-            )
-        )  # fmt: skip
-        self.tell(Progress(line.line if line else 0, self._of, host, what, ended - began, len(self.writer.acked), 0))
+        number = step.line if step else 0
+        result = Done(
+            line=number,
+            host=host,
+            kind="address" if step else "event",
+            what=action,
+            at=began - self.start_time,
+            seconds=ended - began,
+            exit=failure.exit if failure else 0,
+            gap=self.writer.largest_gap(began, ended),
+            acked=len(self.writer.acked),
+            said=_last_lines(failure) if failure else (),
+        )
+        self.results.append(result)
+        self._report(number, host, action, ended - began, 0)
 
-    @property
-    def _of(self) -> int:
-        return self.replica.change.order[-1].line
+    def _report(self, number: int, host: str, activity: str, seconds: float, status: int | None = None) -> None:
+        total = self.driver.change.order[-1].line
+        self._on_progress(Progress(number, total, host, activity, seconds, len(self.writer.acked), status))
 
-    def _progress(self, line: Line, host: str, seconds: float, exit_: int | None = None) -> Progress:
-        what = line.phase or line.action
-        return Progress(line.line, self._of, host, what, seconds, len(self.writer.acked), exit_)
-
-    def _where(self, line: Line, host: str) -> str:
-        return f"step {line.line}, {line.phase or line.action} on {host}"
-
-    def _term(self, first: str) -> int:
-        for name in (first, *(m.name for m in self.replica.roster if m.name != first)):
-            if found := self.replica.endpoint(name).get("RaftTerm"):
-                return int(found)
+    def _query_raft_term(self, preferred_host: str) -> int:
+        """Return the raft term from the first member that responds, or 0 if none does."""
+        others = [member.name for member in self.driver.planned_members if member.name != preferred_host]
+        for host in (preferred_host, *others):
+            if term := self.driver.endpoint_status(host).get("RaftTerm"):
+                return int(term)
         return 0
+
+
+def _step_to_roll_back(change: Change) -> Line | None:
+    """Return the first `move`, if the members keep their quorum and have both addresses during it."""
+    if change.method.keeps_quorum and change.cluster.mapping.addresses == "both":
+        return next((step for step in change.order if step.phase == "move"), None)
+    return None
+
+
+def _describe_step(step: Line) -> str:
+    return f"step {step.line}, {step.phase or step.action} on {step.host}"
+
+
+def _last_title(process: CommandResult) -> str:
+    for line in reversed(process.text.splitlines()):
+        if line.startswith(TITLE_PREFIX):
+            return line.removeprefix(TITLE_PREFIX)
+    return "startup"
+
+
+def _last_lines(process: CommandResult) -> tuple[str, ...]:
+    return tuple(process.text.splitlines()[-KEPT_OUTPUT_LINES:])
+
+
+class _PendingStatus(NamedTuple):
+    host: str
+    description: str
+    process: RunningCommand
+
+
+class StatusChecks:
+    """Runs `status` on every member between the steps. It must succeed in every state of the change.
+
+    If `blocking` is false, the checks run in the background with the lowest CPU priority. A host that is still running
+    its previous check is skipped, so that checks do not pile up.
+
+    If `blocking` is true, the plan waits for each round. A real control plane leaves so little CPU time that
+    background checks would slow down the steps that are measured.
+    """
+
+    def __init__(self, driver: ChangeDriver, blocking: bool = False) -> None:
+        self._driver = driver
+        self._blocking = blocking
+        self._pending: list[_PendingStatus] = []
+        self._faults: list[str] = []
+
+    def start_round(self, occasion: str) -> None:
+        """Start `status` on every host that is powered on and has finished the previous one."""
+        start = self._driver.start if self._blocking else self._driver.start_low_priority
+        busy_hosts = {check.host for check in self._pending if check.process.is_running}
+        for member in self._driver.planned_members:
+            host = member.name
+            if host not in busy_hosts and self._driver[host].is_on:
+                self._pending.append(_PendingStatus(host, f"{occasion}: status on {host}", start(host, "status")))
+        if self._blocking:
+            self._wait()
+
+    def collect_faults(self) -> list[str]:
+        """Wait for all checks, and return a fault for each one that has failed since the last call."""
+        self._wait()
+        faults = self._faults
+        self._faults = []
+        return faults
+
+    def _wait(self) -> None:
+        for check in self._pending:
+            status = _wait_for_status(check.process)
+            # On a busy machine, a background check may get no CPU time. That is not a fault of the change.
+            if status is None and not self._blocking:
+                status = _wait_for_status(self._driver.start(check.host, "status"))
+            if status is None:
+                self._faults.append(f"{check.description}: timed out after {STATUS_TIMEOUT_SECONDS:g} s")
+            elif status:
+                self._faults.append(f"{check.description}: exit status {status}")
+        self._pending = []
+
+
+def _wait_for_status(running: RunningCommand) -> int | None:
+    """Return the exit status, or None after a timeout."""
+    try:
+        return running.wait(STATUS_TIMEOUT_SECONDS).exit
+    except TimeoutError:
+        return None

@@ -1,83 +1,110 @@
-"""What must be so when the last line has been carried out, looked at from outside of the runbooks."""
+"""The checks of etcd and its hosts after the last step. They do not rely on the runbooks' own checks."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import url
 from etcd_renumber.model.change import Change, Member
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.run import Seat
 from etcd_renumber.planning.shape import MANIFESTS
-from etcd_renumber.rehearsal.replica import Replica
-from etcd_renumber.rehearsal.simulated.load_client import Writer
+from etcd_renumber.rehearsal.driver import ChangeDriver
+from etcd_renumber.rehearsal.lab.load import WriteLoad
 
 
-def seats(replica: Replica) -> tuple[Seat, ...]:
-    """The member list as the first host that answers has it, in the mapping's order."""
-    for member in replica.roster:
-        if replica[member.name].etcd_pid() and (found := replica.members(member.name)):
-            names = [m.name for m in replica.roster if m.name in found]
-            return tuple(Seat(n, *found[n]) for n in [*names, *sorted(set(found) - set(names))])
+@dataclass(frozen=True)
+class EtcdState:
+    """The state of the etcd cluster. If no member responds, the values are empty or 0."""
+
+    # In the mapping's order. Members that are not in the mapping come last.
+    members: tuple[Seat, ...]
+    # In hexadecimal digits.
+    cluster_id: str
+    raft_term: int
+
+
+def query_etcd_state(driver: ChangeDriver) -> EtcdState:
+    """Return the state of the cluster, as the first member that responds reports it."""
+    members = _query_members(driver)
+    for member in driver.planned_members:
+        if status := driver.endpoint_status(member.name):
+            return EtcdState(members, f"{int(status['ClusterID']):x}", int(status["RaftTerm"]))
+    return EtcdState(members, "", 0)
+
+
+def _query_members(driver: ChangeDriver) -> tuple[Seat, ...]:
+    planned = [member.name for member in driver.planned_members]
+    for host in planned:
+        if not driver[host].etcd_pid():
+            continue
+        if registered := driver.members(host):
+            names = [name for name in planned if name in registered]
+            names += sorted(set(registered) - set(planned))
+            return tuple(Seat(name, *registered[name]) for name in names)
     return ()
 
 
-def cluster(replica: Replica) -> tuple[str, int]:
-    """(cluster id in hex, raft term) as the first host that answers says; ("", 0) where none does."""
-    for member in replica.roster:
-        if found := replica.endpoint(member.name):
-            return f"{int(found['ClusterID']):x}", int(found["RaftTerm"])
-    return "", 0
+def check_final_state(driver: ChangeDriver, before: EtcdState, after: EtcdState) -> list[str]:
+    """Return a fault for each difference between the cluster and the result that the plan describes."""
+    faults = _check_peer_urls(driver.change, after.members)
+    faults += _check_ids(driver.change, before, after)
+    for member in driver.planned_members:
+        faults += _check_host(driver, member)
+    faults += [f"an etcd connection still uses an old address: {row}" for row in driver.old_connections()]
+    return faults
 
 
-def faults_at_the_end(
-    replica: Replica, before: tuple[Seat, ...], after: tuple[Seat, ...], ids: tuple[str, str]
-) -> list[str]:
-    """Everything that is not as the plan says, in words."""
-    change = replica.change
-    faults = _members(change, after)
-    if not change.method.same_cluster:
-        faults += ["the cluster ID did not change, so members of the old cluster could rejoin"] * (ids[0] == ids[1])
-    else:
-        faults += [f"the cluster ID changed from {ids[0]} to {ids[1]}"] * (ids[0] != ids[1])
-        faults += ["a member ID has changed"] * ({s.id for s in before} != {s.id for s in after})
-    for member in replica.roster:
-        faults += _host(replica, change, member)
-    return faults + [f"an etcd connection still uses an old address: {row}" for row in replica.old_connections()]
-
-
-def faults_of_the_load(writer: Writer) -> tuple[list[str], list[str]]:
-    """(faults, the keys that were acknowledged and are not there)."""
+def check_writes(writer: WriteLoad) -> tuple[list[str], list[str]]:
+    """Return the faults of the write load, and the keys that were acknowledged but are missing."""
     try:
-        lost = writer.lost()
+        lost_keys = writer.lost()
     except RuntimeError as error:
         return [f"could not check for lost writes: {error}"], []
-    faults = [f"{len(lost)} acknowledged writes were lost; the first is {lost[0]}"] if lost else []
-    faults += [f"a read returned stale data: {what}" for _, what in writer.back[:3]]
-    return faults, lost
-
-
-def _members(change: Change, after: tuple[Seat, ...]) -> list[str]:
-    first = change.cluster.facts[change.cluster.mapping.members[0].name].etcd
-    assert first is not None
-    wanted = {m.name: m.new for m in change.cluster.mapping.members}
-    there: Mapping[str, str] = {s.name: s.peer for s in after}
-    return [
-        f"{name} is registered with {there.get(name, 'no peer URL')}, expected {url(address, first.peer_port)}"
-        for name, address in wanted.items()
-        if there.get(name) != url(address, first.peer_port)
-    ] + [f"{name} is a member but is not in the plan" for name in sorted(there.keys() - wanted.keys())]
-
-
-def _host(replica: Replica, change: Change, member: Member) -> list[str]:
-    """Addresses and manifests of one host."""
     faults = []
-    if not replica.has(member.name, member.new):
+    if lost_keys:
+        faults.append(f"{len(lost_keys)} acknowledged writes were lost; the first is {lost_keys[0]}")
+    faults += [f"a read returned stale data: {description}" for _, description in writer.stale_reads[:3]]
+    return faults, lost_keys
+
+
+def _check_peer_urls(change: Change, members: tuple[Seat, ...]) -> list[str]:
+    planned = change.cluster.mapping.members
+    etcd = change.cluster.facts[planned[0].name].etcd
+    assert etcd is not None
+    expected = {member.name: url(member.new, etcd.peer_port) for member in planned}
+    registered = {member.name: member.peer for member in members}
+    faults = [
+        f"{name} is registered with {registered.get(name, 'no peer URL')}, expected {peer_url}"
+        for name, peer_url in expected.items()
+        if registered.get(name) != peer_url
+    ]
+    faults += [f"{name} is a member but is not in the plan" for name in sorted(registered.keys() - expected.keys())]
+    return faults
+
+
+def _check_ids(change: Change, before: EtcdState, after: EtcdState) -> list[str]:
+    """Check that a restore has created a new cluster, and that any other method has kept all IDs."""
+    faults = []
+    if change.method.same_cluster:
+        if before.cluster_id != after.cluster_id:
+            faults.append(f"the cluster ID changed from {before.cluster_id} to {after.cluster_id}")
+        if {member.id for member in before.members} != {member.id for member in after.members}:
+            faults.append("a member ID has changed")
+    elif before.cluster_id == after.cluster_id:
+        faults.append("the cluster ID did not change, so members of the old cluster could rejoin")
+    return faults
+
+
+def _check_host(driver: ChangeDriver, member: Member) -> list[str]:
+    """Check the addresses and the manifests of one host."""
+    faults = []
+    if not driver.has_address(member.name, member.new):
         faults.append(f"{member.name} does not have its new address {member.new}")
-    if not member.stays and not member.old_stays and replica.has(member.name, member.old):
+    if not member.stays and not member.old_stays and driver.has_address(member.name, member.old):
         faults.append(f"{member.name} still has its old address {member.old}")
-    for manifest in change.manifests[member.name]:
-        path = replica[member.name].path(manifest.path or f"{MANIFESTS}/{manifest.file}")
+    for manifest in driver.change.manifests[member.name]:
+        path = driver[member.name].path(manifest.path or f"{MANIFESTS}/{manifest.file}")
         if not path.is_file() or sha256(path.read_text(encoding="utf-8")) != sha256(manifest.new):
             faults.append(f"{manifest.file} on {member.name} differs from the reviewed new version")
     return faults

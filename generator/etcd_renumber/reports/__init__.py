@@ -1,1 +1,1 @@
-"""From the record of a run to pages for people."""
+"""Renders the reports of rehearsals, changes and fleets."""

@@ -1,36 +1,40 @@
-"""evidence/REPORT.md and REPORT.html: the change as it was carried out. They say nothing that the evidence does not."""
+"""Renders evidence/REPORT.md and REPORT.html, which show a change as it was run. They state only what is on record."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import groupby
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
-from etcd_renumber.model.checksums import digest_of, sha256
+from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import Run, Seat, last_rehearsal
 from etcd_renumber.planning.change_json import beside_of, read_change
 from etcd_renumber.render.environment import environment
 from etcd_renumber.render.markdown import literal
-from etcd_renumber.reports.compared import compared
-from etcd_renumber.reports.evidence.audit import before_of, findings, part
-from etcd_renumber.reports.evidence.build_record import carried_out
-from etcd_renumber.reports.evidence.collected import Attempt, Evidence, folder_sha256, read_evidence
-from etcd_renumber.reports.evidence.commands import commands
-from etcd_renumber.reports.evidence.journal import plain_text
-from etcd_renumber.reports.lines import exit_of, short
-from etcd_renumber.reports.run_report import cell, page
-from etcd_renumber.reports.run_report import verdict as verdict_of
+from etcd_renumber.reports.command_audit import audit_commands
+from etcd_renumber.reports.evidence.audit import audit_evidence, state_after, state_before
+from etcd_renumber.reports.evidence.commands import read_commands
+from etcd_renumber.reports.evidence.journal import read_untrusted_text
+from etcd_renumber.reports.evidence.reader import Evidence, PhaseRun, folder_sha256, read_evidence
+from etcd_renumber.reports.evidence.run_record import build_change_run
+from etcd_renumber.reports.run_report import escape_cell, rehearsal_verdict, render_html_report
+from etcd_renumber.reports.step_table import exit_status_of, format_time
 
+# The status of a member: status master1 version=3.5.21 revision=812 term=4 alarms=none
 STATUS = re.compile(r"^status (\S+) version=(\S+) revision=(\S+) term=(\S+) alarms=(.*)$", re.M)
 
 
 @dataclass(frozen=True)
-class Audit:
-    """A change.json, its evidence, and what was found in that. `exactly`: whether the commands were those of the page."""
+class ChangeAudit:
+    """A change.json, its evidence, and the problems of that evidence.
+
+    `exactly` is true if the hosts ran exactly the commands that RUNBOOK.md lists.
+    """
 
     change: dict[str, Any]
     evidence: Evidence
@@ -39,119 +43,111 @@ class Audit:
     run: Run
 
 
-def change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
-    """File name to text, and what is missing or contradicts. The page shows the rehearsal of these very bytes beside it.
+def render_change_report(folder: Path) -> tuple[dict[str, str], list[Problem]]:
+    """Return the text of each page by file name, and the missing or contradictory evidence.
 
-    Raises Refused for no change folder, or one without evidence.
+    The pages also show the rehearsal, if it ran exactly these files.
+    Raises Refused if this is not a change folder, or if it has no evidence.
     """
-    audit = audited(folder)
-    return pages(folder, audit), audit.problems
+    audit = audit_change(folder)
+    return render_change_pages(folder, audit), audit.problems
 
 
-def audited(folder: Path) -> Audit:
-    """Reads and compares; raises as `change_report` does."""
-    change, problems = read_change(plain_text(folder / "change.json"), str(folder / "change.json"))
+def audit_change(folder: Path) -> ChangeAudit:
+    """Read the evidence and compare it with the plan. Raises Refused in the same cases as `render_change_report`."""
+    change_json = read_untrusted_text(folder / "change.json")
+    change, problems = read_change(change_json, str(folder / "change.json"))
     if change is None:
         raise Refused(*problems)
-    digest = digest_of(plain_text(folder / "change.json"))
-    names = [m["name"] for m in change["members"]]
-    hosts = [*names, *beside_of(change)]
+    digest = digest_of(change_json)
+    members = [member["name"] for member in change["members"]]
+    hosts = [*members, *beside_of(change)]
     evidence = read_evidence(folder, digest, hosts)
-    sums = {name: sha256(plain_text(folder / "hosts" / name / "SHA256SUMS")) for name in names}
-    exactly, found = compared(plain_text(folder / "change.json"), digest, commands(folder, digest, hosts))
-    problems = [*findings(change, evidence, sums), *found]
-    return Audit(change, evidence, exactly, problems, carried_out(change, evidence, folder_sha256(folder), problems))
+    host_checksums = {name: folder_sha256(folder / "hosts" / name) for name in members}
+    is_exact, command_problems = audit_commands(change_json, digest, read_commands(folder, digest, hosts))
+    problems = [*audit_evidence(change, evidence, host_checksums), *command_problems]
+    run = build_change_run(change, evidence, folder_sha256(folder), problems)
+    return ChangeAudit(change, evidence, is_exact, problems, run)
 
 
-def pages(folder: Path, audit: Audit) -> dict[str, str]:
-    """File name to text."""
-    change, evidence, problems, run = audit.change, audit.evidence, audit.problems, audit.run
+def render_change_pages(folder: Path, audit: ChangeAudit) -> dict[str, str]:
+    """Return the text of each page, by file name."""
+    run = audit.run
     rehearsal = last_rehearsal(folder)
-    same_bytes = rehearsal is not None and rehearsal.folder_sha256 == run.folder_sha256
-    text = (
-        environment()
-        .get_template("pages/REPORT.change.md.j2")
-        .render(
-            mapping={k: cell(v) for k, v in change["mapping"].items() if isinstance(v, str)},
-            digest=run.digest,
-            folder_sha256=run.folder_sha256,
-            verdict=verdict(problems),
-            exactly=audit.exactly,
-            rehearsal=rehearsal and same_bytes and (cell(rehearsal.began), cell(verdict_of(rehearsal))),
-            problems=[cell(str(p)) for p in problems],
-            people=_cells(_people(evidence)),
-            lines=_cells(_lines(change, run)),
-            members=_cells(_members(run)),
-            other_addresses=_cells(_other_addresses(change)),
-            clusters=run.cluster_ids,
-            status=_cells(_status(evidence)),
-            stops=[(cell(title), [cell(t) for t in said]) for title, said in _stops(evidence)],
-            signatures=[literal(p.stem) for p in sorted((folder / "signatures").glob("*.sig"))],
-        )
-    )
-    return {"REPORT.md": text, "REPORT.html": page(run, rehearsal if same_bytes else None)}
+    if rehearsal and rehearsal.folder_sha256 != run.folder_sha256:
+        rehearsal = None
+    context = {
+        "mapping": {
+            key: escape_cell(value) for key, value in audit.change["mapping"].items() if isinstance(value, str)
+        },
+        "digest": run.digest,
+        "folder_sha256": run.folder_sha256,
+        "verdict": change_verdict(audit.problems),
+        "exactly": audit.exactly,
+        "rehearsal": rehearsal and (escape_cell(rehearsal.began), escape_cell(rehearsal_verdict(rehearsal))),
+        "problems": [escape_cell(problem) for problem in audit.problems],
+        "operators": _escape_rows(_operator_rows(audit.evidence)),
+        "steps": _escape_rows(_step_rows(audit.change, run)),
+        "members": _escape_rows(_member_rows(run)),
+        "other_addresses": _escape_rows(_other_address_rows(audit.change)),
+        "clusters": run.cluster_ids,
+        "status": _escape_rows(_status_rows(audit.evidence)),
+        "failures": [
+            (escape_cell(title), list(map(escape_cell, output))) for title, output in _failed_attempts(audit.evidence)
+        ],
+        "signatures": [literal(path.stem) for path in sorted((folder / "signatures").glob("*.sig"))],
+    }
+    markdown = environment().get_template("pages/REPORT.change.md.j2").render(context)
+    return {"REPORT.md": markdown, "REPORT.html": render_html_report(run, rehearsal)}
 
 
-def verdict(problems: list[Problem]) -> str:
+def change_verdict(problems: list[Problem]) -> str:
     """Return one sentence on whether every step has evidence, and whether the evidence is consistent."""
-    serious = [p for p in problems if p.severity != "note"]
+    serious = [problem for problem in problems if problem.severity != "note"]
     if not serious:
         return "Completed: every step has evidence, and the evidence is consistent"
     return f"{len(serious)} problem{'s' if len(serious) > 1 else ''} found: evidence is missing or contradictory"
 
 
-def _people(evidence: Evidence) -> Iterator[list[object]]:
-    by: dict[str, list[Attempt]] = {}
-    for a in evidence.attempts:
-        by.setdefault(a.by, []).append(a)
-    for name, all_ in by.items():
-        yield [_operator(name), len(all_), short(all_[0].began), short(all_[-1].ended or all_[-1].began)]
+def _operator_rows(evidence: Evidence) -> Iterator[list[object]]:
+    by_operator: dict[str, list[PhaseRun]] = {}
+    for attempt in evidence.attempts:
+        by_operator.setdefault(attempt.by, []).append(attempt)
+    for name, runs in by_operator.items():
+        yield [_operator(name), len(runs), format_time(runs[0].began), format_time(runs[-1].ended or runs[-1].began)]
 
 
-def _lines(change: dict[str, Any], run: Run) -> Iterator[list[object]]:
-    for line, d in zip(change["order"], run.lines, strict=True):
-        if d.kind == "address":
-            what = f"*{line['text'].replace('`', '')}*"
-            yield [
-                d.line,
-                d.host,
-                what,
-                _operator(d.by) or "?",
-                short(d.began) or "?",
-                "",
-                d.note and f"**{d.note}**",
-                "",
-                "",
-            ]
-        elif not d.tries:
-            yield [d.line, d.host, d.what, "", f"**{d.note}**", "", "", "", 0]
+def _step_rows(change: dict[str, Any], run: Run) -> Iterator[list[object]]:
+    for planned, step in zip(change["order"], run.lines, strict=True):
+        operator = _operator(step.by)
+        began = format_time(step.began)
+        if step.kind == "address":
+            action = f"*{planned['text'].replace('`', '')}*"
+            note = f"**{step.note}**" if step.note else ""
+            yield [step.line, step.host, action, operator or "?", began or "?", "", note, "", ""]
+        elif not step.tries:
+            yield [step.line, step.host, step.what, "", f"**{step.note}**", "", "", "", 0]
         else:
-            exit_ = exit_of(d)
-            exit_ = f"**{exit_}**" if d.exit != 0 or d.note else exit_
-            commands = d.commands if d.commands >= 0 else ""
-            yield [
-                d.line,
-                d.host,
-                d.what,
-                _operator(d.by),
-                short(d.began),
-                f"{d.seconds:.1f}",
-                exit_,
-                commands,
-                d.tries,
-            ]
+            status = exit_status_of(step)
+            if step.exit != 0 or step.note:
+                status = f"**{status}**"
+            count = step.commands if step.commands >= 0 else ""
+            yield [step.line, step.host, step.what, operator, began, f"{step.seconds:.1f}", status, count, step.tries]
 
 
-def _members(run: Run) -> Iterator[list[object]]:
-    """A row a member, by the first host that has said so."""
-    before, after = ({s.name: s for s in seats} for seats in (run.before, run.after))
-    nobody = Seat("", "?", "?", "?")
-    for m in run.members:
-        was, now = before.get(m.name, nobody), after.get(m.name, nobody)
-        yield [m.name, m.old, "unchanged" if m.stays else m.new, was.peer, now.peer, was.id, now.id]
+def _member_rows(run: Run) -> Iterator[list[object]]:
+    """Yield a row for each member, according to the first host that recorded the member list."""
+    members_before = {member.name: member for member in run.before}
+    members_after = {member.name: member for member in run.after}
+    unknown = Seat("", "?", "?", "?")
+    for member in run.members:
+        before = members_before.get(member.name, unknown)
+        after = members_after.get(member.name, unknown)
+        new_address = "unchanged" if member.stays else member.new
+        yield [member.name, member.old, new_address, before.peer, after.peer, before.id, after.id]
 
 
-def _other_addresses(change: dict[str, Any]) -> Iterator[list[object]]:
+def _other_address_rows(change: dict[str, Any]) -> Iterator[list[object]]:
     """Yield a row for each worker of a move of the whole cluster, and one for the API's own address."""
     mapping = change["mapping"]
     for worker in mapping.get("workers", []):
@@ -161,39 +157,47 @@ def _other_addresses(change: dict[str, Any]) -> Iterator[list[object]]:
         yield ["the API's address", api.get("old", "?"), api.get("new", "?")]
 
 
-def _status(evidence: Evidence) -> Iterator[list[object]]:
-    """Each member's progress: before by the first note, after by the last `finish`."""
-    was = {m[0]: m for m in STATUS.findall(next(filter(None, map(before_of, evidence.hosts)), ""))}
-    now = {
-        m[0]: m for m in STATUS.findall(next(filter(None, (part(h, "after") for h in reversed(evidence.hosts))), ""))
-    }
-    for name in now:
-        _, version, revision, term, alarms = now[name]
-        old = was.get(name, ("", "", "?", "?", ""))
-        yield [name, version, old[2], revision, old[3], term, alarms]
+def _status_rows(evidence: Evidence) -> Iterator[list[object]]:
+    """Yield each member's revision and term before and after the change.
+
+    The values come from the first host that recorded the old state, and from the last host that ran `finish`.
+    """
+    before = _parse_status(map(state_before, evidence.hosts))
+    after = _parse_status(map(state_after, reversed(evidence.hosts)))
+    for name, (version, revision, term, alarms) in after.items():
+        _, old_revision, old_term, _ = before.get(name, ["", "?", "?", ""])
+        yield [name, version, old_revision, revision, old_term, term, alarms]
 
 
-def _stops(evidence: Evidence) -> Iterator[tuple[str, tuple[str, ...]]]:
+def _parse_status(states: Iterable[str]) -> dict[str, list[str]]:
+    """Return each member's version, revision, term and alarms from the first of these texts that is not empty."""
+    text = next((state for state in states if state), "")
+    return {name: values for name, *values in STATUS.findall(text)}
+
+
+def _failed_attempts(evidence: Evidence) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield a title and the error output of each failed attempt.
 
     run.sh polls a manual step until it is done, so consecutive identical failures become one entry with a count.
     """
-    for _, group in groupby(evidence.attempts, key=lambda a: (a.host, a.verb, a.phase, a.exit, a.said)):
+    same_result = attrgetter("host", "verb", "phase", "exit", "error_lines")
+    for _, group in groupby(evidence.attempts, key=same_result):
         attempts = list(group)
-        first, last = attempts[0], attempts[-1]
+        first = attempts[0]
+        last = attempts[-1]
         if first.exit == 0:
             continue
         result = "no end recorded" if first.exit is None else f"exit status {first.exit}"
-        when = f"at {short(first.began)}"
+        period = f"at {format_time(first.began)}"
         if len(attempts) > 1:
-            when = f"{len(attempts)} attempts from {short(first.began)} to {short(last.began)}"
-        operators = ", ".join(dict.fromkeys(_operator(a.by) for a in attempts))
-        yield f"{first.host}: {first.verb} {first.phase}, {result}, {when} ({operators}):", first.said
+            period = f"{len(attempts)} attempts from {format_time(first.began)} to {format_time(last.began)}"
+        operators = ", ".join(dict.fromkeys(_operator(attempt.by) for attempt in attempts))
+        yield f"{first.host}: {first.verb} {first.phase}, {result}, {period} ({operators}):", first.error_lines
 
 
 def _operator(name: str) -> str:
     return literal(" ".join(name.split()))
 
 
-def _cells(rows: Iterator[list[object]]) -> list[list[str]]:
-    return [[cell(text) for text in row] for row in rows]
+def _escape_rows(rows: Iterator[list[object]]) -> list[list[str]]:
+    return [[escape_cell(text) for text in row] for row in rows]

@@ -1,25 +1,39 @@
-"""The picture of a run, computed: acknowledged writes over time, and under them every host's lane with its phases.
+"""Computes the timeline of a run: acknowledged writes over time, and below them one lane of phases for each host.
 
-All coordinates are those of an SVG whose viewBox is as wide as the page wants it; the template only writes them down.
+All coordinates are in the units of the SVG's viewBox. The template REPORT.svg.j2 only prints them.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from etcd_renumber.model.control_plane_run import Outage
 from etcd_renumber.model.run import Done, Load, Run
 from etcd_renumber.reports import traffic
+from etcd_renumber.reports.phase_groups import CHECKS_AND_CLEANUP, PREPARATION
 
-CHART, TOP, CHARACTER = 150.0, 20.0, 6.4  # heights, and about the width of a small letter
-READS = ("preflight", "release", "finish")
-PREPARES = ("prepare", "quiesce", "stop", "snapshot", "start")
+# The height of the graph of writes, and the space above it.
+GRAPH_HEIGHT = 150.0
+TOP_MARGIN = 20.0
+# The approximate width of a lower-case letter.
+LETTER_WIDTH = 6.4
+# In a timeline that is narrower than this, the names of hosts are above their lanes instead of to their left.
+NARROW_BELOW = 600
+# The time axis of a run that takes at least this many seconds is labelled in minutes.
+MINUTES_FROM = 600
+# The legend's caption for each CSS class of a phase.
+CAPTIONS = {"reads": "checks and cleanup", "prepares": "preparation", "changes": "changes"}
+OUTAGE_CAPTION = "test connections fail"
 
 
 @dataclass(frozen=True)
-class Block:
-    """One line of the order in its host's lane. `kind` is a CSS class, `label` its phase, its number or nothing: what fits."""
+class TimelineBlock:
+    """A phase or an outage in its lane.
+
+    `kind` is a CSS class. `label` is the longest text that fits: the phase, the step number, or nothing.
+    """
 
     x: float
     y: float
@@ -30,8 +44,8 @@ class Block:
 
 
 @dataclass(frozen=True)
-class Mark:
-    """Something at one moment: a tick of the axis, an address that changed, an event."""
+class TimelineMark:
+    """A point in time: a tick of the axis, an address change or an event."""
 
     x: float
     y: float
@@ -41,9 +55,13 @@ class Mark:
 
 
 @dataclass(frozen=True)
-class Picture:
-    """Everything to draw. `area` is the path of writes a second, `levels` are (y, "120/s"); neither where nobody counted.
-    `legend`: the phases of each kind of block."""
+class Timeline:
+    """Everything that the template draws.
+
+    `area` is the SVG path of the writes per second. `levels` are the y and the label of each horizontal grid line. Both
+    are empty if writes were not measured. `gap` is the x and the width of the longest time without a write. `legend`
+    has the caption of each kind of block.
+    """
 
     width: float
     height: float
@@ -53,141 +71,188 @@ class Picture:
     area: str
     levels: tuple[tuple[float, str], ...]
     lanes: tuple[tuple[float, str], ...]
-    blocks: tuple[Block, ...]
-    marks: tuple[Mark, ...]
-    ticks: tuple[Mark, ...]
+    blocks: tuple[TimelineBlock, ...]
+    marks: tuple[TimelineMark, ...]
+    ticks: tuple[TimelineMark, ...]
     gap: tuple[float, float]
     legend: dict[str, str]
 
 
 def hosts_of(run: Run) -> list[str]:
-    """The members, then the workers that have a line in it."""
-    members = [m.name for m in run.members]
-    return list(dict.fromkeys([*members, *(d.host for d in run.lines if d.kind == "phase" and d.host != "-")]))
+    """Return the members, followed by the other hosts on which the run has a phase."""
+    members = [member.name for member in run.members]
+    phase_hosts = [step.host for step in run.lines if step.kind == "phase" and step.host != "-"]
+    return list(dict.fromkeys(members + phase_hosts))
 
 
-def picture(run: Run, width: float) -> Picture:
-    """The picture `width` pixels wide. Below 600, hosts' names stand over their lanes instead of before them."""
-    narrow = width < 600
+def build_timeline(run: Run, width: float) -> Timeline:
+    """Return the timeline of a run for a width in pixels."""
+    narrow = width < NARROW_BELOW
     hosts = hosts_of(run)
     probes = traffic.lanes(run)
-    left = 34.0 if narrow else max(70.0, 8 + CHARACTER * max(map(len, [*hosts, *probes])))
-    lane, lead = (20.0, 16.0) if narrow else (22.0, 6.0)
+    left = 34.0 if narrow else max(70.0, 8 + LETTER_WIDTH * max(map(len, [*hosts, *probes])))
+    lane_height = 20.0 if narrow else 22.0
+    lane_spacing = 16.0 if narrow else 6.0
     seconds = max(traffic.end_of(run), 1.0)
     scale = (width - left - 6) / seconds
-    bottom = TOP + CHART if run.load else 2.0
-    tops = {name: bottom + 26 + lead + n * (lane + lead) for n, name in enumerate([*hosts, *probes])}
+    bottom = TOP_MARGIN + GRAPH_HEIGHT if run.load else 2.0
+    lane_tops = {
+        name: bottom + 26 + lane_spacing + index * (lane_height + lane_spacing)
+        for index, name in enumerate([*hosts, *probes])
+    }
 
     def x(at: float) -> float:
         return round(left + at * scale, 1)
 
-    phases = [
-        d for d in run.lines if d.kind == "phase" and d.host in tops
-    ]  # a line that was never begun may have no host yet
-    blocks = [_block(d, x(d.at), tops[d.host], d.seconds * scale) for d in phases]
+    # A step that was never started may have no host yet.
+    phases = [step for step in run.lines if step.kind == "phase" and step.host in lane_tops]
+    blocks = [_phase_block(step, x(step.at), lane_tops[step.host], step.seconds * scale) for step in phases]
     for name, outages in probes.items():
-        blocks += [_outage(name, outage, x(outage.at), tops[name], outage.seconds * scale) for outage in outages]
+        blocks += [
+            _outage_block(name, outage, x(outage.at), lane_tops[name], outage.seconds * scale) for outage in outages
+        ]
     marks = [
-        Mark(x(d.at + d.seconds), tops.get(d.host, bottom) + lane / 2, d.kind, d.what, _title(d))
-        for d in run.lines
-        if d.kind != "phase"
+        TimelineMark(
+            x(step.at + step.seconds),
+            lane_tops.get(step.host, bottom) + lane_height / 2,
+            step.kind,
+            step.what,
+            _tooltip(step),
+        )
+        for step in run.lines
+        if step.kind != "phase"
     ]
-    step = (
-        _nice(seconds / (4 if narrow else 10) / 60) * 60 if seconds >= 600 else _nice(seconds / (4 if narrow else 10))
-    )
-    top = _top(run.load)
-    legend = {kind: ", ".join(dict.fromkeys(d.what for d in phases if _kind(d) == kind)) for kind in map(_kind, phases)}
-    return Picture(
+    interval = _tick_interval(seconds, tick_count=4 if narrow else 10)
+    tick_times = [index * interval for index in range(int(seconds / interval) + 1)]
+    top_rate = _top_rate(run.load)
+    legend = _legend(phases)
+    if probes:
+        legend["outage"] = OUTAGE_CAPTION
+    return Timeline(
         width=width,
-        height=max(tops.values()) + lane + 8,
+        height=max(lane_tops.values()) + lane_height + 8,
         left=left,
         bottom=bottom,
-        lane=lane,
-        area=_area(run.load, run.seconds, x, top) if run.load else "",
-        levels=tuple((TOP + CHART * (1 - part), f"{round(top * part, 1):g}/s") for part in (0.5, 1.0) if run.load),
-        lanes=tuple((y, name) for name, y in tops.items()),
+        lane=lane_height,
+        area=_writes_path(run.load, run.seconds, x, top_rate) if run.load else "",
+        levels=tuple(
+            (TOP_MARGIN + GRAPH_HEIGHT * (1 - fraction), f"{round(top_rate * fraction, 1):g}/s")
+            for fraction in (0.5, 1.0)
+            if run.load
+        ),
+        lanes=tuple((y, name) for name, y in lane_tops.items()),
         blocks=tuple(blocks),
         marks=tuple(marks),
-        ticks=tuple(
-            Mark(x(n * step), bottom, "tick", _clock(n * step, seconds)) for n in range(int(seconds / step) + 1)
-        ),
+        ticks=tuple(TimelineMark(x(at), bottom, "tick", _tick_label(at, seconds)) for at in tick_times),
         gap=(x(run.load.gap_at), max(run.load.gap * scale, 1.5)) if run.load else (0.0, 0.0),
-        legend=legend | ({"outage": "a probed path is down"} if probes else {}),
+        legend=legend,
     )
 
 
-def _kind(d: Done) -> str:
-    return "reads" if d.what in READS else "prepares" if d.what in PREPARES else "changes"
+def _tick_interval(seconds: float, tick_count: int) -> float:
+    """Return a round number of seconds between two ticks, so that the axis has about `tick_count` of them."""
+    if seconds >= MINUTES_FROM:
+        return _round_up(seconds / tick_count / 60) * 60
+    return _round_up(seconds / tick_count)
 
 
-def _block(d: Done, x: float, y: float, width: float) -> Block:
-    as_expected = d.exit == d.expected
-    kind = _kind(d) if as_expected and not d.expected else "drill" if as_expected else "bad"
-    label = next((text for text in (d.what, str(d.line or "")) if width > CHARACTER * len(text) + 2), "")
-    return Block(x, y, round(max(width, 2.0), 1), kind, label, _title(d))
+def _legend(phases: list[Done]) -> dict[str, str]:
+    """Return a caption such as "preparation: prepare, quiesce" for each CSS class of these phases."""
+    names_by_class: dict[str, list[str]] = {}
+    for step in phases:
+        names = names_by_class.setdefault(_phase_class(step), [])
+        if step.what not in names:
+            names.append(step.what)
+    return {kind: f"{CAPTIONS[kind]}: {', '.join(names)}" for kind, names in names_by_class.items()}
 
 
-def _outage(lane: str, outage: Outage, x: float, y: float, width: float) -> Block:
+def _phase_class(step: Done) -> str:
+    if step.what in CHECKS_AND_CLEANUP:
+        return "reads"
+    return "prepares" if step.what in PREPARATION else "changes"
+
+
+def _phase_block(step: Done, x: float, y: float, width: float) -> TimelineBlock:
+    if step.exit != step.expected:
+        kind = "bad"
+    elif step.expected:
+        kind = "drill"
+    else:
+        kind = _phase_class(step)
+    label = next((text for text in (step.what, str(step.line or "")) if width > LETTER_WIDTH * len(text) + 2), "")
+    return TimelineBlock(x, y, round(max(width, 2.0), 1), kind, label, _tooltip(step))
+
+
+def _outage_block(lane: str, outage: Outage, x: float, y: float, width: float) -> TimelineBlock:
     duration = f"{outage.seconds:.0f} s"
-    label = duration if width > CHARACTER * len(duration) + 2 else ""
+    label = duration if width > LETTER_WIDTH * len(duration) + 2 else ""
     title = f"{lane}: at least one path was down for {outage.seconds:.1f} s, from {outage.at:.1f} s"
-    return Block(x, y, round(max(width, 2.0), 1), "outage", label, title)
+    return TimelineBlock(x, y, round(max(width, 2.0), 1), "outage", label, title)
 
 
-def _title(d: Done) -> str:
-    line = f"step {d.line}: " if d.line else ""
-    exit_ = f", exit status {d.exit}" if d.kind == "phase" else ""
-    return f"{line}{d.host} {d.what}, {d.seconds:.1f} s{exit_}" + (f" ({d.note})" if d.note else "")
+def _tooltip(step: Done) -> str:
+    line = f"step {step.line}: " if step.line else ""
+    status = f", exit status {step.exit}" if step.kind == "phase" else ""
+    return f"{line}{step.host} {step.what}, {step.seconds:.1f} s{status}" + (f" ({step.note})" if step.note else "")
 
 
-def _top(load: Load | None) -> float:
-    """The rate at the upper edge of the chart, a round figure."""
-    return _nice(max((n / load.bin for n in load.rate), default=1) or 1) if load else 1.0
+def _top_rate(load: Load | None) -> float:
+    """Return the round number of writes per second at the upper edge of the graph."""
+    return _round_up(max((index / load.bin for index in load.rate), default=1) or 1) if load else 1.0
 
 
-def _clock(at: float, seconds: float) -> str:
-    return f"{at:g} s" if seconds < 600 else f"{at / 60:g} min"
+def _tick_label(at: float, seconds: float) -> str:
+    return f"{at:g} s" if seconds < MINUTES_FROM else f"{at / 60:g} min"
 
 
-def _area(load: Load, seconds: float, x: Callable[[float], float], top: float) -> str:
-    """A closed path of steps, one a bin."""
-    floor, points = TOP + CHART, []
-    for n, count in enumerate(load.rate):
-        width = min(load.bin, seconds - n * load.bin)  # the last one is cut off
+def _writes_path(load: Load, seconds: float, x: Callable[[float], float], top_rate: float) -> str:
+    """Return a closed SVG path with one horizontal segment for each interval in which writes were counted."""
+    floor = TOP_MARGIN + GRAPH_HEIGHT
+    points = []
+    for index, count in enumerate(load.rate):
+        # The last interval ends with the run, so it can be shorter.
+        width = min(load.bin, seconds - index * load.bin)
         if width < load.bin / 4:
             break
-        y = round(floor - CHART * min(count / width / top, 1), 1)
-        points.append(f"L{x(n * load.bin)} {y}L{x(min((n + 1) * load.bin, max(seconds, 1.0)))} {y}")
+        y = round(floor - GRAPH_HEIGHT * min(count / width / top_rate, 1), 1)
+        points.append(f"L{x(index * load.bin)} {y}L{x(min((index + 1) * load.bin, max(seconds, 1.0)))} {y}")
     return f"M{x(0)} {floor}{''.join(points)}V{floor}Z" if points else ""
 
 
-def _nice(value: float) -> float:
-    """A round figure that is not below `value`."""
+def _round_up(value: float) -> float:
+    """Return a round number that is not less than `value`."""
     power = 10.0 ** len(str(int(value))) / 10 if value >= 1 else 0.1
-    return next((m * power for m in (1, 1.5, 2, 3, 4, 5, 6, 8, 10) if m * power >= value), power * 10)
+    return next((factor * power for factor in (1, 1.5, 2, 3, 4, 5, 6, 8, 10) if factor * power >= value), power * 10)
 
 
-def spark(run: Run, load: Load, columns: int = 72) -> list[str]:
-    """The same in letters, for a ticket that takes no pictures: writes, then a row a host, then what the letters mean."""
-    names = list(dict.fromkeys(d.what for d in run.lines if d.kind == "phase"))
+def text_timeline(run: Run, load: Load, columns: int = 72) -> list[str]:
+    """Return the timeline as lines of text, for a ticket that cannot show images.
+
+    The first row shows the writes. It is followed by one row for each host and each kind of probe, and by a legend.
+    """
+    names = list(dict.fromkeys(step.what for step in run.lines if step.kind == "phase"))
     probes = traffic.lanes(run)
-    letters = {name: "abcdefghijklmnopqrstuvwxyz"[n % 26] for n, name in enumerate(names)}
+    letters = {name: "abcdefghijklmnopqrstuvwxyz"[index % 26] for index, name in enumerate(names)}
     width = max(map(len, ["writes", *hosts_of(run), *probes]))
-    per = max(traffic.end_of(run), 1.0) / columns
-    sums = [0.0] * columns
-    for n, count in enumerate(load.rate):
-        sums[min(int(n * load.bin / per), columns - 1)] += count
-    most = max(sums) or 1
-    rows = [f"{'writes':<{width}}  " + "".join(" ▁▂▃▄▅▆▇█"[-(-8 * int(s) // int(most))] if s else "·" for s in sums)]
+    column_seconds = max(traffic.end_of(run), 1.0) / columns
+    column_writes = [0.0] * columns
+    for index, count in enumerate(load.rate):
+        column_writes[min(int(index * load.bin / column_seconds), columns - 1)] += count
+    peak = max(column_writes) or 1
+    bars = [" ▁▂▃▄▅▆▇█"[math.ceil(8 * writes / peak)] if writes else "·" for writes in column_writes]
+    rows = [f"{'writes':<{width}}  {''.join(bars)}"]
     for name in hosts_of(run):
         row = [" "] * columns
-        for d in run.lines:
-            if d.host == name and d.kind == "phase":
-                first, last = int(d.at / per), max(int((d.at + d.seconds) / per), int(d.at / per) + 1)
-                row[first:last] = letters[d.what] * len(row[first:last])
+        for step in run.lines:
+            if step.host == name and step.kind == "phase":
+                first = int(step.at / column_seconds)
+                last = max(int((step.at + step.seconds) / column_seconds), first + 1)
+                row[first:last] = letters[step.what] * len(row[first:last])
         rows.append(f"{name:<{width}}  {''.join(row)}".rstrip())
     for name, outages in probes.items():
-        down = {column for o in outages for column in range(int(o.at / per), int((o.at + o.seconds) / per) + 1)}
+        down: set[int] = set()
+        for outage in outages:
+            down.update(range(int(outage.at / column_seconds), int((outage.at + outage.seconds) / column_seconds) + 1))
         rows.append(f"{name:<{width}}  " + "".join("X" if column in down else "-" for column in range(columns)))
-    key = [f"{letters[name]} {name}" for name in names] + (["X a probed path is down"] if probes else [])
-    return [*rows, "", f"one column is {per:.1f} s; {', '.join(key)}"]
+    legend = [f"{letters[name]} {name}" for name in names] + ([f"X {OUTAGE_CAPTION}"] if probes else [])
+    return [*rows, "", f"one column is {column_seconds:.1f} s; {', '.join(legend)}"]

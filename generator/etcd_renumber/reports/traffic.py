@@ -1,4 +1,4 @@
-"""The probes of a rehearsal as a report shows them: figures, a table, and the outages on the timeline."""
+"""Prepares the probe results of a rehearsal for its report: headline figures, a table, and outages for the timeline."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def lanes(run: Run) -> dict[str, list[Outage]]:
     """Return, for each kind of path, the periods in which at least one such path was down."""
     traffic = traffic_of(run)
     kinds = traffic.by_kind() if traffic else {}
-    return {TITLES.get(kind, kind): _merged(part) for kind, part in kinds.items()}
+    return {TITLES.get(kind, kind): _merge_outages(results) for kind, results in kinds.items()}
 
 
 def end_of(run: Run) -> float:
@@ -34,9 +34,10 @@ def end_of(run: Run) -> float:
     return max([run.seconds, *(outage.at + outage.seconds for lane in lanes(run).values() for outage in lane)])
 
 
-def _merged(traffic: Traffic) -> list[Outage]:
+def _merge_outages(traffic: Traffic) -> list[Outage]:
     merged: list[Outage] = []
-    for outage in sorted((o for path in traffic.paths for o in path.outages), key=lambda o: o.at):
+    outages = [outage for path in traffic.paths for outage in path.outages]
+    for outage in sorted(outages, key=lambda outage: outage.at):
         if merged and outage.at <= merged[-1].at + merged[-1].seconds:
             last = merged.pop()
             outage = Outage(last.at, round(max(last.seconds, outage.at + outage.seconds - last.at), 1))
@@ -50,13 +51,15 @@ def rows(run: Run) -> list[tuple[str, ...]]:
     Each kind has a row with its totals, followed by the paths that had an outage.
     """
     traffic = traffic_of(run)
-    found: list[tuple[str, ...]] = []
-    for kind, part in traffic.by_kind().items() if traffic else ():
+    table: list[tuple[str, ...]] = []
+    for kind, results in traffic.by_kind().items() if traffic else ():
         title = TITLES.get(kind, kind)
-        found.append((title, "all", "all", f"{part.attempts:,}", f"{part.failed:,}", f"{part.longest_outage:.1f}"))
-        found += [
+        table.append(
+            (title, "all", "all", f"{results.attempts:,}", f"{results.failed:,}", f"{results.longest_outage:.1f}")
+        )
+        table += [
             (title, path.source, path.target, f"{path.attempts:,}", f"{path.failed:,}", f"{path.longest_outage:.1f}")
-            for path in part.paths
+            for path in results.paths
             if path.outages
         ]
-    return found
+    return table

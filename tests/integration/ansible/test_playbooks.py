@@ -31,7 +31,9 @@ def is_on(rig: Rig, which: str) -> bool:
 
 
 def is_untouched(rig: Rig) -> bool:
-    return is_on(rig, "old") and not any(rig[m.name].path("/var/lib/etcd-renumber").exists() for m in rig.roster)
+    return is_on(rig, "old") and not any(
+        rig[m.name].path("/var/lib/etcd-renumber").exists() for m in rig.planned_members
+    )
 
 
 @pytest.mark.slow
@@ -43,7 +45,7 @@ def test_the_waves_stop_at_the_cluster_that_fails_and_continue_from_there(tmp_pa
             j = jumps[name] = stack.enter_context(jump(made, "3.5", keys, ADMIN, wide=True))
             j.serve("jump")
             j.host.write_text(HOOK, HOOK_TEXT.replace("/BITS", "/24"), 0o755)
-            ways += f"Host jump-{name}\n  ProxyCommand {' '.join(j.host.place.enter('net'))} socat - TCP:127.0.0.1:22\n"
+            ways += f"Host jump-{name}\n  ProxyCommand {' '.join(j.host.namespaces.enter('net'))} socat - TCP:127.0.0.1:22\n"
         a, b, c = (j.rig for j in jumps.values())
         run = partial(at_desk, a["jump"], ssh_config(keys, {"jump-*": "jump"}, ways))
         run("etcd-renumber", "export", "ansible", a.folder, b.folder, c.folder)
@@ -81,9 +83,11 @@ def test_the_waves_stop_at_the_cluster_that_fails_and_continue_from_there(tmp_pa
 def exported(rig: Rig, tmp: Path):
     """Export this cluster, and return a function that runs a program beside the export."""
     (keys := tmp / "keys").mkdir()
-    for member in rig.roster:
+    for member in rig.planned_members:
         serve(rig[member.name], keys)
-    run = partial(at_desk, rig["jump"], ssh_config(keys, {str(m.old): m.name for m in rig.roster}, f"User {ADMIN}\n"))
+    run = partial(
+        at_desk, rig["jump"], ssh_config(keys, {str(m.old): m.name for m in rig.planned_members}, f"User {ADMIN}\n")
+    )
     run("etcd-renumber", "export", "ansible", rig.folder)
     return run
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.export.ansible import export
+from etcd_renumber.export.ansible import export_fleet
 from harness.scenario import hosts, scenario
 from tests.cli.test_fleet import run
 
@@ -22,7 +22,7 @@ PLAYBOOK = """\
 
 
 def exported(tmp: Path) -> Path:
-    export([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+    export_fleet([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 

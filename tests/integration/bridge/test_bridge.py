@@ -53,7 +53,7 @@ def carried_out(tmp: Path, shape: Shape, *, again: bool = False) -> None:
             after = rig.members(name)
             assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
             assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
-            assert rig[name].must(["bash", "-c", LEFT]) == ""
+            assert rig[name].run_or_fail(["bash", "-c", LEFT]) == ""
         assert rig.cluster_id(made.members[-1].name) == cluster
         assert len(writer.acked) > 100 and writer.lost() == []
         rig["master1"].wait_for(
@@ -89,11 +89,11 @@ def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -
         for name in ("master1", "master2"):
             rig[name].stop_kubelet()
             rig[name].kill_etcd()
-            rig[name].must(["bash", "-c", A_REBOOT])
+            rig[name].run_or_fail(["bash", "-c", A_REBOOT])
             rig[name].start_kubelet()
         for name in ("master1", "master2"):
             rig.apply(name, "readdress")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         rig.apply("master1", "unbridge")
         rig.apply("master2", "settle")
         rig.undo("master2", "move")
@@ -111,14 +111,14 @@ def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> No
         for name in ("master1", "master3"):
             said = rig.apply(name, "preflight", expect=3).text
             assert "192.168.100.12" in said and "bash reconnect.sh on" in said
-        for name in rig.bed.hosts:
-            rig[name].must(["bash", "/root/change/reconnect.sh", "on"])
-        rig.bed.wait_healthy(60)
+        for name in rig.lab.hosts:
+            rig[name].run_or_fail(["bash", "/root/change/reconnect.sh", "on"])
+        rig.lab.wait_healthy(60)
         with rig.writer() as writer:
             rig.follow_the_order()
         assert writer.lost() == []
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
-        assert rig["master3"].must(["bash", "-c", LEFT]) == ""
+        assert rig["master3"].run_or_fail(["bash", "-c", LEFT]) == ""
 
 
 def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighbours(tmp_path: Path) -> None:
@@ -128,12 +128,12 @@ def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighb
         rig.everybody_crashes("master3")
         rig.follow_the_order(until="master3 reconnect")
         three = rig["master3"]
-        three.wait_for(lambda: ":2380 " in three.must(["ss", "-Hltn"]), 60, "its etcd listens")
+        three.wait_for(lambda: ":2380 " in three.run_or_fail(["ss", "-Hltn"]), 60, "its etcd listens")
         for member in made.members[:2]:
-            mac = rig[member.name].must(["cat", "/sys/class/net/eth0/address"]).strip()
-            three.must(["ip", "neigh", "replace", member.old, "lladdr", mac, "dev", "eth0", "nud", "reachable"])
+            mac = rig[member.name].run_or_fail(["cat", "/sys/class/net/eth0/address"]).strip()
+            three.run_or_fail(["ip", "neigh", "replace", member.old, "lladdr", mac, "dev", "eth0", "nud", "reachable"])
             rig[member.name].start(["bash", "-c", "while cat </dev/tcp/192.168.100.12/2380; do :; done"])
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         assert "# bash /root/change/reconnect.sh on" in rig.apply("master3", "reconnect").text
         rig.apply("master1", "preflight")
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.reconnect import reconnect_script
 from harness.scenario import hosts, manifests, scenario
 from harness.simulated_change import BROKEN, Rig, ca_pem
@@ -30,13 +30,13 @@ MORE = {
 }
 
 
-def script(rig: Rig, host: str, *words: str, expect: int = 0) -> Ran:
+def script(rig: Rig, host: str, *words: str, expect: int = 0) -> CommandResult:
     ran = rig[host].run(["bash", "/root/reconnect.sh", *words], timeout=120)
     assert ran.exit == expect and not BROKEN.search(ran.text), ran.text
     return ran
 
 
-def codes(ran: Ran) -> list[str]:
+def codes(ran: CommandResult) -> list[str]:
     """Return the codes of the errors and warnings, in the order in which they were printed."""
     return re.findall(r"(?m)^reconnect\.sh: .* \[([a-z-]+)\]$", ran.err)
 
@@ -60,10 +60,10 @@ def install(rig: Rig, *names: str) -> None:
 def network_state(rig: Rig, host: str) -> str:
     """Return the addresses on lo, the routes of protocol 148 in all tables, and the nftables rules."""
     routes = "ip -4 route show table all proto 148; ip -6 route show table all proto 148"
-    return rig[host].must(["bash", "-ec", f"ip -o address show dev lo; {routes}; nft list ruleset"])
+    return rig[host].run_or_fail(["bash", "-ec", f"ip -o address show dev lo; {routes}; nft list ruleset"])
 
 
-def assert_refused(rig: Rig, host: str, code: str) -> Ran:
+def assert_refused(rig: Rig, host: str, code: str) -> CommandResult:
     """Check that `on` exits with status 3 and this code, and changes neither the network nor kubelet."""
     before = network_state(rig, host), rig[host].processes("kubelet")
     ran = script(rig, host, "on", expect=3)
@@ -73,7 +73,9 @@ def assert_refused(rig: Rig, host: str, code: str) -> Ran:
 
 
 def sums(rig: Rig, host: str) -> str:
-    return rig[host].must(["bash", "-c", "find /etc/kubernetes /var/lib/kubelet -type f -exec sha256sum {} + | sort"])
+    return rig[host].run_or_fail(
+        ["bash", "-c", "find /etc/kubernetes /var/lib/kubelet -type f -exec sha256sum {} + | sort"]
+    )
 
 
 def reconnected(tmp: Path, shape: Shape) -> None:
@@ -89,7 +91,7 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         for name in names:
             rig[name].write_text("/root/reconnect.sh", text)
             script(rig, name, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         for name in names:
             assert rig[name].etcdctl("get", "kept").out.split() == ["kept", "whole"]
             assert rig[name].etcdctl("put", f"by {name}", "new").exit == 0
@@ -102,20 +104,20 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         assert made.members[1].new in "".join(rules), "calls to the others are still translated"
         assert "# ss -K" in script(rig, first, "off").out
         assert "reconnect is off here" in script(rig, first).out
-        assert "proto 148" not in rig[first].must(["ip", "route", "show", "table", "all"])
-        assert made.members[0].old not in rig[first].must(["ip", "-o", "address", "show", "dev", "lo"])
+        assert "proto 148" not in rig[first].run_or_fail(["ip", "route", "show", "table", "all"])
+        assert made.members[0].old not in rig[first].run_or_fail(["ip", "-o", "address", "show", "dev", "lo"])
         script(rig, first, "on")
         script(rig, first, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         assert {name: sums(rig, name) for name in names} == files
 
 
 def a_service_leads_to_an_old_address(rig: Rig) -> None:
     """kube-proxy translates a Service, and the kernel translates a connection once: the route alone must lead there."""
     rule = f"-d 10.96.0.1 -p tcp --dport 443 -j DNAT --to-destination {rig.member('master2').old}:2379"
-    rig["master1"].must(["/usr/sbin/iptables", "-w", "-t", "nat", "-A", "OUTPUT", *rule.split()])
-    rig["master1"].must(["ip", "route", "add", "10.96.0.1/32", "dev", "eth0"])
-    rig["master1"].must(["timeout", "5", "bash", "-c", "exec 3<>/dev/tcp/10.96.0.1/443"])
+    rig["master1"].run_or_fail(["/usr/sbin/iptables", "-w", "-t", "nat", "-A", "OUTPUT", *rule.split()])
+    rig["master1"].run_or_fail(["ip", "route", "add", "10.96.0.1/32", "dev", "eth0"])
+    rig["master1"].run_or_fail(["timeout", "5", "bash", "-c", "exec 3<>/dev/tcp/10.96.0.1/443"])
 
 
 @pytest.mark.parametrize("name", SHAPES)
@@ -139,7 +141,7 @@ def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
         for name in names:
             rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
             script(rig, name, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         assert rig["master2"].etcdctl("put", "between", "kept").exit == 0
         rig.follow_the_order()
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
@@ -153,7 +155,7 @@ def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
         rig.everybody_crashes()
         one = rig["master1"]
         one.stop_kubelet()
-        one.must(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
+        one.run_or_fail(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
         waiting = one.start(["/root/kube-apiserver", "100"])
         one.write_text("/root/reconnect.sh", patient(reconnect_script(made.change.cluster.mapping)))
         assert "master1 on 192.168.100.10: etcd open" in script(rig, "master1", "on").out
@@ -214,10 +216,10 @@ def test_another_machine_that_has_an_old_address_by_now_does_not_notice(tmp_path
         for name in (m.name for m in made.members):
             rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
             script(rig, name, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         assert "refused" in caller.run(["bash", "-c", f"exec 3<>/dev/tcp/{taken}/2379"]).text
-        mac = stranger.must(["cat", "/sys/class/net/eth0/address"]).strip()
-        assert f"lladdr {mac}" in caller.must(["ip", "neigh", "show", taken])
+        mac = stranger.run_or_fail(["cat", "/sys/class/net/eth0/address"]).strip()
+        assert f"lladdr {mac}" in caller.run_or_fail(["ip", "neigh", "show", taken])
 
 
 def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
@@ -226,15 +228,15 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
     with Rig(made, "3.5") as rig:
         three, own = rig["master3"], made.members[2].old
         three.remove_address(f"{own}/24")
-        three.must(["ip", "address", "add", f"{own}/32", "dev", "lo"])
-        three.must(["ip", "route", "add", "192.168.100.0/24", "dev", "eth0", "src", own])
+        three.run_or_fail(["ip", "address", "add", f"{own}/32", "dev", "lo"])
+        three.run_or_fail(["ip", "route", "add", "192.168.100.0/24", "dev", "eth0", "src", own])
         rig.remove_old("master1")
         rig.add_new("master1")
         three.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
         for verb in ("status", "on", "off"):
             script(rig, "master3", verb)
             assert "[address-still-present]" in rig.apply("master3", "release", expect=3).text
-            assert own in three.must(["ip", "-o", "address", "show", "dev", "lo"])
+            assert own in three.run_or_fail(["ip", "-o", "address", "show", "dev", "lo"])
 
 
 @pytest.mark.parametrize("name", SHAPES)
@@ -245,7 +247,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
     with Rig(made, "3.5", bits=shape.bits) as rig:
         one, own = rig["master1"], made.members[0].old
         rig.everybody_crashes()
-        one.must(["ip", "address", "add", own, "dev", "lo"])
+        one.run_or_fail(["ip", "address", "add", own, "dev", "lo"])
         install(rig, "master1")
         before = network_state(rig, "master1")
         script(rig, "master1", "off")
@@ -277,7 +279,7 @@ def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: st
         rig["master3"].up()
         for host in names:
             script(rig, host, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         script(rig, "master1", "on")
 
 
@@ -293,7 +295,7 @@ def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> Non
         rig.remove_old("master3")
         for _ in range(2):
             script(rig, "worker", "on")
-            assert made.members[2].old in rig["worker"].must(["ip", "route", "show", "proto", "148"])
+            assert made.members[2].old in rig["worker"].run_or_fail(["ip", "route", "show", "proto", "148"])
 
 
 def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path) -> None:
@@ -327,7 +329,7 @@ def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -
         rig["stranger"].add_address(f"{made.members[2].old}/24")
         for name in names:
             assert "not-checked" not in codes(script(rig, name, "on"))
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
 
 
 def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_path: Path) -> None:
@@ -350,11 +352,11 @@ def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
     with Rig(made, "3.5") as rig:
         one, peer = rig["master1"], made.members[1]
         rig.everybody_crashes()
-        rig["master2"].must(["ip", "address", "add", "fe80::1/64", "dev", "eth0", "nodad"])
-        one.must(["ip", "route", "add", peer.new, "via", "inet6", "fe80::1", "dev", "eth0"])
+        rig["master2"].run_or_fail(["ip", "address", "add", "fe80::1/64", "dev", "eth0", "nodad"])
+        one.run_or_fail(["ip", "route", "add", peer.new, "via", "inet6", "fe80::1", "dev", "eth0"])
         install(rig, "master1")
         script(rig, "master1", "on")
-        assert " via inet6 fe80::1 dev eth0 " in one.must(["ip", "route", "show", peer.old, "proto", "148"])
+        assert " via inet6 fe80::1 dev eth0 " in one.run_or_fail(["ip", "route", "show", peer.old, "proto", "148"])
 
 
 def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
@@ -378,7 +380,10 @@ def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
                 killed = one.run(["bash", "/root/cut.sh", verb], timeout=60).exit == 137
                 case = f"{verb} killed after {after} commands, then {then}"
                 if network_state(rig, "master1") != expected["off"]:
-                    routes, tables = one.must(["ip", "route", "show", "proto", "148"]), one.must(["nft", "list tables"])
+                    routes, tables = (
+                        one.run_or_fail(["ip", "route", "show", "proto", "148"]),
+                        one.run_or_fail(["nft", "list tables"]),
+                    )
                     assert routes or "etcd_renumber" in tables, f"runbook.sh would miss it: {case}"
                 script(rig, "master1", then)
                 assert network_state(rig, "master1") == expected[then], case
@@ -401,7 +406,7 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
         for name in (m.name for m in members):
             rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
             script(rig, name, "on")
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         assert rig["master2"].etcdctl("put", "again", "there").exit == 0
 
 
@@ -423,4 +428,4 @@ def test_an_unmet_precondition_is_reported_and_nothing_is_changed(tmp_path: Path
         one.remove_address("192.168.110.10/24")
         one.add_address("192.168.120.10/24")
         assert "192.168.120.10/24" in assert_refused(rig, "master1", "unknown-host").err
-        assert one.must(["ip", "route", "show", "proto", "148"]) == ""
+        assert one.run_or_fail(["ip", "route", "show", "proto", "148"]) == ""

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.manifests.apiserver import servers_of
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.simulated_change import Rig, ca_pem
 from tests.support.external import external
 
@@ -50,10 +50,10 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
         assert rig["master1"].read_text(MANIFEST) == before.replace(",".join(OLDS), ",".join(NEWS))
         assert {urls[1] for _, *urls in rig.members("etcd1").values()} == {*NEWS}
         for host, phase in (("etcd1", "move"), ("etcd3", "release"), ("master1", "widen"), ("master2", "switch")):
-            assert commands(rig.apply(host, phase)) == []
+            assert printed_commands(rig.apply(host, phase)) == []
             rig.verify(host, phase)
         for host in ("master1", "master2"):
-            assert rig[host].must(DRAFTS) == ""
+            assert rig[host].run_or_fail(DRAFTS) == ""
             assert "[member-unreachable]" in rig.undo(host, "widen", expect=3).err
 
 
@@ -61,12 +61,14 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
 def test_without_widen_a_move_ends_with_5_and_can_be_taken_back(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
-        rig["etcd1"].must(["bash", "-c", SHORTEN_THE_WAIT])
+        rig["etcd1"].run_or_fail(["bash", "-c", SHORTEN_THE_WAIT])
         ran = rig.apply("etcd1", "move", expect=5)
         assert all(value in ran.err for value in ("[api-not-connected]", "master1", "192.168.110.10")), ran.err
         rig.undo("etcd1", "move")
-        assert commands(rig.undo("etcd1", "move")) == []
-        assert "192.168.100.30" in rig["etcd1"].must(["ss", "-Htn", "state", "established", "src 192.168.100.10:2379"])
+        assert printed_commands(rig.undo("etcd1", "move")) == []
+        assert "192.168.100.30" in rig["etcd1"].run_or_fail(
+            ["ss", "-Htn", "state", "established", "src 192.168.100.10:2379"]
+        )
         rig.apply("master1", "widen")
         rig.apply("etcd1", "move")
         rig.verify("etcd1", "move")
@@ -94,10 +96,10 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
                 assert called(rig, "master1") == [OLDS[0], NEWS[0]]
             rig.undo("master1", "widen")
             assert rig["master1"].read_text(MANIFEST) == before and called(rig, "master1") == OLDS[:1]
-            assert rig["master1"].must(DRAFTS) == ""
-        assert commands(rig.undo("master1", "widen")) == []
+            assert rig["master1"].run_or_fail(DRAFTS) == ""
+        assert printed_commands(rig.undo("master1", "widen")) == []
         rig.apply("master1", "widen")
-        assert commands(rig.apply("master1", "widen")) == []
+        assert printed_commands(rig.apply("master1", "widen")) == []
         rig.verify("master1", "widen")
 
 
@@ -114,10 +116,10 @@ def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tm
         assert called(rig, "master2") == [OLDS[0], NEWS[0]]
         rig.apply("master1", "switch")
         assert called(rig, "master1") == NEWS[:1]
-        assert commands(rig.apply("master1", "widen")) == []
+        assert printed_commands(rig.apply("master1", "widen")) == []
         rig.verify("master1", "widen")
         rig.undo("master1", "switch")
-        assert commands(rig.undo("master1", "switch")) == []
+        assert printed_commands(rig.undo("master1", "switch")) == []
         rig.follow_the_order(start="master1 switch")
 
 

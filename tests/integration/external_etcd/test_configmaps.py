@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.simulated_change import Rig, ca_pem
 from tests.support.external import external
 
@@ -69,7 +69,7 @@ def switched(tmp: Path, objects: str) -> Iterator[Rig]:
 @pytest.mark.slow
 def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_back(tmp_path: Path) -> None:
     with switched(tmp_path, "kubeadm") as rig:
-        said = rig["master1"].must([*RUNBOOK, "plan", "cluster"])
+        said = rig["master1"].run_or_fail([*RUNBOOK, "plan", "cluster"])
         assert ">     - https://192.168.110.10:2379" in said and "imageRepository" not in said
         assert text(rig) == TEXT
         for after in range(20):
@@ -81,12 +81,12 @@ def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_
                 rig.undo("master1", "cluster")
                 assert text(rig) == TEXT
         assert after > 1 and text(rig) == NEW
-        assert commands(rig.apply("master1", "cluster")) == []
+        assert printed_commands(rig.apply("master1", "cluster")) == []
         rig.verify("master1", "cluster")
         rig.undo("master1", "switch")
         assert "[later-phase-applied]" in rig.undo("master1", "widen", expect=3).err
         rig.undo("master1", "cluster")
-        assert text(rig) == TEXT and commands(rig.undo("master1", "cluster")) == []
+        assert text(rig) == TEXT and printed_commands(rig.undo("master1", "cluster")) == []
         rig.follow_the_order(start="master1 switch")
         assert text(rig) == NEW
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.lab.namespaces import gone
-from etcd_renumber.rehearsal.simulated.testbed import Bed
+from etcd_renumber.rehearsal.lab.process import wait_for_exit
+from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from tests.support.example_hosts import three_masters
 from tests.support.ordinary import WHOEVER_TESTS, User, ordinary_user
 
@@ -20,15 +20,15 @@ PROGRAM = """
 import os, sys, time
 from pathlib import Path
 sys.path.insert(0, {root!r})
-from tests.conftest import three_masters
-from etcd_renumber.model.errors import Refused
-from etcd_renumber.rehearsal.simulated.testbed import Bed
-with Bed(three_masters(), Path({etcd!r})) as bed:
+from tests.support.example_hosts import three_masters
+from etcd_renumber.model.problem import Refused
+from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
+with SimulatedCluster(three_masters(), Path({etcd!r})) as bed:
     bed.wait_healthy()
     with bed.writer() as writer:
         bed["master1"].start(["sleep", "1000"])
         writer.wait_for(20)
-        pids = [p.pid for p in bed.places] + [h.etcd_pid() for h in bed.members] + [writer.process.pid]
+        pids = [p.pid for p in bed.namespaces] + [h.etcd_pid() for h in bed.members] + [writer.process.pid]
         print(*pids, flush=True)
         if {how!r} == "stay":
             time.sleep(1000)
@@ -48,7 +48,7 @@ def begin(how: str, minor: str, user: User) -> tuple[subprocess.Popen[str], list
 
 
 def all_gone(pids: list[int]) -> bool:
-    return all(gone(pid, 5) for pid in pids)
+    return all(wait_for_exit(pid, 5) for pid in pids)
 
 
 @pytest.mark.parametrize(
@@ -67,16 +67,16 @@ def test_nothing_is_left(how: str, number: int, etcd35: Path) -> None:
 
 
 def test_a_bed_that_does_not_come_up_leaves_nothing(etcd35: Path, tmp_path: Path) -> None:
-    bed = Bed(three_masters(), tmp_path)  # no etcd in there
+    bed = SimulatedCluster(three_masters(), tmp_path)  # no etcd in there
     with pytest.raises(Refused, match="no etcd"), bed:
         pass
-    assert bed.places == []
+    assert bed.namespaces == []
     for tool in ("etcd", "etcdctl"):
         (tmp_path / tool).write_text("#!/bin/bash\necho broken >&2\nexit 1\n")
         (tmp_path / tool).chmod(0o755)
-    with pytest.raises(RuntimeError, match="broken"), Bed(three_masters(), tmp_path, patience=1):
+    with pytest.raises(RuntimeError, match="broken"), SimulatedCluster(three_masters(), tmp_path, bootstrap_timeout=1):
         pass
-    assert bed.places == []
+    assert bed.namespaces == []
 
 
 def test_an_ordinary_user_can_have_a_bed(every_etcd: Path) -> None:

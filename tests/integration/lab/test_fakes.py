@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
-from etcd_renumber.rehearsal.simulated.host import Host
-from etcd_renumber.rehearsal.simulated.node import unknown
-from etcd_renumber.rehearsal.simulated.testbed import Bed
-from etcd_renumber.rehearsal.simulated.units import assignments
+from etcd_renumber.rehearsal.lab.host import LabHost
+from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
+from etcd_renumber.rehearsal.simulated.kubelet_service import parse_assignments
+from etcd_renumber.rehearsal.simulated.node import find_unknown_flag
 from tests.support.example_hosts import three_masters
 
 FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
@@ -36,17 +36,17 @@ KUBELETS = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 
 
 @pytest.fixture(scope="module")
-def host(etcd35: Path) -> Iterator[Host]:
+def host(etcd35: Path) -> Iterator[LabHost]:
     """One whole master whose certificates hold both addresses, and whose endpoint has a name."""
     spec = replace(three_masters()[0], sans=(NEW,), endpoint="api.test:6443")
-    with Bed([spec], etcd35) as bed:
+    with SimulatedCluster([spec], etcd35) as bed:
         bed.wait_healthy()
         bed["master1"].add_address(f"{NEW}/24")
         yield bed["master1"]
 
 
 @pytest.fixture(autouse=True)
-def running(host: Host) -> None:
+def running(host: LabHost) -> None:
     """Every test begins with a kubelet that runs, every pod's process, and an API that answers and knows the old address alone."""
     host.write_text(FLAGS, f'KUBELET_KUBEADM_ARGS="--node-ip={OLD}"\n')
     host.start_kubelet()
@@ -55,12 +55,12 @@ def running(host: Host) -> None:
         host.wait_for(lambda: said(host, "/readyz")[0] == 200, 20, "the API is ready")
         if {internal_ip(host), *(pod_ip(host, name) for name in PODS)} == {OLD}:
             return
-        host.must(["systemctl", "restart", "kubelet"])
+        host.run_or_fail(["systemctl", "restart", "kubelet"])
         host.wait_for(lambda: internal_ip(host) == OLD, 20, "it says its --node-ip")
     pytest.fail("something keeps the other address")
 
 
-def said(host: Host, path: str, address: str = OLD) -> tuple[int, Any]:
+def said(host: LabHost, path: str, address: str = OLD) -> tuple[int, Any]:
     """The API's answer to admin.conf's certificate: status (0: none), and an object, or a text where it is none."""
     out = host.run(["bash", "-c", ASK, "-", "/etc/kubernetes/admin.conf", address, path]).out
     head, _, body = out.partition("\r\n\r\n")
@@ -68,12 +68,12 @@ def said(host: Host, path: str, address: str = OLD) -> tuple[int, Any]:
     return (int(status[1]), json.loads(body) if body.startswith("{") else body) if status else (0, "")
 
 
-def systemctl(host: Host, *words: str) -> tuple[int, str]:
+def systemctl(host: LabHost, *words: str) -> tuple[int, str]:
     ran = host.run(["systemctl", *words])
     return ran.exit, ran.text.strip()
 
 
-def test_systemctl_answers_as_the_real_one(host: Host) -> None:
+def test_systemctl_answers_as_the_real_one(host: LabHost) -> None:
     main = int(systemctl(host, "show", "-p", "MainPID", "--value", "kubelet")[1])
     assert main > 0
     for words, wanted in {
@@ -94,7 +94,7 @@ def test_systemctl_answers_as_the_real_one(host: Host) -> None:
     assert systemctl(host, "is-active", "kubelet") == (0, "active")
 
 
-def test_kubelet_has_its_name_and_its_arguments(host: Host) -> None:
+def test_kubelet_has_its_name_and_its_arguments(host: LabHost) -> None:
     [pid] = host.processes("kubelet")
     words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
     assert words[0] == "/usr/bin/kubelet" and f"--node-ip={OLD}" in words and words[-1] == ""
@@ -102,7 +102,7 @@ def test_kubelet_has_its_name_and_its_arguments(host: Host) -> None:
     assert systemctl(host, "show", "-p", "MainPID", "--value", "kubelet") == (0, inside)
 
 
-def test_a_flag_in_a_drop_in_counts_after_daemon_reload(host: Host) -> None:
+def test_a_flag_in_a_drop_in_counts_after_daemon_reload(host: LabHost) -> None:
     drop_in = "/etc/systemd/system/kubelet.service.d/20-own.conf"
     host.write_text(drop_in, f'[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--node-ip={NEW}"\n')
     assert systemctl(host, "show", "-p", "NeedDaemonReload", "kubelet") == (0, "NeedDaemonReload=yes")
@@ -111,26 +111,26 @@ def test_a_flag_in_a_drop_in_counts_after_daemon_reload(host: Host) -> None:
             systemctl(host, "daemon-reload")
         systemctl(host, "restart", "kubelet")
         host.wait_for(lambda wanted=address: internal_ip(host) == wanted, 5, address)  # type: ignore[misc]
-    host.must(["rm", drop_in])
-    host.must(["systemctl", "daemon-reload"])
+    host.run_or_fail(["rm", drop_in])
+    host.run_or_fail(["systemctl", "daemon-reload"])
     systemctl(host, "restart", "kubelet")
 
 
-def test_a_kubelet_that_cannot_start_says_why_and_is_tried_again(host: Host) -> None:
+def test_a_kubelet_that_cannot_start_says_why_and_is_tried_again(host: LabHost) -> None:
     etcd = host.etcd_pid()
-    host.must(["systemctl", "stop", "kubelet"])
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
     host.write_text(FLAGS, 'KUBELET_KUBEADM_ARGS="--node-ip=192.168.100.10 --no-such-flag"\n')
     assert systemctl(host, "start", "kubelet") == (0, "")
     host.wait_for(lambda: systemctl(host, "is-active", "kubelet") == (3, "activating"), 5, "it ended")
     assert systemctl(host, "show", "-p", "MainPID,ExecMainStatus", "kubelet") == (0, "MainPID=0\nExecMainStatus=1")
-    assert "unknown flag: --no-such-flag" in host.must(["journalctl", "-u", "kubelet", "-n", "20", "--no-pager"])
+    assert "unknown flag: --no-such-flag" in host.run_or_fail(["journalctl", "-u", "kubelet", "-n", "20", "--no-pager"])
     assert host.processes("kubelet") == host.processes("kubelet-work") == []
     host.write_text(FLAGS, f'KUBELET_KUBEADM_ARGS="--node-ip={OLD}"\n')
     host.wait_for(lambda: systemctl(host, "is-active", "kubelet") == (0, "active"), 12, "started again by itself")
     assert host.etcd_pid() == etcd
 
 
-def test_a_kubelet_that_is_killed_comes_again_and_one_that_is_stopped_is_ended(host: Host) -> None:
+def test_a_kubelet_that_is_killed_comes_again_and_one_that_is_stopped_is_ended(host: LabHost) -> None:
     [first] = host.processes("kubelet")
     os.kill(first, signal.SIGKILL)
     host.wait_for(lambda: systemctl(host, "is-active", "kubelet") == (3, "activating"), 5, "systemd has seen it")
@@ -142,20 +142,20 @@ def test_a_kubelet_that_is_killed_comes_again_and_one_that_is_stopped_is_ended(h
     assert time.monotonic() - began < 5
 
 
-def internal_ip(host: Host) -> str:
+def internal_ip(host: LabHost) -> str:
     addresses = said(host, NODE)[1]["status"]["addresses"]
     return next((a["address"] for a in addresses if a["type"] == "InternalIP"), "")
 
 
-def renewed(host: Host, lease: str) -> str:
+def renewed(host: LabHost, lease: str) -> str:
     return str(said(host, f"{LEASES}/{lease}")[1]["spec"]["renewTime"])
 
 
-def pod_ip(host: Host, name: str) -> str:
+def pod_ip(host: LabHost, name: str) -> str:
     return str(said(host, f"/api/v1/namespaces/kube-system/pods/{name}-master1")[1]["status"]["podIP"])
 
 
-def test_the_api_knows_this_host(host: Host) -> None:
+def test_the_api_knows_this_host(host: LabHost) -> None:
     assert said(host, "/readyz") == (200, "ok")
     assert said(host, "/version")[1]["gitVersion"].startswith("v1.")
     assert internal_ip(host) == pod_ip(host, "etcd") == OLD
@@ -171,7 +171,7 @@ def test_the_api_knows_this_host(host: Host) -> None:
         assert host.run(["bash", "-c", ask]).out.startswith("HTTP/1.0 200 OK")
 
 
-def test_who_may_ask_what(host: Host) -> None:
+def test_who_may_ask_what(host: LabHost) -> None:
     def status(path: str, *certificate: str) -> str:
         words = 'printf "GET %s HTTP/1.0\\r\\n\\r\\n" "$1" | openssl s_client -quiet -connect "${@:2}"'
         return host.run(["bash", "-c", words, "-", path, f"{OLD}:6443", *certificate]).out[9:12]
@@ -184,90 +184,90 @@ def test_who_may_ask_what(host: Host) -> None:
     assert status("/api/v1/pods?fieldSelector=spec.nodeName%3Dmaster1", *kubelets) == "200"
 
 
-def test_leases_are_renewed_while_their_holders_run(host: Host) -> None:
+def test_leases_are_renewed_while_their_holders_run(host: LabHost) -> None:
     leases = ("kube-system/leases/kube-scheduler", "kube-system/leases/kube-controller-manager")
     before = [renewed(host, lease) for lease in leases]
     host.wait_for(
         lambda: all(renewed(host, i) > was for i, was in zip(leases, before, strict=True)), 20, "both are renewed"
     )
-    host.must(["systemctl", "stop", "kubelet"])
-    host.must(["bash", "-c", "kill $(pidof kube-scheduler)"])
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
+    host.run_or_fail(["bash", "-c", "kill $(pidof kube-scheduler)"])
     time.sleep(0.5)
     scheduler, manager, node = (renewed(host, lease) for lease in (*leases, "kube-node-lease/leases/master1"))
     time.sleep(2.5)
     host.wait_for(lambda: renewed(host, leases[1]) > manager, 20, "the one that runs renews")
     assert renewed(host, leases[0]) == scheduler
     assert renewed(host, "kube-node-lease/leases/master1") == node
-    host.must(["systemctl", "start", "kubelet"])
+    host.run_or_fail(["systemctl", "start", "kubelet"])
     host.wait_for(lambda: renewed(host, "kube-node-lease/leases/master1") > node, 20, "renewed at kubelet's start")
 
 
-def test_the_api_goes_with_its_process_and_is_not_ready_without_an_etcd(host: Host) -> None:
-    host.must(["systemctl", "stop", "kubelet"])
+def test_the_api_goes_with_its_process_and_is_not_ready_without_an_etcd(host: LabHost) -> None:
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
     host.kill_etcd()
     assert said(host, "/readyz")[0] == 500
-    host.must(["bash", "-c", "kill $(pidof kube-apiserver)"])
-    host.wait_for(lambda: ":6443 " not in host.must(["ss", "-Hltn"]), 20, "the port is closed")
+    host.run_or_fail(["bash", "-c", "kill $(pidof kube-apiserver)"])
+    host.wait_for(lambda: ":6443 " not in host.run_or_fail(["ss", "-Hltn"]), 20, "the port is closed")
     host.start_kubelet()
     host.wait_for(lambda: said(host, "/readyz")[0] == 200, 20, "it is back")
 
 
-def test_addresses_follow_the_exchange_and_a_pod_that_ran_on_wants_one_more_restart(host: Host) -> None:
-    host.must(["systemctl", "stop", "kubelet"])
+def test_addresses_follow_the_exchange_and_a_pod_that_ran_on_wants_one_more_restart(host: LabHost) -> None:
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
     for file in ("etcd.yaml", "kube-apiserver.yaml"):
-        host.must(["bash", "-c", f"kill $(pidof {file.removesuffix('.yaml')})"])
+        host.run_or_fail(["bash", "-c", f"kill $(pidof {file.removesuffix('.yaml')})"])
         text = host.read_text(f"{MANIFESTS}/{file}").replace(f"--advertise-address={OLD}", f"--advertise-address={NEW}")
         host.write_text(f"{MANIFESTS}/{file}", f"{text}# changed\n", 0o600)
     host.write_text(FLAGS, f'KUBELET_KUBEADM_ARGS="--node-ip={NEW}"\n')
-    host.must(["systemctl", "start", "kubelet"])
+    host.run_or_fail(["systemctl", "start", "kubelet"])
     host.wait_for(lambda: said(host, "/readyz", NEW)[0] == 200, 20, "the API is back")
     assert internal_ip(host) == pod_ip(host, "etcd") == pod_ip(host, "kube-apiserver") == NEW
     assert pod_ip(host, "kube-scheduler") == OLD
     slices = said(host, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes")[1]
     assert slices["endpoints"][0]["addresses"] == [NEW]
-    host.must(["systemctl", "restart", "kubelet"])
+    host.run_or_fail(["systemctl", "restart", "kubelet"])
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == NEW, 20, "one more restart")
 
 
-def test_a_first_status_that_fails_leaves_new_pods_on_the_old_address(host: Host) -> None:
+def test_a_first_status_that_fails_leaves_new_pods_on_the_old_address(host: LabHost) -> None:
     before = internal_ip(host)
     other = NEW if before == OLD else OLD
-    host.must(["systemctl", "stop", "kubelet"])
-    host.must(["bash", "-c", "kill $(pidof kube-scheduler)"])
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
+    host.run_or_fail(["bash", "-c", "kill $(pidof kube-scheduler)"])
     host.write_text("/run/kubelet/first-status-fails", "")
     host.write_text(FLAGS, f'KUBELET_KUBEADM_ARGS="--node-ip={other}"\n')
-    host.must(["systemctl", "start", "kubelet"])
+    host.run_or_fail(["systemctl", "start", "kubelet"])
     host.wait_for(lambda: host.processes("kube-scheduler") != [], 20, "a scheduler")
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == before, 20, "still the old one")
     assert internal_ip(host) == other
-    host.must(["systemctl", "restart", "kubelet"])
+    host.run_or_fail(["systemctl", "restart", "kubelet"])
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == other, 20, "one more restart")
 
 
-def test_without_node_ip_the_address_stays_until_it_goes(host: Host) -> None:
+def test_without_node_ip_the_address_stays_until_it_goes(host: LabHost) -> None:
     lease = "kube-node-lease/leases/master1"
-    host.must(["systemctl", "restart", "kubelet"])
+    host.run_or_fail(["systemctl", "restart", "kubelet"])
     host.wait_for(lambda: internal_ip(host) == OLD, 10, "it says its --node-ip")
-    host.must(["systemctl", "stop", "kubelet"])
+    host.run_or_fail(["systemctl", "stop", "kubelet"])
     host.write_text(FLAGS, 'KUBELET_KUBEADM_ARGS=""\n')
     before = renewed(host, lease)
-    host.must(["systemctl", "start", "kubelet"])
+    host.run_or_fail(["systemctl", "start", "kubelet"])
     host.wait_for(lambda: renewed(host, lease) > before, 10, "the new process has told the API")
     assert internal_ip(host) == OLD
     host.remove_address(f"{OLD}/24")
     host.wait_for(lambda: said(host, NODE, NEW)[1]["status"]["addresses"][0]["address"] == NEW, 30, "it follows")
     host.add_address(f"{OLD}/24")
     assert pod_ip(host, "kube-scheduler") == OLD
-    host.must(["systemctl", "restart", "kubelet"])
+    host.run_or_fail(["systemctl", "restart", "kubelet"])
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == NEW, 20, "one more restart")
 
 
-def test_kubeconfigs_are_kubeadms(host: Host) -> None:
+def test_kubeconfigs_are_kubeadms(host: LabHost) -> None:
     servers = {name: re.findall(r"server: (\S+)", host.read_text(f"/etc/kubernetes/{name}.conf")) for name in
                ("admin", "super-admin", "controller-manager", "scheduler", "kubelet")}  # fmt: skip
     named, own = ["https://api.test:6443"], [f"https://{OLD}:6443"]
     assert list(servers.values()) == [named, named, own, own, own]
-    modes = host.must(["bash", "-c", "stat -c %a /etc/kubernetes/*.conf /var/lib/kubelet/pki/*"])
+    modes = host.run_or_fail(["bash", "-c", "stat -c %a /etc/kubernetes/*.conf /var/lib/kubelet/pki/*"])
     assert modes.split() == ["600"] * 6
 
 
@@ -279,8 +279,8 @@ def test_kubeconfigs_are_kubeadms(host: Host) -> None:
     ],
 )
 def test_flags_that_kubelet_does_not_have(words: tuple[str, ...], flag: str) -> None:
-    assert unknown(words) == flag
+    assert find_unknown_flag(words) == flag
 
 
 def test_environment_files_are_read_as_systemd_reads_them() -> None:
-    assert assignments("# no\nA_B=\"--x=1 --y\"\n\nC='d'\nE=f\n") == {"A_B": "--x=1 --y", "C": "d", "E": "f"}
+    assert parse_assignments("# no\nA_B=\"--x=1 --y\"\n\nC='d'\nE=f\n") == {"A_B": "--x=1 --y", "C": "d", "E": "f"}

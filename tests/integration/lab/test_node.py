@@ -16,25 +16,25 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import lab, requirements
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.node_image import node_image
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from harness.paths import ROOT
 from tests.support.rehearsing import machine as interfaces_and_mounts
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a lab node needs root")
 OWNER = """
 import time
-from tests.test_lab_node import booted_node
+from tests.integration.lab.test_node import booted_node
 with booted_node() as node:
     state = node.run(["systemctl", "is-system-running", "--wait"]).out.strip()
-    hierarchy = node.must(["stat", "--file-system", "--format=%T", "/sys/fs/cgroup"]).strip()
-    print(node.place.pid, state, hierarchy, flush=True)
+    hierarchy = node.run_or_fail(["stat", "--file-system", "--format=%T", "/sys/fs/cgroup"]).strip()
+    print(node.namespaces.pid, state, hierarchy, flush=True)
     time.sleep(120)
 """
 
 
 @contextmanager
 def booted_node() -> Iterator[Machine]:
-    image = node_image(docker=False, tell=lambda line: None)
+    image = node_image(docker=False, report=lambda line: None)
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()
         node = Machine(HostSpec("node"), namespaces, 1, image.root, Path(), ["192.0.2.1/24", "198.51.100.1/24"])
@@ -57,11 +57,11 @@ def cgroups_of(pid: int) -> list[Path]:
 
 
 def test_a_power_cut_keeps_the_disk_and_loses_everything_else(node: Machine) -> None:
-    assert node.must(["systemctl", "is-system-running", "--wait"]) == "running\n"
+    assert node.run_or_fail(["systemctl", "is-system-running", "--wait"]) == "running\n"
     node.write_text("/etc/kept", "yes")
     node.write_text("/run/lost", "yes")
-    node.must(["ip", "address", "add", "192.0.2.99/24", "dev", "eth0"])
-    node.must(["nft", "add", "table", "ip", "lost"])
+    node.run_or_fail(["ip", "address", "add", "192.0.2.99/24", "dev", "eth0"])
+    node.run_or_fail(["nft", "add", "table", "ip", "lost"])
     node.add_address("198.51.100.10/24")
     node.down()
     assert not node.is_on and node.read_text("/etc/kept") == "yes"
@@ -69,8 +69,8 @@ def test_a_power_cut_keeps_the_disk_and_loses_everything_else(node: Machine) -> 
     node.up()
     assert node.path("/etc/kept").exists() and not node.path("/run/lost").exists()
     assert [node.has_address(a) for a in ("192.0.2.10", "192.0.2.99", "198.51.100.10")] == [False, False, True]
-    assert node.must(["ip", "route", "show", "default"]).startswith("default via 198.51.100.1 ")
-    assert node.must(["nft", "list", "tables"]) == ""
+    assert node.run_or_fail(["ip", "route", "show", "default"]).startswith("default via 198.51.100.1 ")
+    assert node.run_or_fail(["nft", "list", "tables"]) == ""
 
 
 def test_a_node_that_reboots_itself_comes_back(node: Machine) -> None:
@@ -84,24 +84,24 @@ def test_a_node_that_reboots_itself_comes_back(node: Machine) -> None:
 
 def test_a_node_cannot_see_the_disk_or_change_the_machine(node: Machine, tmp_path: Path) -> None:
     assert not node.path(str(tmp_path)).exists()
-    assert node.must(["find", "/dev", "-type", "b"]) == ""
-    mounts = [line.split() for line in node.must(["cat", "/proc/mounts"]).splitlines()]
+    assert node.run_or_fail(["find", "/dev", "-type", "b"]) == ""
+    mounts = [line.split() for line in node.run_or_fail(["cat", "/proc/mounts"]).splitlines()]
     assert [source for source, *_ in mounts if source.startswith("/dev/")] == []
-    assert node.must(["test", "-w", "/proc/sys/net/ipv4/ip_forward"]) == ""
+    assert node.run_or_fail(["test", "-w", "/proc/sys/net/ipv4/ip_forward"]) == ""
     for path in ("/proc/sys/vm/swappiness", "/proc/sys/kernel/core_pattern", "/sys/kernel"):
         assert node.run(["test", "-w", path]).exit == 1, path
-    status = dict(line.split(":", 1) for line in node.must(["cat", "/proc/1/status"]).splitlines())
+    status = dict(line.split(":", 1) for line in node.run_or_fail(["cat", "/proc/1/status"]).splitlines())
     cap_sys_module, cap_sys_time = 1 << 16, 1 << 25
     assert int(status["CapBnd"], 16) & (cap_sys_module | cap_sys_time) == 0
 
 
 def test_a_phase_that_run_sh_starts_as_a_systemd_service_gets_sigpipe(node: Machine) -> None:
     """A service ignores SIGPIPE by default. Pipelines that end early would then print "Broken pipe"."""
-    node.must(["mkdir", "-p", "/root/state/folder"])
+    node.run_or_fail(["mkdir", "-p", "/root/state/folder"])
     command = "grep -o 'etcd-renumber.*service' /proc/self/cgroup | sort -u; yes | head -n 1"
     functions = template("lib/progress.sh") + template("run_sh/remote.sh")
     script = f'STATE=/root/state\n{functions}\nremote_follow 1-apply-move 1 test bash -c "$1"'
-    node.must(["bash", "-c", script, "-", command])
+    node.run_or_fail(["bash", "-c", script, "-", command])
     assert node.read_text("/root/state/output/1-apply-move.out") == "etcd-renumber-1-apply-move.service\ny\n"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_renumber.rehearsal.simulated.host_spec import Flags
+from etcd_renumber.rehearsal.lab.host_spec import Flags
 from etcd_renumber.rehearsal.simulated.node import address_of
 
 

@@ -214,7 +214,7 @@ def test_make_test_all_ends_with_2_before_it_makes_anything(tmp_path: Path) -> N
 
 
 def test_every_tool_of_a_bed_and_of_a_real_control_plane_is_asked_for() -> None:
-    assert {*namespaces.NEEDED} - {*TOOLS} == {"pivot_root"}  # of util-linux, as unshare
+    assert {*namespaces.REQUIRED_PROGRAMS} - {*TOOLS} == {"pivot_root"}  # of util-linux, as unshare
     assert {*requirements.PROGRAMS.items()} - {*TOOLS.items()} == {("pivot_root", "util-linux")}
 
 

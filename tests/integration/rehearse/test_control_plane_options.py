@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.build_record import Options
-from etcd_renumber.rehearsal.control_plane.rehearse import rehearse
-from etcd_renumber.rehearsal.control_plane.wanted import (
-    choose,
+from etcd_renumber.rehearsal.control_plane.kubeadm_rehearsal import rehearse_on_kubeadm
+from etcd_renumber.rehearsal.control_plane.lab_plan import (
+    choose_version,
     endpoint,
     is_same_minor,
-    refuse_what_cannot_be,
+    refuse_unsupported_cluster,
     versions,
     workers,
 )
-from etcd_renumber.rehearsal.replica_hosts import without_workers
+from etcd_renumber.rehearsal.limitations import describe_skipped_workers
+from etcd_renumber.rehearsal.options import Options
 from harness.scenario import Host, Scenario, hosts, manifests, rendered, scenario
 from tests.support.ordinary import WHOEVER_TESTS
 
@@ -50,7 +50,7 @@ def test_the_version_is_the_users_minor_or_the_nearest(
     tags: list[str], version: str, same_minor: bool, named: set[str]
 ) -> None:
     images = [f"registry.k8s.io/kube-apiserver:{tag}" for tag in tags]
-    chosen, why = choose(images, EVERY)
+    chosen, why = choose_version(images, EVERY)
     assert (chosen, is_same_minor(images, chosen)) == (version, same_minor)
     assert set(re.findall(r"1\.\d+", why)) == named
 
@@ -99,24 +99,26 @@ def test_two_workers_of_the_mapping_are_there_on_addresses_that_nobody_has(tmp_p
     assert addresses == {str(node.new) for node in found} == {"192.168.100.253", "192.168.100.254"}
     on = {line.host for line in change.order_with(*(node.name for node in found))}
     assert on & set(names) == {"worker1", "worker2"}
-    assert without_workers(change, ["worker1", "worker2"]) == (
+    assert describe_skipped_workers(change, ["worker1", "worker2"]) == (
         "workers: worker1, worker2; the steps of worker3 were not rehearsed",
     )
-    assert without_workers(change) == ("workers: none; the steps of worker1, worker2, worker3 were not rehearsed",)
+    assert describe_skipped_workers(change) == (
+        "workers: none; the steps of worker1, worker2, worker3 were not rehearsed",
+    )
 
 
 def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path: Path) -> None:
     members = [Host("Master_1", "fd00:a::1", "fd00:b::1")]
     of = {"Master_1": {f: t for f, t in manifests(members[0], members).items() if f == "etcd.yaml"}}
     with pytest.raises(Refused) as refused:
-        refuse_what_cannot_be(rendered(tmp_path, members, of, method="bridge").change)
+        refuse_unsupported_cluster(rendered(tmp_path, members, of, method="bridge").change)
     assert codes(refused) == ["invalid-node-name", "control-plane-ipv6-unsupported", "control-plane-needs-apiserver"]
     assert all("Master_1" in p.fact for p in refused.value.problems)
 
 
 def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
     with pytest.raises(Refused) as refused:
-        rehearse(
+        rehearse_on_kubeadm(
             planned.folder,
             Options(etcd="3.5", snapshot=Path("x"), crash=True, control_plane=True),
             lambda p: None,
@@ -128,7 +130,7 @@ def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
 def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match="1000") as refused:
-        rehearse(planned.folder, Options(control_plane=True), lambda p: None)
+        rehearse_on_kubeadm(planned.folder, Options(control_plane=True), lambda p: None)
     assert codes(refused) == ["root-required"] and refused.value.problems[0].hint
     assert not (planned.folder / "rehearsal").exists()
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.binaries.etcd_choice import choose
-from etcd_renumber.rehearsal.build_record import Options
-from etcd_renumber.rehearsal.rehearse import rehearse as rehearse_of
+from etcd_renumber.rehearsal.binaries.etcd_choice import choose_etcd
+from etcd_renumber.rehearsal.options import Options
+from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes as rehearse_of
 from harness.scenario import hosts, manifests, rendered
 
 
@@ -27,12 +27,12 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 
 
 def test_the_etcd_is_the_one_that_was_asked_for_else_the_clusters_own(etcd35: Path) -> None:
-    given = choose(str(etcd35), ["registry/etcd:3.4.13-0"])
+    given = choose_etcd(str(etcd35), ["registry/etcd:3.4.13-0"])
     assert (given.minor, given.folder) == ("3.5", etcd35.resolve())
-    assert "3.5.7" in choose("3.5.7", []).why, "the minor is what can be had; the report has both"
+    assert "3.5.7" in choose_etcd("3.5.7", []).reason, "the minor is what can be had; the report has both"
     for minor in ("3.6", "3.7"):
-        assert choose(None, [f"registry.k8s.io/etcd:{minor}.1-0@sha256:{'3a' * 32}"]).minor == minor
-    assert "registry/etcd:3.5.9-0" in choose(None, ["registry/etcd:3.5.9-0"]).why
+        assert choose_etcd(None, [f"registry.k8s.io/etcd:{minor}.1-0@sha256:{'3a' * 32}"]).minor == minor
+    assert "registry/etcd:3.5.9-0" in choose_etcd(None, ["registry/etcd:3.5.9-0"]).reason
 
 
 def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_with_them(

@@ -13,11 +13,10 @@ import pytest
 
 from etcd_renumber.cli.messages import rehearsed
 from etcd_renumber.model.run import last_rehearsal
-from etcd_renumber.rehearsal.lab.namespaces import gone
-from etcd_renumber.rehearsal.lab.process import children
-from etcd_renumber.rehearsal.open_change import opened
+from etcd_renumber.rehearsal.change_reader import open_change_folder
+from etcd_renumber.rehearsal.lab.process import child_pids, wait_for_exit
 from etcd_renumber.rehearsal.output_folder import SCRATCH
-from etcd_renumber.reports.run_report import verdict, what_was_real
+from etcd_renumber.reports.run_report import describe_test_cluster, rehearsal_verdict
 from harness.scenario import hosts, manifests, rendered, scenario
 from tests.support.browser import look
 from tests.support.ordinary import WHOEVER_TESTS
@@ -30,16 +29,16 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
     folder = tmp_path / "three-masters"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
     run, said = rehearse(folder)
-    assert said.splitlines()[0] == verdict(run)
+    assert said.splitlines()[0] == rehearsal_verdict(run)
     assert len(said.splitlines()) == 2, "no progress where nobody watches"
     assert all(d.exit == 0 for d in run.lines)
     # The first move is rolled back and run again.
-    order = opened(folder).order
+    order = open_change_folder(folder).order
     assert len(lines_of(run)) == len(order) + 2
     runs_of_phases = sum(line.kind == "phase" for line in order) + 2
     moves = [d.note for d in run.lines if (d.host, d.what) == ("master1", "move")]
     assert len(moves) == len(set(moves)) == 3 and moves[0] == "", "run, rolled back and run again"
-    assert f"passed: {what_was_real(run)}" in (folder / "rehearsal" / "REPORT.html").read_text()
+    assert f"passed: {describe_test_cluster(run)}" in (folder / "rehearsal" / "REPORT.html").read_text()
     assert run.load and run.load.lost_count == 0 and run.load.back == () and run.load.gap < 5
     assert [s.id for s in run.after] == [s.id for s in run.before]
     assert [s.peer for s in run.after] == [f"https://192.168.110.{10 + n}:2380" for n in range(3)]
@@ -126,7 +125,7 @@ def test_whoever_ends_it_nothing_is_left_and_the_next_one_clears_away_what_a_kil
             process.send_signal(number)
             process.wait(30)
         assert process.returncode == exit_
-        assert all(gone(pid, 5) for pid in below)
+        assert all(wait_for_exit(pid, 5) for pid in below)
         rest = folder / "rehearsal"
         assert [p.name for p in rest.iterdir()] == left if left else not rest.exists()
         assert machine() == before
@@ -137,7 +136,7 @@ def everything_below(pid: int) -> set[int]:
     deadline = time.monotonic() + 90
     while time.monotonic() < deadline:
         found, new = set(), {pid}
-        while new := {child for parent in new for child in children(parent)} - found:
+        while new := {child for parent in new for child in child_pids(parent)} - found:
             found |= new
         if any(b"runbook.sh" in Path(f"/proc/{p}/cmdline").read_bytes() for p in found if Path(f"/proc/{p}").exists()):
             return found

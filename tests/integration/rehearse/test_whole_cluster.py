@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcd_renumber.artifacts.write import write
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import plan
-from etcd_renumber.rehearsal.control_plane import cluster_move, wanted
-from etcd_renumber.rehearsal.etcd_steps import describe, etcd_steps, skipped_steps
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.control_plane import cluster_move, lab_plan
+from etcd_renumber.rehearsal.etcd_steps import describe_steps, reduce_to_etcd_steps, skipped_steps
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.cluster import check
 from tests.support.cluster_facts import write_cluster
@@ -24,13 +24,13 @@ from tests.support.rehearsing import rehearse
 from tests.support.whole_cluster import complete
 
 
-def lab_for(change: Change) -> Spec:
-    return cluster_move.with_moving_vip(Spec(nodes=wanted.nodes(change), workers=wanted.workers(change)))
+def lab_for(change: Change) -> ClusterSpec:
+    return cluster_move.with_moving_vip(ClusterSpec(nodes=lab_plan.nodes(change), workers=lab_plan.workers(change)))
 
 
 def folder_of(tmp: Path) -> tuple[Change, Path]:
     change = plan(load(write_cluster(tmp)))
-    write(tmp / "out/prod", render(change), change.digest)
+    write_folder(tmp / "out/prod", render(change), change.digest)
     return change, tmp / "out/prod"
 
 
@@ -38,18 +38,18 @@ def folder_of(tmp: Path) -> tuple[Change, Path]:
 @pytest.mark.parametrize("host_network", ["auto", "manual"])
 def test_fakes_run_the_steps_of_etcd_and_all_others_are_listed(tmp_path: Path, host_network: str) -> None:
     whole = complete(tmp_path, host_network=host_network)
-    part = etcd_steps(whole)
+    part = reduce_to_etcd_steps(whole)
     assert [(line.phase or line.action, line.host) for line in part.order] == [
         (step, f"master{number}") for step in ("prepare", "add", "move", "remove") for number in (1, 2, 3)
     ]
     skipped = skipped_steps(whole, part)
     assert len(whole.order) - len(skipped) == (6 if host_network == "auto" else 12)
-    assert describe(skipped).startswith("preflight (1-5), ")
+    assert describe_steps(skipped).startswith("preflight (1-5), ")
 
 
 def test_a_move_of_workers_alone_cannot_be_rehearsed_on_fakes(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
-        etcd_steps(only_workers_in_their_subnet(tmp_path))
+        reduce_to_etcd_steps(only_workers_in_their_subnet(tmp_path))
     assert [problem.code for problem in refused.value.problems] == ["nothing-to-rehearse"]
 
 

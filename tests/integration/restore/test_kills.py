@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -25,14 +25,14 @@ def reboot(rig: Rig, host: str) -> None:
 
 
 def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int = 0) -> None:
-    words = rig.words_of(phase, host) if verb == "apply" else (verb, phase)
+    words = rig.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
     then = partial(reboot, rig, host) if reboots else lambda: None
     times, ran = killed_at_every_command(rig, host, *words, then=then)
     print(f"{host} {verb} {phase}: {times} kills")
     assert times >= (least or LEAST[phase] if verb == "apply" else 3)
     if verb == "apply":
-        rig.heard(host, phase, ran)
-    assert commands(rig.runbook(host, *words)) == [], "a second run has nothing to do"
+        rig.after_phase(host, phase, ran)
+    assert printed_commands(rig.runbook(host, *words)) == [], "a second run has nothing to do"
 
 
 @pytest.mark.slow
@@ -77,7 +77,7 @@ def test_writes_after_a_rollback_survive_the_next_restore(tmp_path: Path) -> Non
         killed(rig, "master1", "undo", "quiesce", True)
         for name in NAMES[1:]:
             rig.undo(name, "quiesce")
-        rig.bed.wait_healthy()
+        rig.lab.wait_healthy()
         assert rig.ids("master1") == before and rig.cluster_id("master1") == cluster
         for member in rig.made.members:
             for file, text in rig.made.facts[member.name].items():

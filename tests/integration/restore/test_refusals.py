@@ -19,7 +19,7 @@ NAMES = [m.name for m in hosts(3)]
 
 
 def sum_of(rig: Rig, host: str, file: str) -> str:
-    return rig[host].must(["sha256sum", file]).split()[0]
+    return rig[host].run_or_fail(["sha256sum", file]).split()[0]
 
 
 def test_a_file_that_is_not_the_best_one_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
@@ -37,15 +37,15 @@ def test_a_file_that_is_not_the_best_one_is_refused_and_no_data_is_touched(tmp_p
         assert "[address-still-present]" in rig.apply("master1", "restore", "0" * 64, expect=3).text
         rig.follow_the_order(start="master1 replace", until="master1 restore")
         assert "[snapshot-missing]" in rig.apply("master1", "restore", "0" * 64, expect=3).text
-        rig["master1"].must(["cp", own, file])
+        rig["master1"].run_or_fail(["cp", own, file])
         older = sum_of(rig, "master1", own)
         assert "[snapshot-older]" in rig.apply("master1", "restore", older, expect=4).text
         assert rig["master1"].path(f"{DATA}/member/snap/db").exists()
         rig.apply("master1", "restore", older, "older")
-        best = rig.bring_the_best()
+        best = rig.distribute_newest_snapshot()
         assert "[other-snapshot]" in rig.apply("master1", "restore", best, expect=4).text
         rig.undo("master1", "restore")
-        rig.sha256 = ""  # the best file once more
+        rig.distributed_sha256 = ""  # the best file once more
         rig.follow_the_order(start="master1 restore")
         assert writer.lost() == []
         ended_well(rig, before, cluster)
@@ -56,14 +56,14 @@ def test_the_snapshot_of_an_attempt_that_was_rolled_back_is_refused_after_new_wr
     with Rig(scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         one = rig["master1"]
         rig.follow_the_order(until="master1 restore")
-        _, first, database = rig.held["master1"]
-        one.must(["cp", database, f"{rig.made.state}/snapshot.db"])
+        _, first, database = rig.snapshots["master1"]
+        one.run_or_fail(["cp", database, f"{rig.made.state}/snapshot.db"])
         rig.apply("master1", "restore", first)
         rig.undo("master1", "restore")
         rig.remove_new("master1")
         rig.add_old("master1")
         rig.undo("master1", "quiesce")
-        rig.bed.wait_healthy()
+        rig.lab.wait_healthy()
         assert one.etcdctl("put", "later", "kept").exit == 0
 
         rig.follow_the_order(start="master1 quiesce", until="master1 restore")
@@ -101,12 +101,12 @@ def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> N
             host = rig[name]
             rig.watch.excused.add(name)
             host.down()
-            host.must(["mkdir", f"{MANIFESTS}.stopped"])
-            host.must(["mv", f"{MANIFESTS}/etcd.yaml", f"{MANIFESTS}.stopped/"])  # as RUNBOOK.md says
-            host.must(["mv", f"{DATA}/member", "/root/lost"])
+            host.run_or_fail(["mkdir", f"{MANIFESTS}.stopped"])
+            host.run_or_fail(["mv", f"{MANIFESTS}/etcd.yaml", f"{MANIFESTS}.stopped/"])  # as RUNBOOK.md says
+            host.run_or_fail(["mv", f"{DATA}/member", "/root/lost"])
             host.up()
             rig.watch.excused.clear()
-            host.must(["mkdir", "-p", "/opt/etcd"])
+            host.run_or_fail(["mkdir", "-p", "/opt/etcd"])
             for tool in ("etcdctl", "etcdutl"):
                 shutil.copy(etcd_folder("3.6") / tool, host.path(f"/opt/etcd/{tool}"))
         rig["master1"].copy_in(strict.host_folder("master1"), "/root/strict")
@@ -114,7 +114,7 @@ def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> N
         assert ran.exit == 4 and "[no-quorum]" in ran.text, ran.text
         assert "reconnect.sh on" in ran.text and "accept_loss" in ran.text
         rig.follow_the_order(until="master1 restore")
-        assert list(rig.held) == ["master1"]
+        assert list(rig.snapshots) == ["master1"]
         rig.follow_the_order(start="master1 restore", until="master1 reopen")
         rig.undo("master3", "restore")
         assert "[etcd-data-missing]" in rig.undo("master3", "quiesce", expect=4).text
@@ -131,26 +131,26 @@ def test_all_died_at_once_and_the_highest_revision_is_taken(tmp_path: Path) -> N
         rig.follow_the_order(until="master1 quiesce")
         with rig.writer(16, 160) as writer:
             writer.wait_for(200)
-            rig.bed.cut("master3")
+            rig.lab.cut("master3")
             time.sleep(8)  # it stands for election again and again: the highest term, the oldest data
             writer.wait_for(50)
             rig.everybody_crashes()
-        rig.bed.reconnect("master3")
+        rig.lab.reconnect("master3")
         for name in NAMES:
             said = rig.apply(name, "quiesce", expect=3).text
             old = str(rig.member(name).old)
             assert "[database-incomplete]" in said
             assert f"ip address add {old} dev lo; systemctl restart kubelet" in said
-            rig[name].must(["ip", "address", "add", f"{old}/32", "dev", "lo"])
-            rig[name].must(["systemctl", "restart", "kubelet"])
+            rig[name].run_or_fail(["ip", "address", "add", f"{old}/32", "dev", "lo"])
+            rig[name].run_or_fail(["systemctl", "restart", "kubelet"])
         for name in NAMES:
             rig[name].wait_for(lambda host=rig[name]: host.etcd_pid(), 60, "etcd runs")
         time.sleep(3)
         rig.follow_the_order(start="master1 quiesce", until="master1 replace")
-        revisions = {name: held[0] for name, held in rig.held.items()}
+        revisions = {name: held[0] for name, held in rig.snapshots.items()}
         assert revisions["master3"] < min(revisions["master1"], revisions["master2"])
         for name in NAMES:
-            rig[name].must(["ip", "address", "del", f"{rig.member(name).old}/32", "dev", "lo"])
+            rig[name].run_or_fail(["ip", "address", "del", f"{rig.member(name).old}/32", "dev", "lo"])
         rig.follow_the_order(start="master1 restore")
         missing = writer.lost()
         print(f"{revisions}: {len(writer.acked)} acknowledged, {len(missing)} lost")

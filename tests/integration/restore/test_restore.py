@@ -20,10 +20,10 @@ def mounted(rig: Rig) -> None:
         host = rig[member.name]
         rig.watch.excused.add(member.name)
         host.down()
-        host.must(["bash", "-c", f"mv {DATA} /root/was; mkdir {DATA}; mount -t tmpfs -o mode=700 tmpfs {DATA}"])
-        host.must(["bash", "-c", f"cp -a /root/was/. {DATA}/; rm -rf /root/was; chown -R {OWNER} {DATA}"])
+        host.run_or_fail(["bash", "-c", f"mv {DATA} /root/was; mkdir {DATA}; mount -t tmpfs -o mode=700 tmpfs {DATA}"])
+        host.run_or_fail(["bash", "-c", f"cp -a /root/was/. {DATA}/; rm -rf /root/was; chown -R {OWNER} {DATA}"])
         host.up()
-    rig.bed.wait_healthy()
+    rig.lab.wait_healthy()
     rig.watch.excused.clear()
 
 
@@ -53,14 +53,14 @@ def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, t
         with rig.writer(16, 300) as writer:
             writer.wait_for(200)
             rig.follow_the_order(start="master1 quiesce", until="master1 restore")
-        print({name: held[0] for name, held in rig.held.items()}, len(writer.acked), "acknowledged")
+        print({name: held[0] for name, held in rig.snapshots.items()}, len(writer.acked), "acknowledged")
         rig.follow_the_order(start="master1 restore")
         assert writer.lost() == []
         ended_well(rig, before, cluster)
         for member in made.members:
-            old = rig[member.name].must(["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"])
+            old = rig[member.name].run_or_fail(["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"])
             assert old, "the old data is kept"
-            owner = rig[member.name].must(["stat", "-c", "%u:%g %a", f"{DATA}/member"]).strip()
+            owner = rig[member.name].run_or_fail(["stat", "-c", "%u:%g %a", f"{DATA}/member"]).strip()
             assert owner == (f"{OWNER} 700" if shape.before else "0:0 700")
         if name == "3.5":
             rig.everything_again_changes_nothing()
@@ -68,7 +68,7 @@ def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, t
 
 def ended_well(rig: Rig, before: dict[str, str], cluster: str) -> None:
     """As the article checks it: new client and peer addresses everywhere, all healthy; and it is another cluster."""
-    rig.bed.wait_healthy()
+    rig.lab.wait_healthy()
     for member in rig.made.members:
         after = rig.members(member.name)
         assert {n: m[1:] for n, m in after.items()} == rig.urls("new")

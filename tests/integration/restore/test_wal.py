@@ -35,7 +35,7 @@ def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
             lab.add_old(member.name)
         for member in members:
             lab.undo(member.name, "quiesce")
-        lab.bed.wait_healthy()
+        lab.lab.wait_healthy()
         assert lab.ids("master1") == before and writer.lost() == []
         lab.follow_the_order(start="master1 quiesce")
         ended_well(lab, before, cluster)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import BROKEN, Rig, ca_pem
 
@@ -86,8 +86,8 @@ ENDED = '{"at":"x","event":"end","verb":"apply","phase":"%s","step":"","result":
 CHANGES = "/var/lib/etcd-renumber/test"
 
 
-def check(rig: Rig, host: str, *words: str, folder: str = "/root/change", expect: int = 0) -> Ran:
-    ran = rig.bed[host].run(["bash", f"{folder}/check.sh", *words], timeout=120)
+def check(rig: Rig, host: str, *words: str, folder: str = "/root/change", expect: int = 0) -> CommandResult:
+    ran = rig.lab[host].run(["bash", f"{folder}/check.sh", *words], timeout=120)
     assert ran.exit == expect and not BROKEN.search(ran.text), ran.text
     return ran
 
@@ -143,7 +143,7 @@ def test_before_a_change_it_says_how_everything_is(rig: Rig) -> None:
 
 
 def test_a_place_is_listed_by_whose_work_it_is_and_nothing_else_of_its_line(rig: Rig) -> None:
-    host = rig.bed["master1"]
+    host = rig.lab["master1"]
     for file, text, *_ in PLACES:
         host.write_text(file, text)
     host.write_text("/usr/local/sbin/kubectl", KUBECTL, 0o755)
@@ -191,20 +191,22 @@ def test_a_phase_names_another_plan_that_has_not_ended_before_it_refuses(rig: Ri
 
 
 def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
-    host, new = rig.bed["master2"], "192.168.110.11"
+    host, new = rig.lab["master2"], "192.168.110.11"
     rig.add_new("master2")
     journal = f"{rig.made.state}/journal.jsonl"
     host.write_text(journal, "".join(ENDED % phase for phase in ("preflight", "prepare")))
     assert next_step(rig, "master2", "move") in check(rig, "master2").out
-    rig.bed["master1"].must(["ip", "route", "add", f"{new}/32", "dev", "eth0"])
+    rig.lab["master1"].run_or_fail(["ip", "route", "add", f"{new}/32", "dev", "eth0"])
     moved = host.etcdctl("member", "update", rig.ids("master2")["master2"], f"--peer-urls=https://{new}:2380")
     assert moved.exit == 0, moved.text
     host.stop_kubelet()
     host.kill_etcd()
     host.write_text("/etc/kubernetes/manifests/etcd.yaml", host.read_text("/root/change/manifests/etcd.yaml"))
     host.start_kubelet(at_once=True)
-    host.wait_for(lambda: new in host.must(["ss", "-Htln", "sport = :2380"]), 60, "etcd listens on its new address")
-    rig.bed.wait_healthy(60)
+    host.wait_for(
+        lambda: new in host.run_or_fail(["ss", "-Htln", "sport = :2380"]), 60, "etcd listens on its new address"
+    )
+    rig.lab.wait_healthy(60)
     host.write_text(journal, "".join(ENDED % phase for phase in ("preflight", "prepare", "move")))
     out = check(rig, "master2").out
     assert row(out, "master2")[:2] == ["new", "yes"] and row(out, "master1")[:2] == ["old", "yes"]
@@ -218,22 +220,23 @@ def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
     assert f"\n    master2 {new} port 2380: open\n" in out
     rig.remove_old("master2")
     host.write_text(
-        journal, "".join(ENDED % phase for phase in host.must(["bash", "/root/change/runbook.sh", "phases"]).split())
+        journal,
+        "".join(ENDED % phase for phase in host.run_or_fail(["bash", "/root/change/runbook.sh", "phases"]).split()),
     )
     assert check(rig, "master2").out.endswith("Nothing is left to do on master2.\n")
 
 
 def test_without_a_majority_it_says_so(rig: Rig) -> None:
     for name in ("master1", "master3"):
-        rig.bed[name].down()
+        rig.lab[name].down()
     out = check(rig, "master2").out
     assert re.search(r"1 of 3 .*\[no-quorum\]", out)
     assert row(out, "master1")[1] == "no"
 
 
 def test_on_another_machine_it_says_whose_it_is_and_nothing_else(rig: Rig, tmp_path: Path) -> None:
-    rig.bed["elsewhere"].copy_in(rig.folder / "hosts" / "master1", "/root/change")
-    rig.bed["master2"].copy_in(rig.folder / "hosts" / "master1", "/root/other")
+    rig.lab["elsewhere"].copy_in(rig.folder / "hosts" / "master1", "/root/change")
+    rig.lab["master2"].copy_in(rig.folder / "hosts" / "master1", "/root/other")
     for name, folder, found in (
         ("elsewhere", "/root/change", "no etcd"),
         ("master2", "/root/other", "master2"),
@@ -244,7 +247,7 @@ def test_on_another_machine_it_says_whose_it_is_and_nothing_else(rig: Rig, tmp_p
 
 def test_ipv6_is_found_in_any_spelling_and_files_that_flags_of_the_api_name(rig: Rig, tmp_path: Path) -> None:
     six = [Host(f"master{n}", f"fd00::{n}a", f"fd00:1::{n}a") for n in (1, 2, 3)]
-    host = rig.bed["elsewhere"]
+    host = rig.lab["elsewhere"]
     host.copy_in(scenario(tmp_path, six, ca_pem()).host_folder("master1"), "/root/six")
     host.write_text("/etc/kubernetes/manifests/etcd.yaml", "    - --name=master1\n")
     host.write_text(

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.validation.cluster import check
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -60,20 +60,20 @@ def test_rolling_takes_the_kubeconfigs_of_all_along(tmp_path: Path) -> None:
             assert f"https://{rig.member('master2').old}:6443" in rig["master2"].read_text(OWN)
             rig.follow_the_order(start="master2 move")
         assert (writer.lost(), rig.old_connections()) == ([], [])
-        for member in rig.roster:
+        for member in rig.planned_members:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
         rig.add_old("master3")
         refused = rig.undo("master3", "move", expect=3)
         assert "[api-not-ready]" in refused.err and OLD in refused.err
-        assert commands(refused) == []
+        assert printed_commands(refused) == []
 
 
 @pytest.mark.slow
 def test_bridge_takes_them_along_too(tmp_path: Path) -> None:
     with calling(tmp_path, method="bridge") as rig:
-        rig.everybody_moves(crash=True)
+        rig.reboot_on_new_addresses(crash=True)
         rig.follow_the_order()
-        for member in rig.roster:
+        for member in rig.planned_members:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
 
 

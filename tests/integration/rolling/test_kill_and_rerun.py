@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -36,7 +36,7 @@ def killed(rig: Rig, verb: str, phase: str) -> None:
         0 if len(rig.made.members) == 1 and phase == "finish" else LEAST[f"{verb} {phase}"]
     )  # alone it has no routes
     assert times >= least, f"{verb} {phase} was killed {times} times"
-    assert commands(rig.runbook("master1", verb, phase)) == [], "once more it has nothing to do"
+    assert printed_commands(rig.runbook("master1", verb, phase)) == [], "once more it has nothing to do"
 
 
 @pytest.mark.slow
@@ -84,7 +84,7 @@ def test_half_of_the_files_and_a_reboot_go_back_whole(tmp_path: Path) -> None:
         before = files(rig, "master1")
         assert rig.killed("master1", "move", before="mv /etc/kubernetes/manifests/.etcd.yaml").exit == 137
         rig["master1"].start_kubelet(at_once=True)
-        rig.bed.wait_healthy(60)
+        rig.lab.wait_healthy(60)
         rig.undo("master1", "move")
         assert files(rig, "master1") == before
 
@@ -101,7 +101,7 @@ def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tm
             ran = running.wait(120)
             assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
             rig["master3"].start_kubelet(at_once=True)
-            rig.bed.wait_healthy(60)
+            rig.lab.wait_healthy(60)
             assert rig.members("master2")["master1"][1:] == rig.urls(recorded)["master1"]
             apply_patiently(rig, "master1", "move")
             # Somebody puts an old file back: the same line exchanges it once more.

@@ -31,9 +31,9 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
         rig.follow_the_order(until="master2 move")
         one, three = rig["master1"], rig["master3"]
         rig.add_old("master1")
-        three.must(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
+        three.run_or_fail(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
         assert "[member-unreachable]" in rig.undo("master1", "move", expect=3).text
-        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.12"])
+        assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.12"])
         rig.remove_old("master1")
         rig.verify("master1", "release")
 
@@ -50,7 +50,7 @@ def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Pat
         rig["master3"].kill_etcd()
         ran = running.wait(120)
         assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
-        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.11"])
+        assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
         assert strange(rig.made.change, "master1", ("undo", "move"), ran) == []
 
 

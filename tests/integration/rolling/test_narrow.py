@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -25,7 +25,7 @@ def shown(rig: Rig, host: str) -> dict[int, str]:
     for port in PORTS:
         own = f"-cert {peer}.crt -key {peer}.key" if port != 6443 else ""
         ask = f"openssl s_client -connect {rig.member(host).new}:{port} {own} </dev/null 2>/dev/null"
-        found[port] = rig[host].must(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
+        found[port] = rig[host].run_or_fail(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
     return found
 
 
@@ -72,7 +72,7 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
         assert {m.name: rig[m.name].etcd_pid() for m in MEMBERS} == pids and keys(rig, "master1") == secrets
         assert (writer.lost(), rig.old_connections()) == ([], [])
         for member in MEMBERS:
-            assert commands(rig.apply(member.name, "narrow")) == []
+            assert printed_commands(rig.apply(member.name, "narrow")) == []
         assert "Nothing is left to do on master3." in rig.status("master3")
 
 
@@ -87,7 +87,7 @@ def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
         rig.apply("master1", "narrow")
         rig.add_old("master1")
         said = rig.undo("master1", "move", expect=3)
-        assert "bash runbook.sh undo narrow" in said.text and commands(said) == []
+        assert "bash runbook.sh undo narrow" in said.text and printed_commands(said) == []
         rig.undo("master1", "narrow")
         assert certificates(rig, "master1") == before
         rig.undo("master1", "move")
@@ -104,7 +104,7 @@ def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str)
         before = certificates(rig, "master1")
         for verb, least in (("apply", 12), ("undo", 8), ("apply", 12)):
             times, _ = killed_at_every_command(rig, "master1", verb, "narrow")
-            assert times >= least and commands(rig.runbook("master1", verb, "narrow")) == []
+            assert times >= least and printed_commands(rig.runbook("master1", verb, "narrow")) == []
             if verb == "undo":
                 assert certificates(rig, "master1") == before
             else:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import FOLDER, commands
+from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.simulated import pki
 from harness.scenario import Host, hosts, manifests, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -22,8 +22,8 @@ def refuses(rig: Rig, host: str, phase: str, status: int, code: str, value: str 
     ran = rig.apply(host, phase, expect=status) if verb == "apply" else rig.undo(host, phase, expect=status)
     said = ran.text.partition("runbook.sh: ")[2]
     assert f"[{code}]" in said and value in said and "runbook.sh: hint: " in said, ran.text
-    assert [line for line in commands(ran) if not line.startswith("ip route ")] == []
-    assert rig[host].must(["ip", "route", "show", "proto", "147"]) == ""
+    assert [line for line in printed_commands(ran) if not line.startswith("ip route ")] == []
+    assert rig[host].run_or_fail(["ip", "route", "show", "proto", "147"]) == ""
 
 
 @contextmanager
@@ -51,19 +51,19 @@ def test_another_world_than_the_reviewed_one(tmp_path: Path) -> None:
             refuses(rig, "master1", "preflight", 4, "file-changed", ETCD)
         one.start_kubelet()
 
-        with other_text(rig, "master1", CA, pki.authority("etcd-ca", of="another").crt):
+        with other_text(rig, "master1", CA, pki.authority("etcd-ca", ca_set="another").crt):
             refuses(rig, "master1", "preflight", 4, "wrong-ca", CA)
-        with other_text(rig, "master1", f"{FOLDER}/manifests/etcd.yaml", "edited: true\n"):
+        with other_text(rig, "master1", f"{FOLDER_ON_HOST}/manifests/etcd.yaml", "edited: true\n"):
             refuses(rig, "master1", "prepare", 4, "folder-changed", "manifests/etcd.yaml")
         with other_text(rig, "master1", "/etc/kubernetes/scheduler.conf", "server: https://192.168.100.11:6443\n"):
             refuses(rig, "master1", "preflight", 4, "foreign-kubeconfig", "/etc/kubernetes/scheduler.conf")
         config = "/var/lib/kubelet/config.yaml"
         with other_text(rig, "master1", config, "staticPodPath: /etc/kubelet.d\n"):
             refuses(rig, "master1", "preflight", 4, "static-pod-path", "/etc/kubelet.d")
-        program = one.must(["bash", "-c", "readlink -f $(type -P du)"]).strip()
-        one.must(["mount", "--bind", "/etc/hosts", program])
+        program = one.run_or_fail(["bash", "-c", "readlink -f $(type -P du)"]).strip()
+        one.run_or_fail(["mount", "--bind", "/etc/hosts", program])
         refuses(rig, "master1", "preflight", 3, "program-missing", "du")
-        one.must(["umount", program])
+        one.run_or_fail(["umount", program])
 
         rig.apply("master1", "preflight")
         holder = one.start(["bash", "-c", f"exec 9>>{made.state}/lock; flock 9; sleep 60"])
@@ -73,7 +73,7 @@ def test_another_world_than_the_reviewed_one(tmp_path: Path) -> None:
 
         one.down()
         rig.watch.excused.add("master1")
-        one.must(["mv", "/var/lib/etcd/member", "/var/lib/etcd-away"])
+        one.run_or_fail(["mv", "/var/lib/etcd/member", "/var/lib/etcd-away"])
         refuses(rig, "master1", "preflight", 4, "etcd-data-missing")
 
 
@@ -91,20 +91,20 @@ def test_a_cluster_or_network_that_is_not_ready(tmp_path: Path) -> None:
         refuses(rig, "master1", "move", 3, "new-source-rejected", "master2")
         rig.add_new("master2")
         rig.add_new("master3")
-        three.must(["ip", "route", "add", "blackhole", "192.168.110.10/32"])
+        three.run_or_fail(["ip", "route", "add", "blackhole", "192.168.110.10/32"])
         refuses(rig, "master1", "move", 3, "new-source-rejected", "master3")
-        three.must(["ip", "route", "del", "blackhole", "192.168.110.10/32"])
+        three.run_or_fail(["ip", "route", "del", "blackhole", "192.168.110.10/32"])
 
         three.down()
         refuses(rig, "master1", "move", 3, "member-unreachable", "master3")
         three.up()
-        rig.bed.wait_healthy()
+        rig.lab.wait_healthy()
 
         api, aside = "/etc/kubernetes/manifests/kube-apiserver.yaml", "/root/kube-apiserver.yaml"
-        three.must(["mv", api, aside])
+        three.run_or_fail(["mv", api, aside])
         three.wait_for(lambda: not three.processes("kube-apiserver"), 60, "no API on master3")
         refuses(rig, "master1", "move", 3, "api-not-ready", "192.168.100.12")
-        three.must(["mv", aside, api])
+        three.run_or_fail(["mv", aside, api])
         three.wait_for(lambda: bool(three.processes("kube-apiserver")), 60, "the API of master3")
 
         number = rig.members("master1")["master3"][0]
@@ -127,7 +127,7 @@ def the_silent_trap(rig: Rig) -> None:
     """A member restarted on its new address without `member update` looks healthy; no other one can call it."""
     two = rig["master2"]
     two.write_text(ETCD, (rig.made.host_folder("master2") / "manifests" / "etcd.yaml").read_text(), 0o600)
-    two.wait_for(lambda: "192.168.110.11:2380" in two.must(["ss", "-Hltn"]), 60, "etcd on the new address")
+    two.wait_for(lambda: "192.168.110.11:2380" in two.run_or_fail(["ss", "-Hltn"]), 60, "etcd on the new address")
     two.wait_for(lambda: two.healthy(), 60, "and it says that it is healthy")
     refuses(rig, "master1", "move", 3, "member-unreachable", "192.168.100.11")
 
@@ -160,18 +160,18 @@ def test_a_failed_command_is_exit_1_whatever_its_own_status_and_the_phase_goes_o
         rig.prepare_all()
         one, ctl = rig["master1"], f"{rig.made.state}/etcdctl"
         pid = one.etcd_pid()
-        one.must(["mv", ctl, "/root/real"])
+        one.run_or_fail(["mv", ctl, "/root/real"])
         one.write_text(ctl, STUB.format(words="member update", real="/root/real"), 0o755)
         ran = rig.apply("master1", "move", expect=1)
         assert "exit status 4 from: timeout 10 " in ran.text and ": broken" in ran.text, ran.text
-        one.must(["mv", "/root/real", ctl])
+        one.run_or_fail(["mv", "/root/real", ctl])
 
-        one.must(["cp", "-r", "/usr/local/sbin", "/root/sbin"])
-        one.must(["mv", "/root/sbin/systemctl", "/root/sbin/systemctl.real"])
-        one.must(["mount", "--bind", "/root/sbin", "/usr/local/sbin"])
+        one.run_or_fail(["cp", "-r", "/usr/local/sbin", "/root/sbin"])
+        one.run_or_fail(["mv", "/root/sbin/systemctl", "/root/sbin/systemctl.real"])
+        one.run_or_fail(["mount", "--bind", "/root/sbin", "/usr/local/sbin"])
         for words in ("restart kubelet", "stop kubelet"):
             one.write_text("/root/sbin/systemctl", STUB.format(words=words, real="systemctl.real"), 0o755)
             assert f"exit status 4 from: systemctl {words}: broken" in rig.apply("master1", "move", expect=1).text
             assert one.etcd_pid() == pid, "a kubelet that cannot be started or stopped is found while etcd runs"
-        one.must(["umount", "/usr/local/sbin"])
+        one.run_or_fail(["umount", "/usr/local/sbin"])
         rig.apply("master1", "move")

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.driver import printed_commands
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 
@@ -24,25 +24,25 @@ def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> Non
         rig["stranger"].add_address("192.168.110.10/24")
         assert "[address-in-use]" in rig.apply("master1", "preflight", expect=3).text
         rig["stranger"].remove_address("192.168.110.10/24")
-        for member in rig.roster[1:]:
-            rig[member.name].must(["ip", "neigh", "flush", "to", "192.168.110.10"])
+        for member in rig.planned_members[1:]:
+            rig[member.name].run_or_fail(["ip", "neigh", "flush", "to", "192.168.110.10"])
         rig.prepare_all()
 
         # Connections from the new address pass, but those to it are rejected.
-        one.must(["iptables", "-A", *REJECT])
+        one.run_or_fail(["iptables", "-A", *REJECT])
         assert re.search("master1 192.168.110.10 port 2380: (refused|filtered)", rig.status("master2"))
         pid = one.etcd_pid()
         ran = rig.apply("master1", "move", expect=5)
         assert "[inbound-blocked]" in ran.text and "[rolled-back]" in ran.text
         assert one.etcd_pid() == pid
         assert {name: member[1:] for name, member in rig.members("master2").items()} == rig.urls("old")
-        one.must(["iptables", "-D", *REJECT])
+        one.run_or_fail(["iptables", "-D", *REJECT])
 
-        one.must(["ip", "route", "add", *OWN_ROUTE.split()])
+        one.run_or_fail(["ip", "route", "add", *OWN_ROUTE.split()])
         rig.apply("master1", "move")
-        assert " src 192.168.110.10 " in one.must(["ip", "-o", "route", "get", "192.168.100.11"])
+        assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
         rig.undo("master1", "move")
-        assert OWN_ROUTE in one.must(["ip", "route", "show", "192.168.100.11"])
+        assert OWN_ROUTE in one.run_or_fail(["ip", "route", "show", "192.168.100.11"])
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) ->
         rig.apply("master1", "move")
         rig.hand_leadership_to("master2")
         for name in ("master2", "master3"):
-            rig[name].must(["iptables", "-A", "INPUT", "-s", "192.168.110.10", "-j", "DROP"])
+            rig[name].run_or_fail(["iptables", "-A", "INPUT", "-s", "192.168.110.10", "-j", "DROP"])
             rig[name].run(["ss", "-Kt", "dst", "192.168.110.10"])
         rig["master1"].run(["ss", "-Kt", "src", "192.168.110.10", "sport", "=", ":2380"])
         rig.undo("master1", "move")
@@ -89,7 +89,9 @@ def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_
         one, peer = rig["master1"], "/etc/kubernetes/pki/etcd/peer"
         before = one.read_text(f"{peer}.crt")
         rig.apply("master1", "prepare")
-        one.must(["openssl", "req", "-x509", "-key", f"{peer}.key", "-subj", "/CN=self-signed", "-out", f"{peer}.crt"])
+        one.run_or_fail(
+            ["openssl", "req", "-x509", "-key", f"{peer}.key", "-subj", "/CN=self-signed", "-out", f"{peer}.crt"]
+        )
         rig.undo("master1", "prepare")
         assert one.read_text(f"{peer}.crt") == before
 
@@ -98,10 +100,10 @@ def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_
 def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new: str, status: int) -> None:
     with Rig(scenario(tmp_path, hosts(1, new=new), ca_pem()), "3.5", wide=True) as rig:
         rig.add_new("master1")
-        rig["master1"].must(["ip", "route", "replace", "default", "via", "192.168.100.1"])
+        rig["master1"].run_or_fail(["ip", "route", "replace", "default", "via", "192.168.100.1"])
         ran = rig.apply("master1", "check-references", expect=status)
         assert ("[default-route-not-updated]" in ran.text) == bool(status)
-        rig["master1"].must(["ip", "route", "replace", "default", "via", new.format(1)])
+        rig["master1"].run_or_fail(["ip", "route", "replace", "default", "via", new.format(1)])
         rig.apply("master1", "check-references")
 
 
@@ -114,7 +116,7 @@ def test_verify_accepts_a_route_that_finish_has_kept(tmp_path: Path) -> None:
         one.write_text("/etc/kubernetes/scheduler.conf", "server: https://10.7.0.99:6443\n", 0o600)
         assert "KEPT: " in rig.apply("master1", "finish").text
         rig.verify("master1", "finish")
-        assert commands(rig.apply("master1", "finish")) == []
+        assert printed_commands(rig.apply("master1", "finish")) == []
 
 
 @pytest.mark.slow  # It waits 90 s for kubelet.
@@ -124,7 +126,7 @@ def test_release_fails_if_kubelet_does_not_come_back(tmp_path: Path) -> None:
         one = rig["master1"]
         # systemd reports a kubelet that crashes at once as active for a moment.
         one.stop_kubelet()
-        one.must(["cp", "-r", "/usr/local/sbin", "/root/sbin"])
+        one.run_or_fail(["cp", "-r", "/usr/local/sbin", "/root/sbin"])
         one.write_text("/root/sbin/systemctl", "#!/bin/sh\necho active\n", 0o755)
-        one.must(["mount", "--bind", "/root/sbin", "/usr/local/sbin"])
+        one.run_or_fail(["mount", "--bind", "/root/sbin", "/usr/local/sbin"])
         assert "[kubelet-down]" in rig.apply("master1", "release", expect=5).text

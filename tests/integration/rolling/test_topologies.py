@@ -9,13 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, Leg
+from etcd_renumber.rehearsal.driver import printed_commands
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
 from harness.scenario import Host, hosts, manifests, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
 
 SAME_SUBNET = "192.168.100.1{}"
-ROUTER = HostSpec("router", addresses=("192.168.100.1/24",), also=(Leg("new", ("192.168.110.1/24",)),), forwards=True)
+ROUTER = HostSpec(
+    "router", addresses=("192.168.100.1/24",), extra_nics=(Nic("new", ("192.168.110.1/24",)),), forwards=True
+)
 
 
 @dataclass(frozen=True)
@@ -38,7 +40,7 @@ def promote(rig: Rig) -> None:
 
 
 def way_to_the_new_network(rig: Rig) -> None:
-    rig["master3"].must(["ip", "route", "add", "192.168.110.0/24", "dev", "eth0"])
+    rig["master3"].run_or_fail(["ip", "route", "add", "192.168.110.0/24", "dev", "eth0"])
 
 
 STAYS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
@@ -75,11 +77,11 @@ def carried_out(tmp: Path, shape: Shape) -> None:
         assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
         assert rig.cluster_id(first) == cluster
         assert rig.old_connections() == []
-        kept = [m.name for m in made.members if not m.stays and rig.has(m.name, ip_address(m.old))]
+        kept = [m.name for m in made.members if not m.stays and rig.has_address(m.name, ip_address(m.old))]
         assert kept == list(shape.mapping.get("old_stays", []))  # type: ignore[call-overload]
         assert writer.acked and writer.lost() == []
         print(f"etcd {shape.version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
-        assert commands(rig.apply(first, "move" if not made.members[0].stays else "finish")) == []
+        assert printed_commands(rig.apply(first, "move" if not made.members[0].stays else "finish")) == []
         if len(made.members) == 1:
             rig.everything_again_changes_nothing()
 
@@ -88,7 +90,7 @@ def network(shape: Shape) -> dict[str, object]:
     """Across a router every host has a second interface for its new address, and its default routes lead to the router."""
     if not shape.routed:
         return {}
-    legs = {m.name: [Leg("wire", (f"{m.old}/24",), "192.168.100.1"), Leg("new")] for m in shape.members}
+    legs = {m.name: [Nic("wire", (f"{m.old}/24",), "192.168.100.1"), Nic("new")] for m in shape.members}
     return {"legs": legs, "extra": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
 
 
@@ -109,13 +111,13 @@ def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_
         flags = host.read_text(file)
         for address, exit_code in (("0.0.0.0", 3), ("192.168.100.10", 0)):
             host.write_text(file, flags.replace("--node-ip=192.168.100.10", f"--node-ip={address}"))
-            host.must(["systemctl", "restart", "kubelet"])
+            host.run_or_fail(["systemctl", "restart", "kubelet"])
             host.wait_for(lambda: bool(host.processes("kubelet")), 30, "kubelet is up")
             assert ("[node-ip-missing]" in rig.apply("master1", "preflight", expect=exit_code).text) == bool(exit_code)
         rig.follow_the_order(start="master1 prepare", until="master1 release")
-        host.must(["cp", "/usr/bin/socat", "/root/kube-scheduler"])
+        host.run_or_fail(["cp", "/usr/bin/socat", "/root/kube-scheduler"])
         listener = host.start(["/root/kube-scheduler", "TCP-LISTEN:999,bind=192.168.100.10", "PIPE"])
-        host.wait_for(lambda: ":999 " in host.must(["ss", "-Hltn"]), 10, "it listens")
+        host.wait_for(lambda: ":999 " in host.run_or_fail(["ss", "-Hltn"]), 10, "it listens")
         assert "[old-listener]" in rig.apply("master1", "release", expect=3).text
         listener.kill_all()
         rig.follow_the_order(start="master1 release")
@@ -128,4 +130,4 @@ def test_probes_may_name_their_port_as_from_kubernetes_1_34_on(tmp_path: Path) -
         "    image:", "    ports: [{name: probe-port, containerPort: 10259}]\n    image:"
     )
     with Rig(rendered(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
-        assert "127.0.0.1:10259" in rig["master1"].must(["ss", "-Hltn"])
+        assert "127.0.0.1:10259" in rig["master1"].run_or_fail(["ss", "-Hltn"])

@@ -12,9 +12,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.artifacts.bundle import bundle
-from etcd_renumber.artifacts.sign import sign
-from etcd_renumber.artifacts.verify import different, verify
+from etcd_renumber.artifacts.bundle import write_bundle
+from etcd_renumber.artifacts.signatures import count_distinct_signers, sign_folder, verify_folder
 from etcd_renumber.cli.main import app
 from etcd_renumber.model.problem import Refused
 from harness.scenario import Scenario, hosts, scenario
@@ -44,7 +43,10 @@ def verified(made: Scenario, keys: Path, *signers: str) -> list[bool]:
 
 def test_a_signature_is_over_the_list_and_named_by_the_keys_comment(made: Scenario, tmp_path: Path) -> None:
     key(tmp_path, "ann@example.com")
-    assert sign(made.folder, tmp_path / "ann@example.com", None) == made.folder / "signatures" / "ann@example.com.sig"
+    assert (
+        sign_folder(made.folder, tmp_path / "ann@example.com", None)
+        == made.folder / "signatures" / "ann@example.com.sig"
+    )
     assert verified(made, tmp_path, "ann@example.com") == [True]
     (made.folder / "SHA256SUMS").write_text("other\n")
     assert verified(made, tmp_path, "ann@example.com") == [False]
@@ -52,7 +54,7 @@ def test_a_signature_is_over_the_list_and_named_by_the_keys_comment(made: Scenar
 
 def test_a_signer_can_have_another_name_than_the_key(made: Scenario, tmp_path: Path) -> None:
     key(tmp_path, "laptop")
-    assert sign(made.folder, tmp_path / "laptop", "bob").name == "bob.sig"
+    assert sign_folder(made.folder, tmp_path / "laptop", "bob").name == "bob.sig"
 
 
 REFUSALS = {
@@ -67,7 +69,7 @@ def test_refused(made: Scenario, tmp_path: Path, case: str) -> None:
     name, signer, code = REFUSALS[case]
     key(tmp_path, "k")
     with pytest.raises(Refused) as refused:
-        sign(made.folder, tmp_path / name, signer)
+        sign_folder(made.folder, tmp_path / name, signer)
     assert [p.code for p in refused.value.problems] == [code]
     assert not (made.folder / "signatures").exists()
 
@@ -76,7 +78,7 @@ def test_a_folder_with_a_fault_is_not_signed(made: Scenario, tmp_path: Path) -> 
     key(tmp_path, "ann")
     (made.folder / "RUNBOOK.md").write_text("edited\n")
     with pytest.raises(Refused) as refused:
-        sign(made.folder, tmp_path / "ann", None)
+        sign_folder(made.folder, tmp_path / "ann", None)
     assert {p.place for p in refused.value.problems} == {str(made.folder / "RUNBOOK.md")}
     assert not (made.folder / "signatures").exists()
 
@@ -147,7 +149,7 @@ def allowed(folder: Path, *names: str) -> Path:
 
 def findings(made: Scenario, signers: Path | None, needed: int | None = None) -> list[str]:
     """Return the code of each problem with the signatures, and the path of each other file that has a problem."""
-    problems = verify(made.folder, signers, needed)[1]
+    problems = verify_folder(made.folder, signers, needed)[1]
     places = [Path(p.place).relative_to(made.folder) for p in problems]
     return [p.code if place.parts[0] == "signatures" else str(place) for p, place in zip(problems, places, strict=True)]
 
@@ -155,18 +157,18 @@ def findings(made: Scenario, signers: Path | None, needed: int | None = None) ->
 def test_verify_says_who_has_signed_the_folder_as_it_is(made: Scenario, tmp_path: Path) -> None:
     signers = allowed(tmp_path, "ann", "bob")
     for name in ("ann", "bob"):
-        sign(made.folder, tmp_path / name, name)
-    valid, problems = verify(made.folder, signers, 2)
+        sign_folder(made.folder, tmp_path / name, name)
+    valid, problems = verify_folder(made.folder, signers, 2)
     assert [one.signer for one in valid] == ["ann", "bob"] and problems == []
-    assert all(one.key.startswith("SHA256:") for one in valid) and different(valid) == 2
-    (problem,) = verify(made.folder, signers, 3)[1]
+    assert all(one.key.startswith("SHA256:") for one in valid) and count_distinct_signers(valid) == 2
+    (problem,) = verify_folder(made.folder, signers, 3)[1]
     assert (problem.code, re.findall(r"\d+", problem.fact)) == ("too-few-signatures", ["2", "3"])
 
 
 def test_run_sh_may_have_been_edited_and_verify_sees_it(made: Scenario, tmp_path: Path) -> None:
     """Whoever takes the check out of run.sh makes its lists agree, too: only the signature does not."""
     signers = allowed(tmp_path, "ann")
-    sign(made.folder, tmp_path / "ann", "ann")
+    sign_folder(made.folder, tmp_path / "ann", "ann")
     run_sh = made.folder / "run.sh"
     assert "\n  require_signatures\n" in run_sh.read_text()
     run_sh.write_text(run_sh.read_text().replace("\n  require_signatures\n", "\n"))
@@ -207,8 +209,8 @@ WRONG: dict[str, tuple[Callable[[Scenario, Path], object], str]] = {
 @pytest.mark.parametrize("case", WRONG)
 def test_verify_names(made: Scenario, tmp_path: Path, case: str) -> None:
     signers = allowed(tmp_path, "ann", "bob")
-    sign(made.folder, tmp_path / "ann", "ann")
-    sign(made.folder, tmp_path / ("ann" if "two names" in case else "bob"), "bob")
+    sign_folder(made.folder, tmp_path / "ann", "ann")
+    sign_folder(made.folder, tmp_path / ("ann" if "two names" in case else "bob"), "bob")
     change, expected = WRONG[case]
     change(made, tmp_path)
     assert expected in findings(made, signers, 2)
@@ -219,11 +221,11 @@ def test_verify_refuses_a_list_of_signers_from_the_folder_or_none_at_all(made: S
     inside.write_text("x")
     for signers, code in ((inside, "allowed-signers-in-folder"), (tmp_path / "missing", "allowed-signers-unreadable")):
         with pytest.raises(Refused) as refused:
-            verify(made.folder, signers, None)
+            verify_folder(made.folder, signers, None)
         assert [p.code for p in refused.value.problems] == [code]
     assert os.strerror(errno.ENOENT) in str(refused.value)
     with pytest.raises(Refused) as refused:
-        verify(tmp_path / "missing", None, None)
+        verify_folder(tmp_path / "missing", None, None)
     assert [p.place for p in refused.value.problems] == [str(tmp_path / "missing")]
 
 
@@ -232,7 +234,7 @@ def test_verify_is_a_command_and_exits_with_1_where_something_is_wrong(made: Sce
     words = ["verify", str(made.folder), "--allowed-signers", str(signers)]
     ran = CliRunner().invoke(app, words)
     assert ran.exit_code == 1 and codes(ran.stderr) == ["too-few-signatures"]
-    sign(made.folder, tmp_path / "ann", "ann")
+    sign_folder(made.folder, tmp_path / "ann", "ann")
     ran = CliRunner().invoke(app, words)
     assert ran.exit_code == 0 and "signed by ann: SHA256:" in ran.stdout
     assert CliRunner().invoke(app, [*words, "--needed", "2"]).exit_code == 1
@@ -241,10 +243,10 @@ def test_verify_is_a_command_and_exits_with_1_where_something_is_wrong(made: Sce
 def test_verify_checks_the_signatures_in_a_bundle(made: Scenario, tmp_path: Path) -> None:
     archive = tmp_path / "ticket.tar.gz"
     words = ["verify", str(archive), "--allowed-signers", str(allowed(tmp_path, "ann"))]
-    bundle(made.folder, archive)
+    write_bundle(made.folder, archive)
     ran = CliRunner().invoke(app, words)
     assert (ran.exit_code, codes(ran.stderr)) == (1, ["too-few-signatures"])
-    sign(made.folder, tmp_path / "ann", "ann")
-    bundle(made.folder, archive)
+    sign_folder(made.folder, tmp_path / "ann", "ann")
+    write_bundle(made.folder, archive)
     ran = CliRunner().invoke(app, words)
     assert ran.exit_code == 0 and "ann: SHA256:" in ran.stdout

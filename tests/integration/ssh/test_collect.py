@@ -49,7 +49,7 @@ def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp:
     for host in hosts(3):
         bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
         bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
-        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].must(["bash", "-c", PLANT]))
+        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].run_or_fail(["bash", "-c", PLANT]))
     operator("etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
     brought = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
     assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.reports.change_report import change_report
+from etcd_renumber.reports.change_report import render_change_report
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 from tests.support.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, OUT, Jump, jump, people
@@ -42,7 +42,7 @@ def evidence_is_there(j: Jump) -> None:
 def report(j: Jump) -> tuple[str, list[Problem]]:
     """Return the result of `etcd-renumber report` for the evidence on the jump host."""
     shutil.copytree(j.host.path(f"{OUT}/evidence"), j.rig.made.folder / "evidence", dirs_exist_ok=True)
-    return change_report(j.rig.made.folder)
+    return render_change_report(j.rig.made.folder)
 
 
 def assert_complete(j: Jump, rig: Rig) -> None:

@@ -9,8 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.namespaces import gone
-from etcd_renumber.rehearsal.lab.process import start
+from etcd_renumber.rehearsal.lab.process import start, wait_for_exit
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 from tests.support.ssh import ADMIN, AS_ROOT, Jump, jump, key, people
@@ -38,9 +37,9 @@ def test_a_cable_pulled_in_the_middle_of_move_costs_nothing(tmp_path: Path) -> N
         with j.rig.writer() as writer:
             running = j.start("apply", "--yes", *only_step(step_number(j.rig.made, "master1", "move")))
             j.until(running, SWAP)
-            j.rig.bed.cut("jump")
+            j.rig.lab.cut("jump")
             j.until(running, "[unreachable]")
-            j.rig.bed.reconnect("jump")
+            j.rig.lab.reconnect("jump")
             ran = running.wait(300)
         assert ran.exit == 0, ran.text
         assert_output_shown_once(j, "master1", "move", ran.text)
@@ -58,9 +57,9 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
         running = j.start("apply", "--yes", "--to", str(line))
         with people(j.rig, running):
             j.until(running, "| apply restore on master1")
-        j.rig.bed.cut("jump")
+        j.rig.lab.cut("jump")
         j.until(running, "[unreachable]")
-        j.rig.bed.reconnect("jump")
+        j.rig.lab.reconnect("jump")
         ran = running.wait(300)
         assert ran.exit == 0, ran.text
         assert_output_shown_once(j, "master1", "restore", ran.text)
@@ -68,7 +67,7 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
         with people(j.rig, running):
             ran = running.wait(300)
         assert ran.exit == 0, ran.text
-        j.rig.bed.wait_healthy()
+        j.rig.lab.wait_healthy()
         assert j.rig["master2"].etcdctl("get", "kept").out.split() == ["kept", "whole"]
 
 
@@ -94,7 +93,7 @@ def kill(pid: int) -> None:
         os.kill(pid, signal.SIGKILL)
     except ProcessLookupError:
         return
-    gone(pid, 5)
+    wait_for_exit(pid, 5)
 
 
 def test_run_sh_killed_in_the_middle_of_move_and_started_again(tmp_path: Path) -> None:
@@ -136,14 +135,14 @@ def test_host_keys_names_and_sudo_are_checked_before_anything_is_copied(tmp_path
         assert error_code(ran) == "not-root"
         j.rig["master1"].write_text(f"/etc/ssh/keys/{ADMIN}", "")
         assert "Permission denied" in j.run("apply", "--yes", expect=255).text
-        j.rig["master1"].must(["test", "!", "-e", "/var/lib/etcd-renumber"])
+        j.rig["master1"].run_or_fail(["test", "!", "-e", "/var/lib/etcd-renumber"])
 
 
 def test_the_known_key_is_accepted_on_the_new_address_with_another_port_and_a_quiet_ssh(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(1), ca_pem()), "3.5", tmp_path / "keys") as j:
         host = j.rig["master1"]
         host.start(["/usr/sbin/sshd", "-D", "-e", "-f", "/etc/ssh/sshd_config", "-p", "2222"])
-        host.wait_for(lambda: ":2222 " in host.must(["ss", "-Htln"]), 10, "sshd listens on port 2222")
+        host.wait_for(lambda: ":2222 " in host.run_or_fail(["ss", "-Htln"]), 10, "sshd listens on port 2222")
         j.host.write_text("/root/.ssh/config", "Port 2222\nLogLevel QUIET\n", 0o600)
         j.know({"[192.168.100.10]:2222": "master1"})
         j.rig.add_new("master1")
@@ -169,7 +168,7 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
 def test_the_same_folder_through_another_transport(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
     with Rig(made, "3.5", wide=True) as rig:
-        pids = " ".join(str(rig[m.name].place.pid) for m in made.members)
+        pids = " ".join(str(rig[m.name].namespaces.pid) for m in made.members)
         env = {**os.environ, "ETCD_RENUMBER_SSH": f"bash {ENTER}", "BED": pids}
         running = start(["bash", str(made.folder / "run.sh"), "apply", "--yes"], env=env)
         with people(rig, running):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.artifacts.lint import END
+from etcd_renumber.artifacts.lint import VALUES_END
 from etcd_renumber.assets import template
 from etcd_renumber.rehearsal.lab.process import start
 from harness.scenario import Scenario, hosts, scenario
@@ -33,7 +33,8 @@ def test_only_the_values_differ_between_changes(tmp_path: Path) -> None:
     rolling = scenario(tmp_path / "a", hosts(3))
     restore = scenario(tmp_path / "b", hosts(1), cluster="other", method="restore", workers=[{"name": "worker1"}])
     first, second = (
-        re.sub(rf"(?s)# --- values: .*{END}", "", (made.folder / "run.sh").read_text()) for made in (rolling, restore)
+        re.sub(rf"(?s)# --- values: .*{VALUES_END}", "", (made.folder / "run.sh").read_text())
+        for made in (rolling, restore)
     )
     assert first == second
     assert template("lib/progress.sh").partition("\n\n")[2] in first
@@ -92,7 +93,7 @@ def test_an_undo_by_hand_reopens_its_step(three: Stubs, undone: str, following: 
     for name in NAMES:
         three.add_new(name)
     three.apply_through("master1", "move")
-    three.bed["master1"].must(["bash", f"{three.made.state}/folder/runbook.sh", "undo", undone])
+    three.bed["master1"].run_or_fail(["bash", f"{three.made.state}/folder/runbook.sh", "undo", undone])
     assert next_step(three.run()) == three.step("master1", following)
 
 

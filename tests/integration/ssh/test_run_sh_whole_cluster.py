@@ -94,7 +94,7 @@ def test_a_signal_leaves_no_process_and_the_phases_continue(cluster: Stubs, numb
     running.kill(number)
     ran = running.wait(30)
     assert (ran.exit, error_code(ran)) == (128 + number, "interrupted")
-    wait_for(lambda: processes_of_session(running.first.pid) == [], "no process is left", 5)
+    wait_for(lambda: processes_of_session(running.popen.pid) == [], "no process is left", 5)
     cluster.bed["worker1"].write_text("/run/go", "")
     wait_for(cluster.bed["worker1"].path("/run/ended").exists, "the phase continues")
 

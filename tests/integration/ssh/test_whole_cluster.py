@@ -52,7 +52,9 @@ def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(desk: D
     timed = [desk.logins("worker1", phase) for phase in ("gateway", "confirm-gateway", "release")]
     assert [[address for address, _ in logins] for logins in timed] == [["192.168.110.51"]] * 3
     assert len(set().union(*timed)) == 3
-    wait_for(lambda: not cluster.bed["worker1"].must(["ss", "-Htn", "state", "established"]), "no login is left", 5)
+    wait_for(
+        lambda: not cluster.bed["worker1"].run_or_fail(["ss", "-Htn", "state", "established"]), "no login is left", 5
+    )
     desk.run("bash", cluster.made.folder / "run.sh", "undo", "--yes", "--confirm", "check-references")
     assert cluster.calls("worker1")[-1] == "undo add-address"
 

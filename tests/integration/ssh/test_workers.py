@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
-from etcd_renumber.reports.change_report import change_report
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.reports.change_report import render_change_report
 from harness.scenario import Scenario, hosts, scenario
 from tests.support.stub import Stubs, error_code, hash_again, step_states, stubs
 from tests.support.workers import at, worker
@@ -45,7 +45,7 @@ def test_workers_get_their_folder_and_run_their_steps(one: Stubs) -> None:
     assert (evidence / "journal.jsonl").is_file() and ended.read_text() == "0\n"
     done = [step for step, state in step_states(one.run()).items() if state == "done"]
     assert done == list(range(1, one.step("worker2", "move") + 1))
-    files, problems = change_report(one.made.folder)
+    files, problems = render_change_report(one.made.folder)
     assert [p.fact for p in problems if "worker" in p.fact] == []
     assert (
         f"| {one.step('worker1', 'move')} | worker1 | move |" in files["REPORT.md"]

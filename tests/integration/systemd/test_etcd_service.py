@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import Scenario, hosts, rendered
 from harness.simulated_change import Rig, ca_pem
 from tests.support.rehearsing import rehearse
@@ -43,7 +43,7 @@ def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
         assert rig.old_connections() == []
         assert "with the new address" in rig.status("master2")
         for phase in ("prepare", "move"):
-            assert commands(rig.apply("master1", phase)) == []
+            assert printed_commands(rig.apply("master1", phase)) == []
 
 
 @SLOW
@@ -75,7 +75,7 @@ def test_a_move_is_taken_back_byte_for_byte_in_the_shape_of(name: str, tmp_path:
         rig.undo("master1", "move")
         assert bytes_of(rig, shape, "master1") == before != moved
         assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("old")
-        assert commands(rig.undo("master1", "move")) == []
+        assert printed_commands(rig.undo("master1", "move")) == []
 
 
 @SLOW
@@ -104,9 +104,9 @@ def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path)
     """The same etcd runs, from another file: a rename would change nothing."""
     with Rig(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
         unit, host = "/etc/systemd/system/etcd.service", rig["master1"]
-        host.must(["cp", "/etc/etcd.env", "/etc/other.env"])
-        host.must(["sed", "-i", "s#=/etc/etcd.env#=/etc/other.env#", unit])
-        host.must(["systemctl", "daemon-reload"])
+        host.run_or_fail(["cp", "/etc/etcd.env", "/etc/other.env"])
+        host.run_or_fail(["sed", "-i", "s#=/etc/etcd.env#=/etc/other.env#", unit])
+        host.run_or_fail(["systemctl", "daemon-reload"])
         assert re.search(r"/etc/etcd.env .*\[file-not-read\]", rig.status("master1"))
 
 
@@ -164,7 +164,7 @@ def test_narrow_takes_the_old_address_out_without_a_restart_in_the_shape_of(name
         rig.follow_the_order(start="master1 narrow")
         for port in (2379, 2380):
             ask = f"openssl s_client -connect 192.168.110.10:{port} -cert {cert} -key {key} </dev/null 2>/dev/null"
-            names = host.must(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
+            names = host.run_or_fail(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
             assert "192.168.110.10" in names and "192.168.100" not in names, port
         assert (host.etcd_pid(), host.path(key).read_bytes()) == (pid, secret)
         assert "Next on" not in rig.status("master1")
@@ -191,7 +191,7 @@ def test_a_bridge_is_taken_back_in_the_shape_of(name: str, tmp_path: Path) -> No
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 release")
         rig.undo("master1", "move")
-        rig.bed.wait_healthy(60)  # Kubespray's election timeout is 5 s
+        rig.lab.wait_healthy(60)  # Kubespray's election timeout is 5 s
         assert bytes_of(rig, shape, "master1") == before
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("old")
 

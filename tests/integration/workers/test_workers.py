@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.replica import commands
+from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import Scenario, hosts, scenario
 from harness.simulated_change import ca_pem
 from tests.support.workers import CONF, WithWorkers, at, worker
@@ -30,15 +30,15 @@ def test_a_worker_follows_its_master_and_goes_back_with_it(tmp_path: Path) -> No
         assert f"https://{OLD}:6443" in rig.status("worker1")
         rig.verify("worker1", "move", expect=1)
         ran = rig.apply("worker1", "move")
-        assert "systemctl restart kubelet" in commands(ran)
+        assert "systemctl restart kubelet" in printed_commands(ran)
         assert host.read_text(CONF) == before.replace(OLD, NEW) and rig.calls_now("worker1") == {NEW}
-        assert host.path(CONF).stat().st_mode & 0o777 == 0o600 and host.must(DRAFTS) == ""
+        assert host.path(CONF).stat().st_mode & 0o777 == 0o600 and host.run_or_fail(DRAFTS) == ""
         assert f"/etc/kubernetes/manifests/nginx-proxy.yaml:13: {OLD}" in rig.apply("worker1", "preflight").text
-        assert commands(rig.apply("worker1", "move")) == []
+        assert printed_commands(rig.apply("worker1", "move")) == []
         rig.verify("worker1")
         rig.undo("worker1", "move")
         assert host.read_text(CONF) == before and rig.calls_now("worker1") == {OLD}
-        assert commands(rig.undo("worker1", "move")) == []
+        assert printed_commands(rig.undo("worker1", "move")) == []
         rig.apply("worker1", "move")
         rig.follow_the_order(start="master1 check-references")
         assert "[api-not-ready]" in rig.undo("worker1", "move", expect=3).err
@@ -61,12 +61,12 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
             ran = rig.killed_worker("worker1", "apply", after)
             if ran.exit == 0:
                 break
-            assert ran.exit == 137 and len(commands(ran)) == after + 1, ran.text
+            assert ran.exit == 137 and len(printed_commands(ran)) == after + 1, ran.text
             if after % 2 == 0:
                 rig.apply("worker1", "move")
             rig.undo("worker1", "move")
             assert f"https://{OLD}:6443" in rig["worker1"].read_text(CONF) and rig.calls_now("worker1") == {OLD}
-            assert rig["worker1"].must(DRAFTS) == ""
+            assert rig["worker1"].run_or_fail(DRAFTS) == ""
         assert after > 3
         rig.apply("worker1", "move")
 
@@ -76,7 +76,7 @@ def test_it_waits_for_its_master_and_says_so(tmp_path: Path) -> None:
         text = rig.apply("worker1", "preflight").text
         assert f"https://{OLD}:6443" in text and NEW in text
         ran = rig.apply("worker1", "move", expect=3)
-        assert "[api-not-ready]" in ran.err and NEW in ran.err and commands(ran) == []
+        assert "[api-not-ready]" in ran.err and NEW in ran.err and printed_commands(ran) == []
         assert f"https://{OLD}:6443" in rig["worker1"].read_text(CONF)
 
 
@@ -85,7 +85,7 @@ def test_where_kubelet_calls_something_else_there_is_nothing_to_do(tmp_path: Pat
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", calls)], wide=True) as rig:
         before = rig["worker1"].read_text(CONF)
         for ran in (rig.apply("worker1", "move"), rig.verify("worker1", "move"), rig.undo("worker1", "move")):
-            assert f"https://{calls}" in ran.out and commands(ran) == []
+            assert f"https://{calls}" in ran.out and printed_commands(ran) == []
         assert rig["worker1"].read_text(CONF) == before
 
 
@@ -104,7 +104,7 @@ def test_what_leads_to_an_old_address_alone_closes_the_line_before_that_goes(tmp
         place = file if "nginx" in file else "api.example"
         assert all(value in ran.err for value in ("[endpoint-not-updated]", place, OLD, NEW)), ran.err
         one.write_text(file, before + line.format(OLD) + line.format(NEW))
-        assert commands(rig.apply("worker1", "move")) == []
+        assert printed_commands(rig.apply("worker1", "move")) == []
 
 
 def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are_refused(tmp_path: Path) -> None:
@@ -146,10 +146,10 @@ def test_it_follows_in_the_other_methods_too(tmp_path: Path, method: str) -> Non
         if method == "bridge":
             rig.everybody_crashes()
             rig["worker1"].write_text("/root/reconnect.sh", (made.folder / "reconnect.sh").read_text())
-            rig["worker1"].must(["bash", "/root/reconnect.sh", "on"])
+            rig["worker1"].run_or_fail(["bash", "/root/reconnect.sh", "on"])
         rig.follow_the_order()
         assert f"https://{NEW}:6443" in rig["worker1"].read_text(CONF) and rig.calls_now("worker1") == {NEW}
         rig.verify("worker1", "move")
         if method == "bridge":
-            rig["worker1"].must(["bash", "/root/reconnect.sh", "off"])
+            rig["worker1"].run_or_fail(["bash", "/root/reconnect.sh", "off"])
         rig.undo("worker1", "move", expect=3)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import Ran, start
+from etcd_renumber.rehearsal.lab.process import CommandResult, start
 from harness.scenario import Scenario
 from tests.support.stub import error_code
 
@@ -44,7 +44,7 @@ class Machine:
             (folder / name).chmod(0o755)
         (folder / "settings").write_text(SETTINGS)
 
-    def run(self, *words: str, expect: int = 0, **variables: str) -> Ran:
+    def run(self, *words: str, expect: int = 0, **variables: str) -> CommandResult:
         env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "FAKES": str(self.folder), "USER_ID": "1000"}
         command = ["env", f"--chdir={self.folder}", shutil.which("bash") or "bash", str(self.script), *words]
         ran = start(command, env=env | variables).wait(60)

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.artifacts.bundle import bundle
+from etcd_renumber.artifacts.bundle import write_bundle
 from etcd_renumber.cli.main import app
 from harness.scenario import hosts, scenario
 from tests.cli.test_commands import codes
@@ -55,7 +55,7 @@ def archive_with(folder: Path, target: Path, name: str, kind: bytes = tarfile.RE
 
 @pytest.mark.parametrize("name", ["prod.tar.gz", "attachment"])
 def test_a_bundle_has_the_same_result_as_its_folder(folder: Path, tmp_path: Path, temporary: Path, name: str) -> None:
-    bundle(folder, tmp_path / name)
+    write_bundle(folder, tmp_path / name)
     status, problems = review(tmp_path / name)
     assert status == 0 and [p["code"] for p in problems] == [p["code"] for p in review(folder)[1]] != []
     assert all(p["place"].startswith(f"{tmp_path / name}/{folder.name}") for p in problems)
@@ -99,7 +99,7 @@ def test_an_invalid_entry_is_reported(folder: Path, tmp_path: Path, name: str, k
 
 def test_an_unusable_archive_exits_with_status_2(folder: Path, tmp_path: Path) -> None:
     truncated, empty = tmp_path / "truncated.tar.gz", tmp_path / "empty.tar.gz"
-    bundle(folder, truncated)
+    write_bundle(folder, truncated)
     truncated.write_bytes(truncated.read_bytes()[:2000])
     tarfile.open(empty, "w:gz").close()
     file_as_folder = archive_with(folder, tmp_path / "conflict.tar.gz", "prod/run.sh/more")

@@ -76,7 +76,7 @@ def test_a_values_block_is_refused(name: str, text: str, code: str) -> None:
 @given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=20), min_size=1, max_size=3))
 def test_whatever_shlex_quotes_is_one_word_here(values: list[str]) -> None:
     text = script(shlex.quote(values[0]), f"({' '.join(shlex.quote(v) for v in values)})")
-    assert linting.blanked(text, "x")[1] == []
+    assert linting.blank_values(text, "x")[1] == []
 
 
 def test_bash_reads_hostile_values_as_they_are() -> None:
@@ -177,7 +177,7 @@ def test_only_declarations_may_precede_the_phases(line: str) -> None:
 
 @given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=60), min_size=1, max_size=4))
 def test_every_rendered_argument_is_accepted_and_blanked(values: list[str]) -> None:
-    blank, problems = linting.blanked(runbook("etcd_data /var/lib/etcd", command("etcd_data", *values)), "x")
+    blank, problems = linting.blank_values(runbook("etcd_data /var/lib/etcd", command("etcd_data", *values)), "x")
     assert problems == [] and "\netcd_data x\n" in blank
 
 

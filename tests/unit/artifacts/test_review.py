@@ -9,10 +9,11 @@ import pytest
 from typer.testing import CliRunner
 
 from etcd_renumber import __version__
-from etcd_renumber.artifacts.founders import joins
+from etcd_renumber.artifacts.files import SHA256SUMS
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.artifacts.manifest_review import joins_existing_cluster
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.artifacts.write import SUMS, write
 from etcd_renumber.assets import folder
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load
@@ -34,7 +35,7 @@ def rendered() -> dict[str, str]:
 def out(rendered: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A rendered folder. ShellCheck looks once at the clean body and at every other one that a case makes."""
     monkeypatch.setattr("etcd_renumber.artifacts.review.lint", lambda files: lint(files, SEEN))
-    write(tmp_path / "three-masters", rendered, "any")
+    write_folder(tmp_path / "three-masters", rendered, "any")
     return tmp_path / "three-masters"
 
 
@@ -58,15 +59,15 @@ def edit(path: Path, old: str, new: str) -> None:
 
 def update_checksums(top: Path) -> None:
     """Rewrite SHA256SUMS so that it matches the edited files."""
-    names = [line.split("  ", 1)[1] for line in (top / SUMS).read_text().splitlines()]
+    names = [line.split("  ", 1)[1] for line in (top / SHA256SUMS).read_text().splitlines()]
     kept = [n for n in names if (top / n).is_file()]
     text = "".join(f"{hashlib.sha256((top / n).read_bytes()).hexdigest()}  {n}\n" for n in kept)
-    (top / SUMS).write_text(text)
+    (top / SHA256SUMS).write_text(text)
 
 
 def update_all_checksums(out: Path) -> None:
     for host in (out / "hosts").iterdir():
-        if (host / SUMS).is_file():
+        if (host / SHA256SUMS).is_file():
             update_checksums(host)
     update_checksums(out)
 
@@ -216,4 +217,4 @@ def test_a_folder_that_is_none_of_ours_is_refused(tmp_path: Path) -> None:
     ],
 )  # fmt: skip
 def test_a_manifest_that_joins_an_existing_cluster_is_known(joined: bool, text: str) -> None:
-    assert joins(text) is joined
+    assert joins_existing_cluster(text) is joined

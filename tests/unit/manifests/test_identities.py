@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.artifacts.write import write
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.renumber import prove, with_new_addresses
@@ -102,7 +102,7 @@ def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
 
 def test_a_folder_in_which_something_stays_passes_its_review(tmp_path: Path) -> None:
     change = plan(load(with_names(tmp_path)))
-    write(tmp_path / "out", render(change), change.digest)
+    write_folder(tmp_path / "out", render(change), change.digest)
     assert [p for p in review(tmp_path / "out") if "old address" in p.fact] == []
     edited = tmp_path / "out/hosts/master1/manifests/etcd.yaml"
     edited.write_text(

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.artifacts.write import write
 from etcd_renumber.cli.checked import planned
 from etcd_renumber.manifests.secrets import PLACEHOLDER, masked
 from etcd_renumber.model.change import Change
@@ -126,7 +126,7 @@ def test_the_change_folder_does_not_depend_on_a_password(tmp_path: Path) -> None
     # So no checksum in it can confirm a guess.
     assert render(planned(cluster_with(tmp_path, pods("other")), None)[0]) == files
 
-    write(tmp_path / "out", files, change.digest)
+    write_folder(tmp_path / "out", files, change.digest)
     assert [problem for problem in review(tmp_path / "out") if problem.severity != "note"] == []
 
 
@@ -187,7 +187,7 @@ class Host:
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
     change, _ = planned(cluster_with(tmp_path, pods(PASSWORD)), None)
-    write(tmp_path / "out", render(change), change.digest)
+    write_folder(tmp_path / "out", render(change), change.digest)
     (tmp_path / "host").mkdir()
     made = Host(tmp_path, change)
     for file, text in pods(PASSWORD).items():

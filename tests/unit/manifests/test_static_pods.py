@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.artifacts.write import write
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.container import process
@@ -214,7 +214,7 @@ def test_manifests_with_carriage_returns_keep_them(tmp_path: Path) -> None:
     cluster = load(tmp_path / "e/mapping.yaml")
     assert check(cluster) == []
     change = plan(cluster)
-    write(tmp_path / "out", render(change), change.digest)
+    write_folder(tmp_path / "out", render(change), change.digest)
     old = (tmp_path / "e/facts/master1/manifests/etcd.yaml").read_bytes()
     new = (tmp_path / "out/hosts/master1/manifests/etcd.yaml").read_bytes()
     assert new == old.replace(b"192.168.100.", b"192.168.110.") and b"\r\n" in new

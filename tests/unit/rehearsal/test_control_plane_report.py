@@ -15,17 +15,17 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
 from etcd_renumber.model.run import Done, from_json, to_json
-from etcd_renumber.rehearsal.control_plane import seen
-from etcd_renumber.rehearsal.control_plane.clock import bar
-from etcd_renumber.rehearsal.control_plane.leftovers import connections
-from etcd_renumber.rehearsal.control_plane.said import unlike
-from etcd_renumber.rehearsal.control_plane.wanted import Wanted
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.replica_hosts import NOT_SHOWN, in_words
-from etcd_renumber.rehearsal.statuses import Statuses
-from etcd_renumber.reports.run_report import reports, through_the_api, verdict
+from etcd_renumber.rehearsal.control_plane import measurements
+from etcd_renumber.rehearsal.control_plane.lab_limitations import describe_differences
+from etcd_renumber.rehearsal.control_plane.lab_plan import LabPlan
+from etcd_renumber.rehearsal.control_plane.remaining_references import connections
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult
+from etcd_renumber.rehearsal.limitations import NOT_TESTED, describe_simulation
+from etcd_renumber.rehearsal.progress import format_bar
+from etcd_renumber.rehearsal.runner import StatusChecks
+from etcd_renumber.reports.run_report import api_figures, rehearsal_verdict, render_rehearsal_pages
 from harness.scenario import Scenario, hosts
 from tests.unit.reports.test_rehearsal_report import made_up
 
@@ -44,13 +44,13 @@ LINE = Done(10, "master1", "phase", "move", 10.0, 9.0, gap=0.4, acked=90, term=3
 def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
     run = made_up(control_plane=PLANE, lines=(LINE,))
     assert from_json(to_json(run)) == run
-    pages = reports(run)
+    pages = render_rehearsal_pages(run)
     assert "| 10 | master1 | move | 9.0 | 0 | 0.40 | 0.21 | 8.5 | 3 |  |" in pages["REPORT.md"]
     assert "| master1 | 8.5 | 2.1 | 192.168.110.10 |" in pages["REPORT.md"]
     assert "| master1 | 9 | 10.1 | NO |" in pages["REPORT.md"]
-    assert re.findall(r"\d[\d,.]+", verdict(run))[-3:] == ["1.24.3", "9,000", "0.21"]
-    assert verdict(run) in pages["REPORT.md"]
-    for value in (*PLANE.left, *PLANE.unlike, *dict(through_the_api(PLANE))):
+    assert re.findall(r"\d[\d,.]+", rehearsal_verdict(run))[-3:] == ["1.24.3", "9,000", "0.21"]
+    assert rehearsal_verdict(run) in pages["REPORT.md"]
+    for value in (*PLANE.left, *PLANE.unlike, *dict(api_figures(PLANE))):
         assert value in pages["REPORT.md"] and value in pages["REPORT.html"]
     assert "not its files" not in pages["REPORT.md"]
 
@@ -58,23 +58,25 @@ def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
 def test_a_report_of_a_second_rendering_never_says_that_these_bytes_were_run(tmp_path: Path) -> None:
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
     run = made_up(control_plane=replace(PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
-    text, html = reports(run)["REPORT.md"], reports(run)["REPORT.html"]
+    text, html = render_rehearsal_pages(run)["REPORT.md"], render_rehearsal_pages(run)["REPORT.html"]
     assert "files that were run" not in text and "**not its files**" in text and "not its files" in html
     assert rehearsed(run, tmp_path).code == "rehearsal-passed-with-other-files"
-    assert verdict(run) != verdict(replace(run, control_plane=PLANE))
+    assert rehearsal_verdict(run) != rehearsal_verdict(replace(run, control_plane=PLANE))
 
 
 def test_what_was_not_like_the_users_cluster_is_listed_most_important_first(planned: Scenario) -> None:
-    want = Wanted(Spec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
-    version, files, reason, flag, *_ = unlike(want, False, ["a reason"], planned.change, planned.change)
+    want = LabPlan(ClusterSpec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
+    version, files, reason, flag, *_ = describe_differences(want, False, ["a reason"], planned.change, planned.change)
     assert version == "Kubernetes 1.24.3: the nearest one"
     assert "NOT" in files and reason.endswith("a reason") and flag == "a flag"
-    own = unlike(Wanted(Spec("1.24.3"), "yours", (), (), same_minor=True), True, [], planned.change, planned.change)
+    own = describe_differences(
+        LabPlan(ClusterSpec("1.24.3"), "yours", (), (), same_minor=True), True, [], planned.change, planned.change
+    )
     assert "unmodified" in own[0] and not any("1.24.3" in text or "NOT" in text for text in own)
 
 
 def test_the_rehearsal_with_stand_ins_says_what_it_has_not_shown(planned: Scenario) -> None:
-    assert in_words(planned.change, None)[-1] == NOT_SHOWN and "--control-plane" in NOT_SHOWN
+    assert describe_simulation(planned.change, None)[-1] == NOT_TESTED and "--control-plane" in NOT_TESTED
 
 
 def test_a_servers_end_of_a_dead_connection_is_not_a_remaining_reference() -> None:
@@ -90,9 +92,9 @@ def test_a_servers_end_of_a_dead_connection_is_not_a_remaining_reference() -> No
     ]
 
 
-def load() -> Load:
-    nodes = tuple(Node(f"m{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n}")) for n in (1, 2, 3))
-    made = Load(SimpleNamespace(spec=Spec(nodes=nodes)))
+def load() -> ApiLoad:
+    nodes = tuple(NodeSpec(f"m{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n}")) for n in (1, 2, 3))
+    made = ApiLoad(SimpleNamespace(spec=ClusterSpec(nodes=nodes)))
     made.began, made.stopped = 10.0, 30.0
     made.acked = [("a", 11.0), ("b", 29.0)]
     return made
@@ -102,7 +104,7 @@ def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_writ
     made = load()
     leases = [Lease("kube-scheduler", 4, 2.0, True), Lease("m2", 1, 9.0, False)]
     there = [HostSeen("m1", (), (), "198.51.100.1"), HostSeen("m2", (), (), "192.0.2.2"), HostSeen("m3", (), (), "")]
-    faults = seen.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"])
+    faults = measurements.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"])
     assert [re.findall(r"Lease|Node|\bm\d|\bb$|\d[\d.]*", fault) for fault in faults] == [
         ["1", "b"],
         ["Lease", "m2", "60"],
@@ -116,7 +118,7 @@ def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
     made = load()
     made.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]
     line = Done(1, "m1", "phase", "move", at=2.0, seconds=10.0)
-    assert [(d.api_gap, d.api_away) for d in seen.with_api([line], 10.0, made)] == [(10.0, 7.5)]
+    assert [(d.api_gap, d.api_away) for d in measurements.with_api([line], 10.0, made)] == [(10.0, 7.5)]
 
 
 @pytest.mark.parametrize(
@@ -128,19 +130,19 @@ def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
     ],
 )
 def test_the_bar_says_how_long_it_takes(seconds: int, text: str) -> None:
-    assert bar(seconds, 360, "hosts") == text
+    assert format_bar(seconds, 360, "hosts") == text
 
 
 class Answer:
     """A `status` under way."""
 
     def __init__(self, log: list[str], host: str) -> None:
-        self.log, self.host, self.runs = log, host, True
+        self.log, self.host, self.is_running = log, host, True
 
-    def wait(self, seconds: float) -> Ran:
+    def wait(self, seconds: float) -> CommandResult:
         self.log.append(f"heard {self.host}")
-        self.runs = False
-        return Ran((), int(self.host == "master2"), "", "", "", 0.1)
+        self.is_running = False
+        return CommandResult((), int(self.host == "master2"), "", "", "", 0.1)
 
 
 class Asked:
@@ -148,7 +150,7 @@ class Asked:
 
     def __init__(self) -> None:
         self.log: list[str] = []
-        self.roster = hosts(2)
+        self.planned_members = hosts(2)
         self.powered_off: set[str] = set()
 
     def __getitem__(self, host: str) -> SimpleNamespace:
@@ -158,7 +160,7 @@ class Asked:
         self.log.append(f"ask {host}")
         return Answer(self.log, host)
 
-    def start_behind(self, host: str, *words: str) -> Answer:
+    def start_low_priority(self, host: str, *words: str) -> Answer:
         self.log.append(f"ask {host} behind")
         return Answer(self.log, host)
 
@@ -166,43 +168,46 @@ class Asked:
 @pytest.mark.parametrize("at_once", [True, False])
 def test_on_a_real_control_plane_the_order_waits_for_every_status(at_once: bool) -> None:
     replica = Asked()
-    statuses = Statuses(replica, at_once)  # type: ignore[arg-type]
-    statuses.ask("after step 1")
+    statuses = StatusChecks(replica, at_once)  # type: ignore[arg-type]
+    statuses.start_round("after step 1")
     asked = ["ask master1", "ask master2", "heard master1", "heard master2"]
     assert replica.log == (asked if at_once else ["ask master1 behind", "ask master2 behind"])
-    assert statuses.hear() == ["after step 1: status on master2: exit status 1"] and statuses.hear() == []
+    assert (
+        statuses.collect_faults() == ["after step 1: status on master2: exit status 1"]
+        and statuses.collect_faults() == []
+    )
 
 
 def test_a_host_that_has_not_answered_is_not_asked_again() -> None:
     replica = Asked()
-    statuses = Statuses(replica)  # type: ignore[arg-type]
-    statuses.ask("after step 1")
-    statuses.ask("after step 2")
+    statuses = StatusChecks(replica)  # type: ignore[arg-type]
+    statuses.start_round("after step 1")
+    statuses.start_round("after step 2")
     assert replica.log == ["ask master1 behind", "ask master2 behind"]
-    statuses.hear()
-    statuses.ask("after step 3")
+    statuses.collect_faults()
+    statuses.start_round("after step 3")
     assert replica.log[-2:] == ["ask master1 behind", "ask master2 behind"]
 
 
 def test_status_is_not_run_on_a_host_that_a_drill_has_powered_off() -> None:
     replica = Asked()
     replica.powered_off = {"master2"}
-    statuses = Statuses(replica, at_once=True)  # type: ignore[arg-type]
-    statuses.ask("after step 1")
-    assert (replica.log, statuses.hear()) == (["ask master1", "heard master1"], [])
+    statuses = StatusChecks(replica, blocking=True)  # type: ignore[arg-type]
+    statuses.start_round("after step 1")
+    assert (replica.log, statuses.collect_faults()) == (["ask master1", "heard master1"], [])
 
 
 class NoAnswer(Answer):
-    def wait(self, seconds: float) -> Ran:
+    def wait(self, seconds: float) -> CommandResult:
         raise TimeoutError
 
 
 @pytest.mark.parametrize("hangs", [False, True], ids=["the machine was busy", "status hangs"])
 def test_a_status_that_got_no_processor_time_is_asked_again(hangs: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     replica = Asked()
-    replica.roster = hosts(1)
-    for way in ("start_behind", "start") if hangs else ("start_behind",):
+    replica.planned_members = hosts(1)
+    for way in ("start_low_priority", "start") if hangs else ("start_low_priority",):
         monkeypatch.setattr(replica, way, lambda host, verb: NoAnswer([], host))
-    statuses = Statuses(replica)  # type: ignore[arg-type]
-    statuses.ask("after step 1")
-    assert statuses.hear() == ["after step 1: status on master1: timed out after 120 s"] * hangs
+    statuses = StatusChecks(replica)  # type: ignore[arg-type]
+    statuses.start_round("after step 1")
+    assert statuses.collect_faults() == ["after step 1: status on master1: timed out after 120 s"] * hangs

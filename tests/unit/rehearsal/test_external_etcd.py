@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.control_plane.against import against
-from etcd_renumber.rehearsal.control_plane.flags import Known, kept
-from etcd_renumber.rehearsal.control_plane.wanted import (
+from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibilities
+from etcd_renumber.rehearsal.control_plane.flags import SupportedFlags, select_lab_flags
+from etcd_renumber.rehearsal.control_plane.lab_plan import (
     endpoint,
     images_of,
     members,
     nodes,
-    refuse_what_cannot_be,
+    refuse_unsupported_cluster,
     version_of,
 )
 from tests.support.external import external
@@ -24,7 +24,7 @@ MEMBERS = ["etcd1", "etcd2", "etcd3"]
 
 def test_apiservers_are_the_nodes_and_keep_their_addresses(tmp_path: Path) -> None:
     change = external(tmp_path).change
-    refuse_what_cannot_be(change)
+    refuse_unsupported_cluster(change)
     assert [node.name for node in members(change)] == MEMBERS
     assert [(n.name, str(n.old), str(n.new)) for n in nodes(change)] == [
         ("master1", "192.168.100.30", "192.168.100.30"),
@@ -47,20 +47,22 @@ def test_no_balancer_can_have_the_name_of_either_kind(tmp_path: Path) -> None:
 
 def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) -> None:
     change = external(tmp_path).change
-    every = Known(frozenset({"enable-admission-plugins", "kubelet-preferred-address-types"}), "NodeRestriction")
-    arguments, left = kept(change, {"etcd": every, "kube-apiserver": every}, "3.5")
+    every = SupportedFlags(
+        frozenset({"enable-admission-plugins", "kubelet-preferred-address-types"}), "NodeRestriction"
+    )
+    arguments, left = select_lab_flags(change, {"etcd": every, "kube-apiserver": every}, "3.5")
     assert set(arguments["kube-apiserver"]) == every.flags and set(arguments["etcd"]) == {"snapshot-count"}
     assert left == []
 
 
 def test_the_folders_own_bytes_cannot_run_and_what_is_missing_is_said(tmp_path: Path) -> None:
     change = external(tmp_path).change
-    topology, version = against(change, "1.20.9", images_of(change), {}, "3.4")
+    topology, version = find_incompatibilities(change, "1.20.9", images_of(change), {}, "3.4")
     assert "external" in topology and "3.4" in version and "k8s.gcr.io/etcd:mirrored" in version
 
 
 def test_without_any_apiserver_there_is_no_control_plane_to_rehearse(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
-        refuse_what_cannot_be(external(tmp_path, masters=0).change)
+        refuse_unsupported_cluster(external(tmp_path, masters=0).change)
     found = [(p.code, p.fact.split()[0]) for p in refused.value.problems]
     assert found == [("control-plane-needs-apiserver", name) for name in MEMBERS]

@@ -12,9 +12,9 @@ import yaml
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import configs, endpoint, external, files, lab, netplan, requirements
 from etcd_renumber.rehearsal.kubeadm import spec as specs
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec, usual
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, moving_masters
 
-TODAY, OLDEST = Spec(), Spec(version="1.24.3")
+TODAY, OLDEST = ClusterSpec(), ClusterSpec(version="1.24.3")
 
 
 def documents(text: str) -> dict[str, Any]:
@@ -29,7 +29,7 @@ def documents(text: str) -> dict[str, Any]:
     ],
     ids=["today's flags are a list", "1.24 wants a map"],
 )
-def test_flags_have_the_form_that_the_version_wants(spec: Spec, version: str, flags: object) -> None:
+def test_flags_have_the_form_that_the_version_wants(spec: ClusterSpec, version: str, flags: object) -> None:
     said = documents(configs.init(spec, "3.7.3-0"))
     assert said["InitConfiguration"]["apiVersion"] == said["ClusterConfiguration"]["apiVersion"] == version
     assert said["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == flags
@@ -48,7 +48,7 @@ def test_an_endpoint_has_a_name_and_everybody_knows_it(kind: Any, wanted: str, w
     spec = replace(TODAY, endpoint=kind)
     said = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]
     assert said.get("controlPlaneEndpoint", "") == wanted
-    known = files.hosts(spec.known_as())
+    known = files.hosts(spec.host_names())
     assert f"{who} {wanted.partition(':')[0]}\n" in known if who else "cluster.test" not in known
     assert "192.168.100.12 master3\n" in known
 
@@ -67,7 +67,7 @@ def test_a_users_flags_reach_their_component_and_no_other() -> None:
 
 
 def test_the_balancer_has_both_addresses_of_every_host_and_its_own_in_each_network() -> None:
-    text = endpoint.external_haproxy(replace(TODAY, joining=usual(4, 4)))
+    text = endpoint.external_haproxy(replace(TODAY, joining=moving_masters(4, 4)))
     assert text.count(" check\n") == 8
     for line in (
         "bind 192.168.100.254:6443",
@@ -79,19 +79,21 @@ def test_the_balancer_has_both_addresses_of_every_host_and_its_own_in_each_netwo
 
 
 def test_the_balancers_address_is_nobody_elses() -> None:
-    last = Node("a", ip_address("192.0.2.254"), ip_address("198.51.100.1"))
-    assert Spec(nodes=(last,)).balancer == ["192.0.2.253/24", "198.51.100.254/24"]
+    last = NodeSpec("a", ip_address("192.0.2.254"), ip_address("198.51.100.1"))
+    assert ClusterSpec(nodes=(last,)).balancer == ["192.0.2.253/24", "198.51.100.254/24"]
 
 
 def test_a_cluster_in_a_file_is_the_same_cluster() -> None:
-    spec = Spec("1.24.3", usual(1, 1), usual(2, 2), "none", node_ip=False, arguments={"etcd": {"name": "x"}})
+    spec = ClusterSpec(
+        "1.24.3", moving_masters(1, 1), moving_masters(2, 2), "none", node_ip=False, arguments={"etcd": {"name": "x"}}
+    )
     for one in (spec, replace(spec, etcd_hosts=specs.etcd_hosts(), etcd_service=True, docker=True)):
         assert specs.from_json(specs.to_json(one)) == one
 
 
 def test_the_gateway_and_the_vip_avoid_the_addresses_of_nodes() -> None:
-    nodes = tuple(Node(f"n{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n + 1}")) for n in range(1, 5))
-    spec = Spec(nodes=nodes, endpoint="vip")
+    nodes = tuple(NodeSpec(f"n{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n + 1}")) for n in range(1, 5))
+    spec = ClusterSpec(nodes=nodes, endpoint="vip")
     assert spec.gateways == ["192.0.2.5/24", "198.51.100.1/24"]
     assert spec.control_plane_endpoint == "192.0.2.6:8443"
 

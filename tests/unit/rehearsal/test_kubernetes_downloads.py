@@ -51,11 +51,11 @@ def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_both_kinds_of_package_give_their_programs_once(channel: Path) -> None:
     heard: list[str] = []
-    assert not releases.is_here("9.9.9")
+    assert not releases.is_cached("9.9.9")
     folder = releases.kubernetes("9.9.9", heard.append)
     assert {p.name: p.read_text() for p in folder.iterdir()} == {"kubelet": "bin/kubelet", "kubectl": "bin/kubectl"}
     assert all(p.stat().st_mode & 0o111 for p in folder.iterdir())
-    assert releases.kubernetes("9.9.9", heard.append) == folder and len(heard) == 2 and releases.is_here("9.9.9")
+    assert releases.kubernetes("9.9.9", heard.append) == folder and len(heard) == 2 and releases.is_cached("9.9.9")
 
 
 @pytest.mark.parametrize("wrong", ["changed", "gone"])
@@ -68,7 +68,7 @@ def test_a_package_that_is_not_the_known_one_is_refused(channel: Path, wrong: st
         releases.kubernetes("9.9.9")
     (problem,) = refused.value.problems
     assert problem.code == "download-failed" and "9.9.9" in problem.fact and "micromamba" in problem.hint
-    assert not releases.is_here("9.9.9")
+    assert not releases.is_cached("9.9.9")
 
 
 def test_another_processor_is_offered_what_can_be_built(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,13 +3,13 @@
 import re
 from types import SimpleNamespace
 
-from etcd_renumber.rehearsal.kubeadm.load import Load
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 
-def load() -> Load:
+def load() -> ApiLoad:
     """From 10 to 20 s, acknowledged at 11, 12, 12.5 and 16."""
-    made = Load(SimpleNamespace(spec=Spec()))
+    made = ApiLoad(SimpleNamespace(spec=ClusterSpec()))
     made.began, made.stopped = 10.0, 20.0
     made.acked = [("a", 11.0), ("c", 12.5), ("b", 12.0), ("d", 16.0)]
     return made
@@ -33,10 +33,10 @@ def test_what_was_away_counts_from_gone_to_back_and_to_the_end_where_it_stays_aw
         ("etcd", 13.5, "master1", "78"),
         ("ready", 15.0, "master1", "no"),
     ]
-    assert made.away("etcd", "master1") == [2.5]
-    assert made.away("etcd", "master2") == [8.5]
-    assert made.away("ready", "master1") == [5.0]
-    assert made.away("etcd", "master1", since=12.0) == []
+    assert made.downtimes("etcd", "master1") == [2.5]
+    assert made.downtimes("etcd", "master2") == [8.5]
+    assert made.downtimes("ready", "master1") == [5.0]
+    assert made.downtimes("etcd", "master1", since=12.0) == []
 
 
 def test_renewals_of_a_lease_are_told_apart() -> None:

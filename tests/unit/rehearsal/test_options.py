@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.artifacts.write import SUMS
+from etcd_renumber.artifacts.files import SHA256SUMS
 from etcd_renumber.model.change import Line
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.binaries.etcd_choice import image_minor
-from etcd_renumber.rehearsal.build_record import Options
-from etcd_renumber.rehearsal.drills import Down, Kill, drills
-from etcd_renumber.rehearsal.open_change import opened
-from etcd_renumber.rehearsal.output_folder import SCRATCH, put, results
-from etcd_renumber.rehearsal.rehearse import rehearse as rehearse_of
-from etcd_renumber.rehearsal.requirements import verdict
-from etcd_renumber.rehearsal.simulated.bootstrap import last_words
-from etcd_renumber.rehearsal.subnets import bits, subnets
+from etcd_renumber.rehearsal.change_reader import open_change_folder
+from etcd_renumber.rehearsal.drills import DownDrill, KillDrill, parse_drills
+from etcd_renumber.rehearsal.options import Options
+from etcd_renumber.rehearsal.output_folder import SCRATCH, scratch_folder, write_results
+from etcd_renumber.rehearsal.requirements import find_restriction
+from etcd_renumber.rehearsal.simulated.bootstrap import last_log_lines
+from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes as rehearse_of
+from etcd_renumber.rehearsal.subnets import prefix_length_of, subnets_of
 from harness.scenario import Scenario, hosts, manifests, rendered, scenario
 
 METHODS = ("rolling", "bridge", "restore")
@@ -38,16 +38,18 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 
 
 def test_a_drill_is_for_a_line_of_the_order(made: dict[str, Scenario]) -> None:
-    asked = drills(["master2:move:3", "master3:down"], made["rolling"].change)
-    assert asked.kills == (Kill("master2", "move", 3),)
-    assert asked.downs == (Down("master3", next(n.line for n in made["rolling"].change.order if n.phase == "move")),)
+    asked = parse_drills(["master2:move:3", "master3:down"], made["rolling"].change)
+    assert asked.kills == (KillDrill("master2", "move", 3),)
+    assert asked.downs == (
+        DownDrill("master3", next(n.line for n in made["rolling"].change.order if n.phase == "move")),
+    )
     move = next(n for n in made["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
-    assert asked.kill(move) == asked.kills[0]
-    assert asked.kill(Line(1, "master2", "phase", "preflight")) is None
+    assert asked.kill_for(move) == asked.kills[0]
+    assert asked.kill_for(Line(1, "master2", "phase", "preflight")) is None
 
 
 def test_a_drill_on_the_source_needs_no_name_of_the_source(made: dict[str, Scenario]) -> None:
-    assert drills(["master2:restore:1"], made["restore"].change).kills == (Kill("master2", "restore", 1),)
+    assert parse_drills(["master2:restore:1"], made["restore"].change).kills == (KillDrill("master2", "restore", 1),)
 
 
 WRONG = {
@@ -61,7 +63,7 @@ WRONG = {
 
 def test_every_drill_that_cannot_be_is_named_at_once(made: dict[str, Scenario]) -> None:
     with pytest.raises(Refused) as refused:
-        drills(list(WRONG), made["rolling"].change)
+        parse_drills(list(WRONG), made["rolling"].change)
     for problem, (text, (code, value)) in zip(refused.value.problems, WRONG.items(), strict=True):
         assert problem.code == code and f"--fail {text}:" in problem.fact and value in problem.fact
 
@@ -71,12 +73,12 @@ def test_every_drill_that_cannot_be_is_named_at_once(made: dict[str, Scenario]) 
 
 def test_only_a_folder_whose_bytes_are_in_its_lists_is_rehearsed(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1)).folder
-    assert [n.phase for n in opened(folder).order if n.kind == "phase"][:2] == ["preflight", "prepare"]
+    assert [n.phase for n in open_change_folder(folder).order if n.kind == "phase"][:2] == ["preflight", "prepare"]
     with (folder / "hosts" / "master1" / "runbook.sh").open("a") as runbook:
         runbook.write("# one more line\n")
     for path, place in ((folder, folder / "hosts" / "master1" / "runbook.sh"), (tmp_path, tmp_path)):
         with pytest.raises(Refused) as refused:
-            opened(path)
+            open_change_folder(path)
         assert {p.place for p in refused.value.problems} == {str(place)}
 
 
@@ -120,7 +122,7 @@ def test_an_image_says_its_minor(images: list[str], minor: str) -> None:
 
 @pytest.mark.parametrize("said", ["flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n", "a\nb\n\nc\nd"])
 def test_what_an_etcd_said_last_is_one_line_without_its_usage(said: str) -> None:
-    assert last_words(said) == ("b / c / d" if said.startswith("a") else "flag provided but not defined: -x")
+    assert last_log_lines(said) == ("b / c / d" if said.startswith("a") else "flag provided but not defined: -x")
 
 
 # --- what is assumed of the network ---
@@ -138,11 +140,11 @@ LENGTHS = {
 
 @pytest.mark.parametrize("address", LENGTHS)
 def test_an_address_is_never_its_subnets_own(address: str) -> None:
-    assert bits(ip_address(address)) == LENGTHS[address]
+    assert prefix_length_of(ip_address(address)) == LENGTHS[address]
 
 
 def test_each_subnet_is_named_once_old_ones_first(made: dict[str, Scenario]) -> None:
-    assert subnets(made["rolling"].change) == ["192.168.100.0/24", "192.168.110.0/24"]
+    assert subnets_of(made["rolling"].change) == ["192.168.100.0/24", "192.168.110.0/24"]
 
 
 # --- what the machine lets us have ---
@@ -159,14 +161,14 @@ def test_each_subnet_is_named_once_old_ones_first(made: dict[str, Scenario]) -> 
     ],
 )
 def test_the_first_thing_that_the_machine_refuses_is_named_with_its_switch(said: str, nat: bool, named: str) -> None:
-    problem = verdict(said, "unshare: unshare failed: Operation not permitted", nat)
+    problem = find_restriction(said, "unshare: unshare failed: Operation not permitted", nat)
     assert problem is not None and problem.code == "machine-restricted"
     assert named in problem.fact and "Operation not permitted" in problem.fact and problem.hint
 
 
 def test_without_nat_a_rolling_change_is_rehearsed_all_the_same() -> None:
-    assert verdict("proc\ntmpfs\nveth\nnat\n", "nft: no", nat=False) is None
-    assert verdict("proc\ntmpfs\nveth\nnat\nall\n", "", nat=True) is None
+    assert find_restriction("proc\ntmpfs\nveth\nnat\n", "nft: no", needs_nat=False) is None
+    assert find_restriction("proc\ntmpfs\nveth\nnat\nall\n", "", needs_nat=True) is None
 
 
 # --- the folder of the results ---
@@ -175,21 +177,21 @@ def test_without_nat_a_rolling_change_is_rehearsed_all_the_same() -> None:
 def test_what_a_killed_rehearsal_left_goes_with_the_next_one(tmp_path: Path) -> None:
     left = tmp_path / "rehearsal" / SCRATCH / "half"
     left.mkdir(parents=True)
-    with results(tmp_path) as scratch:
+    with scratch_folder(tmp_path) as scratch:
         assert not left.exists()
         with tempfile.NamedTemporaryFile() as file:
             assert Path(file.name).parent == scratch
-        put(scratch, {"run.json": "{}", "REPORT.md": "x"})
+        write_results(scratch, {"run.json": "{}", "REPORT.md": "x"})
     assert sorted(p.name for p in (tmp_path / "rehearsal").iterdir()) == ["REPORT.md", "run.json"]
     assert not Path(tempfile.gettempdir()).is_relative_to(tmp_path / "rehearsal")
 
 
 def test_one_rehearsal_of_a_folder_at_a_time_and_nothing_stays_of_one_without_a_result(tmp_path: Path) -> None:
-    with results(tmp_path), pytest.raises(Refused) as refused, results(tmp_path):
+    with scratch_folder(tmp_path), pytest.raises(Refused) as refused, scratch_folder(tmp_path):
         pass
     assert codes(refused) == ["rehearsal-running"]
     assert list(tmp_path.iterdir()) == []
-    with pytest.raises(Refused) as refused, results(tmp_path / "none"):
+    with pytest.raises(Refused) as refused, scratch_folder(tmp_path / "none"):
         pass
     assert codes(refused) == ["report-folder-unwritable"]
 
@@ -198,5 +200,5 @@ def test_the_lists_do_not_cover_the_rehearsal(tmp_path: Path) -> None:
     made = rendered(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
     (made.folder / "rehearsal").mkdir()
     (made.folder / "rehearsal" / "run.json").write_text("{}")
-    assert opened(made.folder).digest == made.change.digest
-    assert "rehearsal" not in (made.folder / SUMS).read_text()
+    assert open_change_folder(made.folder).digest == made.change.digest
+    assert "rehearsal" not in (made.folder / SHA256SUMS).read_text()

@@ -8,16 +8,20 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.rehearsal.control_plane.again import refuse_other_templates, rendered_again, same_but_for_values
-from etcd_renumber.rehearsal.control_plane.against import against
+from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibilities
 from etcd_renumber.rehearsal.control_plane.flags import (
     COMPONENTS,
     OF_KUBEADM,
-    Known,
+    SupportedFlags,
     flags,
-    kept,
-    known_of,
     manifests_of,
+    query_supported_flags,
+    select_lab_flags,
+)
+from etcd_renumber.rehearsal.control_plane.lab_rendering import (
+    call_same_functions,
+    refuse_other_templates,
+    render_for_lab,
 )
 from harness.scenario import Scenario, hosts, manifests, rendered
 
@@ -26,10 +30,10 @@ AUDIT_POLICY = "--audit-policy-file=/etc/audit/policy.yaml"
 # --- the folder's own bytes, or the same mapping once more ---
 
 
-def known(change: Scenario, *without: str) -> dict[str, Known]:
+def known(change: Scenario, *without: str) -> dict[str, SupportedFlags]:
     """Programs that know every flag of the manifests but these."""
     texts = {c: next(t for f, t in change.facts["master1"].items() if f in (f"{c}.yaml",)) for c in COMPONENTS}
-    return {c: Known(frozenset({*flags(text)} - {*without}), "NodeRestriction") for c, text in texts.items()}
+    return {c: SupportedFlags(frozenset({*flags(text)} - {*without}), "NodeRestriction") for c, text in texts.items()}
 
 
 def with_flags(
@@ -50,13 +54,13 @@ def with_flags(
 def test_manifests_of_a_built_minor_that_name_kubeadms_files_alone_run_as_they_are(tmp_path: Path) -> None:
     made = with_flags(tmp_path, "1.24.9")
     images = ["registry/kube-apiserver:v1.24.9"] * 2
-    assert against(made.change, "1.24.3", images, known(made), "3.5") == []
+    assert find_incompatibilities(made.change, "1.24.3", images, known(made), "3.5") == []
 
 
 def test_each_reason_against_the_folders_own_bytes_is_named_once_with_its_host(tmp_path: Path) -> None:
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: vip}\nspec:\n  containers:\n  - {name: vip, image: vip:1}\n"
     made = with_flags(tmp_path, "1.20.2", AUDIT_POLICY, vip=pod)
-    reasons = against(made.change, "1.24.3", ["x:v1.20.2"], known(made, "insecure-port"), "3.5")
+    reasons = find_incompatibilities(made.change, "1.24.3", ["x:v1.20.2"], known(made, "insecure-port"), "3.5")
     subjects = ("Kubernetes 1.24.3", "vip.yaml", "kube-apiserver --insecure-port", f"kube-apiserver {AUDIT_POLICY}")
     assert all(reason.startswith(subject) for reason, subject in zip(reasons, subjects, strict=True))
     assert all(reason.endswith("(master1)") for reason in reasons[1:])
@@ -68,7 +72,7 @@ def test_flags_are_kept_where_the_version_knows_them_and_the_others_are_listed(t
         "--gone=1", "--disable-admission-plugins=NodeRestriction,Old",
     )  # fmt: skip
     made = with_flags(tmp_path, "1.24.9", *more)
-    arguments, left = kept(made.change, known(made, "gone"), "3.5")
+    arguments, left = select_lab_flags(made.change, known(made, "gone"), "3.5")
     assert arguments == {
         "etcd": {"snapshot-count": "10000"},
         "kube-apiserver": {
@@ -88,7 +92,10 @@ def test_a_flag_that_help_hides_is_known_if_the_program_accepts_it(tmp_path: Pat
     program = tmp_path / "kube-apiserver"
     program.write_text('#!/bin/sh\necho "      --listed string"\n[ "$2" != --removed=1 ]\n')
     program.chmod(0o755)
-    assert known_of(program, [("insecure-port", "0"), ("removed", "1")]).flags == {"listed", "insecure-port"}
+    assert query_supported_flags(program, [("insecure-port", "0"), ("removed", "1")]).flags == {
+        "listed",
+        "insecure-port",
+    }
 
 
 def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path: Path) -> None:
@@ -100,14 +107,16 @@ def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path
         for host, files in change.manifests.items()
     }
     hardened = replace(change, manifests=manifests_with_plugin)
-    every = Known(
+    every = SupportedFlags(
         frozenset(flags(manifests_of(change, "kube-apiserver")["master1"])), "NodeRestriction AlwaysPullImages"
     )
     programs = {"etcd": every, "kube-apiserver": every}
-    arguments, left = kept(hardened, programs, "3.5")
+    arguments, left = select_lab_flags(hardened, programs, "3.5")
     assert arguments["kube-apiserver"]["enable-admission-plugins"] == "NodeRestriction"
     assert any("AlwaysPullImages" in reason for reason in left)
-    assert any("AlwaysPullImages" in reason for reason in against(hardened, "1.24.3", [], programs, "3.5"))
+    assert any(
+        "AlwaysPullImages" in reason for reason in find_incompatibilities(hardened, "1.24.3", [], programs, "3.5")
+    )
 
 
 def test_what_kubeadm_writes_by_itself_is_never_told_to_it() -> None:
@@ -123,14 +132,14 @@ def test_the_runbooks_of_a_second_rendering_are_the_same_but_for_their_values(
         (tmp_path / "facts" / name / "manifests").mkdir(parents=True)
         for file, text in files.items():
             (tmp_path / "facts" / name / "manifests" / file).write_text(text)
-    ours, folder = rendered_again(planned.change, tmp_path / "facts", tmp_path / "out")
+    ours, folder = render_for_lab(planned.change, tmp_path / "facts", tmp_path / "out")
     assert ours.digest != planned.change.digest
     one, two = (top / "hosts" / "master2" / "runbook.sh" for top in (planned.folder, folder))
     assert one.read_text() != two.read_text()
-    assert same_but_for_values(one, two)
+    assert call_same_functions(one, two)
     with two.open("a") as runbook:
         runbook.write("  one_more_call\n")
-    assert not same_but_for_values(one, two)
+    assert not call_same_functions(one, two)
 
 
 def test_a_folder_of_another_release_is_not_rendered_again(planned: Scenario, tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import cmarkgfm
 import pytest
 import yaml
 
-from etcd_renumber.export.ansible import export
+from etcd_renumber.export.ansible import export_fleet
 from harness.scenario import hosts, manifests, rendered, scenario
 from tests.support.checked_example import pod
 from tests.support.paper import Paper, report
@@ -20,7 +20,7 @@ WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}
 
 
 def exported(tmp: Path) -> Path:
-    export([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+    export_fleet([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 

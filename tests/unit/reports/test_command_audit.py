@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.planning.command_values import values_of
-from etcd_renumber.reports.change_report import change_report
+from etcd_renumber.reports.change_report import render_change_report
 from harness.scenario import hosts, scenario
 from tests.support.paper import NAMES, START, Paper, add, report, serious, stamp
 
@@ -116,6 +116,6 @@ def test_named_is(paper: Paper, case: str) -> None:
     everything(paper)
     change, code, host, line = FOUND[case]
     change(paper)
-    (problem,) = (problem for problem in change_report(paper.made.folder)[1] if problem.severity != "note")
+    (problem,) = (problem for problem in render_change_report(paper.made.folder)[1] if problem.severity != "note")
     assert problem.code == code and problem.fact.startswith(host) and problem.fact.endswith(line)
     assert EXACTLY not in report(paper)

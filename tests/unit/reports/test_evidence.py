@@ -9,20 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.artifacts.bundle import bundle
+from etcd_renumber.artifacts.bundle import write_bundle
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.reports.change_report import change_report, verdict
-from etcd_renumber.reports.evidence.collected import read_evidence
+from etcd_renumber.reports.change_report import change_verdict, render_change_report
+from etcd_renumber.reports.evidence.reader import read_evidence
 from harness.scenario import hosts, scenario
 from tests.support.paper import NAMES, START, Paper, add, report, serious
 
 
 def test_whole_evidence_says_who_ran_what_when_for_how_long_and_what_changed(paper: Paper) -> None:
-    files, problems = change_report(paper.made.folder)
+    files, problems = render_change_report(paper.made.folder)
     text = files["REPORT.md"]
     assert problems == []
-    assert f"**{verdict([])}.**" in text
+    assert f"**{change_verdict([])}.**" in text
     order = paper.made.change.order
     move = next(n.line for n in order if (n.host, n.phase) == ("master1", "move"))
     assert f"| {move} | master1 | move | ann@jump | 2030-01-02 03:{move:02}:00 | 29.8 | 0 | 7 | 1 |" in text
@@ -34,7 +34,7 @@ def test_whole_evidence_says_who_ran_what_when_for_how_long_and_what_changed(pap
     assert row in text
     assert text.count("6bd655b0e74c0eaf") == 2
     assert "| master1 | 3.5.16 | 300 | 300 | 2 | 2 | [] |" in text
-    assert change_report(paper.made.folder)[0] == files, "the same evidence, the same bytes"
+    assert render_change_report(paper.made.folder)[0] == files, "the same evidence, the same bytes"
 
 
 def by_hand(p: Paper) -> None:
@@ -170,14 +170,14 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
 def test_named_in_the_report_is(paper: Paper, case: str) -> None:
     change, code, value = FAULTS[case]
     change(paper)
-    files, problems = change_report(paper.made.folder)
+    files, problems = render_change_report(paper.made.folder)
     found = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
     assert found, problems
-    assert found[0].fact in files["REPORT.md"] and verdict([]) not in files["REPORT.md"]
+    assert found[0].fact in files["REPORT.md"] and change_verdict([]) not in files["REPORT.md"]
 
 
 def codes(paper: Paper) -> list[str]:
-    return [p.code for p in change_report(paper.made.folder)[1]]
+    return [p.code for p in render_change_report(paper.made.folder)[1]]
 
 
 def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> None:
@@ -187,7 +187,7 @@ def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> Non
     paper.run("master2", "rejoin", START + timedelta(hours=1), 3, by_hand=True)
     assert "ids-changed" in codes(paper), "a refusal adds no member"
     paper.run("master2", "rejoin", START + timedelta(hours=2), by_hand=True)
-    problems = change_report(paper.made.folder)[1]
+    problems = render_change_report(paper.made.folder)[1]
     assert [(p.code, p.severity, p.fact.split()[0]) for p in problems] == [("member-rejoined", "note", "master2")]
 
 
@@ -212,7 +212,7 @@ def test_what_a_host_says_stays_words(paper: Paper) -> None:
 def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1))
     with pytest.raises(Refused) as refused:
-        change_report(made.folder)
+        render_change_report(made.folder)
     assert [p.code for p in refused.value.problems] == ["no-evidence"]
 
 
@@ -222,9 +222,9 @@ def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, t
     (paper.made.folder / "signatures").mkdir()
     (paper.made.folder / "signatures" / "ann.sig").write_text("sig\n")
     first, second = tmp_path / "a.tar.gz", tmp_path / "b.tar.gz"
-    digest = bundle(paper.made.folder, first)
+    digest = write_bundle(paper.made.folder, first)
     (paper.made.folder / "RUNBOOK.md").touch()
-    assert bundle(paper.made.folder, second) == digest == sha256(second.read_bytes())
+    assert write_bundle(paper.made.folder, second) == digest == sha256(second.read_bytes())
     with tarfile.open(first) as archive:
         names, entries = archive.getnames(), archive.getmembers()
     assert names == sorted(names) and "test/run.sh" in names and "test/signatures/ann.sig" in names
@@ -235,12 +235,12 @@ def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, t
 
 def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper, tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
-        bundle(paper.made.folder, paper.made.folder / "x.tar.gz")
+        write_bundle(paper.made.folder, paper.made.folder / "x.tar.gz")
     assert [p.code for p in refused.value.problems] == ["bundle-inside-folder"]
     (tmp_path / "outside").write_text("x")
     (paper.made.folder / "evidence" / "link").symlink_to(tmp_path / "outside")
     with pytest.raises(Refused) as refused:
-        bundle(paper.made.folder, tmp_path / "x.tar.gz")
+        write_bundle(paper.made.folder, tmp_path / "x.tar.gz")
     assert [p.code for p in refused.value.problems] == ["symbolic-link"]
     assert not re.search("x.tar.gz", " ".join(p.name for p in tmp_path.iterdir()))
 
@@ -255,13 +255,13 @@ def test_a_phase_that_stands_twice_needs_a_run_for_each_of_its_lines(paper: Pape
     journal.write_text("\n".join(kept) + "\n")
     for path in paper.top.glob(paper.output("master1", "cluster") + ".*"):
         path.unlink()
-    incomplete = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
+    incomplete = [p.fact for p in render_change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
     assert len(incomplete) == 1 and f"{second}, master1: cluster" in incomplete[0]
 
 
 def test_a_manual_step_that_was_only_confirmed_is_a_note(paper: Paper) -> None:
     step = paper.step("master1", "check-balancers")
     paper.entry(step, "master1", "check-balancers", START + timedelta(minutes=step), "confirmed")
-    (note,) = change_report(paper.made.folder)[1]
+    (note,) = render_change_report(paper.made.folder)[1]
     assert (note.code, note.severity) == ("step-confirmed", "note")
     assert "ann@jump" in note.fact and note.fact in report(paper)

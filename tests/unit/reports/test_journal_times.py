@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcd_renumber.reports.evidence.journal import between, is_time
+from etcd_renumber.reports.evidence.journal import is_time, seconds_between
 
 SECONDS = {"": 5.0, ".2": 5.2, ".25": 5.25, ".250": 5.25, ".2500": 5.25, ".250001": 5.250001}
 
@@ -11,7 +11,7 @@ SECONDS = {"": 5.0, ".2": 5.2, ".25": 5.25, ".250": 5.25, ".2500": 5.25, ".25000
 def test_a_time_is_read_with_any_number_of_digits(fraction: str) -> None:
     ended = f"2030-01-02T03:00:05{fraction}Z"
     assert is_time(ended)
-    assert between("2030-01-02T03:00:00Z", ended) == SECONDS[fraction]
+    assert seconds_between("2030-01-02T03:00:00Z", ended) == SECONDS[fraction]
 
 
 def test_a_day_that_does_not_exist_is_no_time() -> None:

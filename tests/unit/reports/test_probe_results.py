@@ -8,13 +8,13 @@ import pytest
 
 from etcd_renumber.model.control_plane_run import Outage, PathResult, Traffic
 from etcd_renumber.model.run import from_json, to_json
-from etcd_renumber.rehearsal.control_plane.wanted import pod_network
-from etcd_renumber.rehearsal.kubeadm.probe_log import Attempt, Route, parse, result
+from etcd_renumber.rehearsal.control_plane.lab_plan import pod_network
+from etcd_renumber.rehearsal.kubeadm.probe_log import ProbeAttempt, Route, parse, result
 from etcd_renumber.rehearsal.kubeadm.probes import probed_nodes
-from etcd_renumber.rehearsal.kubeadm.spec import Node, worker
+from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec, worker
 from etcd_renumber.reports import traffic
-from etcd_renumber.reports.chart import picture
-from etcd_renumber.reports.run_report import reports
+from etcd_renumber.reports.chart import build_timeline
+from etcd_renumber.reports.run_report import render_rehearsal_pages
 from tests.unit.rehearsal.test_control_plane_report import LINE, PLANE
 from tests.unit.reports.test_rehearsal_report import made_up
 
@@ -31,8 +31,8 @@ TRAFFIC = Traffic(
 
 
 def test_a_line_of_the_log_is_parsed() -> None:
-    assert parse("master1", "ok 12.500 pod worker1") == (ROUTE, Attempt(12.5, ""))
-    assert parse("master1", 'failed 12.500 pod worker1 "i/o timeout"') == (ROUTE, Attempt(12.5, "i/o timeout"))
+    assert parse("master1", "ok 12.500 pod worker1") == (ROUTE, ProbeAttempt(12.5, ""))
+    assert parse("master1", 'failed 12.500 pod worker1 "i/o timeout"') == (ROUTE, ProbeAttempt(12.5, "i/o timeout"))
 
 
 @pytest.mark.parametrize(
@@ -49,8 +49,8 @@ def test_a_line_of_the_log_is_parsed() -> None:
 )
 def test_outages_run_from_a_failure_or_a_silence_to_the_next_success(log: str, failed: int, outages: list) -> None:
     """One character per second: a success, a failure or no attempt. The log is in the order in which attempts ended."""
-    attempts = [Attempt(100.0 + n, "" if mark == "." else "error") for n, mark in enumerate(log) if mark != " "]
-    path = result(ROUTE, [Attempt(99.0, "too early"), *reversed(attempts)], since=100, until=110, zero=100)
+    attempts = [ProbeAttempt(100.0 + n, "" if mark == "." else "error") for n, mark in enumerate(log) if mark != " "]
+    path = result(ROUTE, [ProbeAttempt(99.0, "too early"), *reversed(attempts)], since=100, until=110, zero=100)
     assert (path.attempts, path.failed) == (len(attempts), failed)
     assert [(outage.at, outage.seconds) for outage in path.outages] == outages
 
@@ -58,7 +58,7 @@ def test_outages_run_from_a_failure_or_a_silence_to_the_next_success(log: str, f
 def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged() -> None:
     run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
     assert traffic.lanes(run) == {"pod to pod": [Outage(10.0, 15.0), Outage(1000.0, 2.0)], "NodePort": []}
-    drawn = picture(run, 960)
+    drawn = build_timeline(run, 960)
     lanes = {name: y for y, name in drawn.lanes}
     blocks = [block for block in drawn.blocks if block.kind == "outage"]
     assert [block.y for block in blocks] == [lanes["pod to pod"]] * 2
@@ -67,7 +67,7 @@ def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged()
 
 def test_the_report_lists_totals_and_every_path_with_an_outage() -> None:
     run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
-    pages = reports(run)
+    pages = render_rehearsal_pages(run)
     assert "| pod to pod | all | all | 1,500 | 110 | 10.0 |" in pages["REPORT.md"]
     assert "| pod to pod | worker1 | master1 | 500 | 60 | 10.0 |" in pages["REPORT.md"]
     assert "worker2" not in pages["REPORT.md"]
@@ -85,7 +85,7 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
     older = json.loads(to_json(run))
     del older["control_plane"]["traffic"]
     assert from_json(json.dumps(older)) == run
-    assert "Pods and Services" not in reports(run)["REPORT.md"]
+    assert "Pods and Services" not in render_rehearsal_pages(run)["REPORT.md"]
 
 
 @pytest.mark.parametrize(
@@ -99,7 +99,7 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
     ],
 )
 def test_a_rehearsal_uses_a_pod_network_that_flannel_can_route(given: str, address: str, used: str) -> None:
-    assert pod_network(given, [Node("a", ip_address(address), ip_address("192.0.2.1"))], "") == used
+    assert pod_network(given, [NodeSpec("a", ip_address(address), ip_address("192.0.2.1"))], "") == used
 
 
 def test_only_a_large_cluster_is_probed_in_part() -> None:

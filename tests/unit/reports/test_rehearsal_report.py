@@ -13,9 +13,14 @@ from etcd_renumber.cli.messages import rehearsed
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.run import Done, Load, Moved, Run, Seat, from_json, to_json
-from etcd_renumber.reports.change_report import change_report
-from etcd_renumber.reports.chart import picture, spark
-from etcd_renumber.reports.run_report import figures, page, reports, verdict
+from etcd_renumber.reports.change_report import render_change_report
+from etcd_renumber.reports.chart import build_timeline, text_timeline
+from etcd_renumber.reports.run_report import (
+    headline_figures,
+    rehearsal_verdict,
+    render_html_report,
+    render_rehearsal_pages,
+)
 from harness.scenario import Scenario, hosts, scenario
 from tests.unit.reports.test_evidence import Paper
 
@@ -69,7 +74,7 @@ def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
         Done(8, "master2", "phase", "move", 20.0, 9.0, ran=(stop, kill)),
         Done(9, "master2", "phase", "release", 30.0, 2.0),
     )
-    text = reports(made_up(lines=moves))["COMMANDS.md"]
+    text = render_rehearsal_pages(made_up(lines=moves))["COMMANDS.md"]
     first, second = text.partition("## Step 8: master2, move (drill: killed)\n\n")[2].split(
         "## Step 8: master2, move\n\n"
     )
@@ -78,23 +83,23 @@ def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
 
 
 def test_the_pages_say_what_a_ticket_asks_for() -> None:
-    pages = reports(made_up())
+    pages = render_rehearsal_pages(made_up())
     text, html = pages["REPORT.md"], pages["REPORT.html"]
-    for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", *dict(figures(made_up()))):
+    for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", *dict(headline_figures(made_up()))):
         assert said in text and said in html
-    assert re.findall(r"^\w+|\d[\d,.]+", verdict(made_up())) == ["passed", "2,400", "0.42"]
-    assert verdict(made_up()) in text
+    assert re.findall(r"^\w+|\d[\d,.]+", rehearsal_verdict(made_up())) == ["passed", "2,400", "0.42"]
+    assert rehearsal_verdict(made_up()) in text
     assert "| 7 | master1 | move | 9.0 | 0 | 0.42 | 90 | 3 |  |" in text
     assert "| master1 | 192.168.100.10 → 192.168.110.10 | https://192.168.100.10:2380 |" in text
 
 
 def test_a_page_needs_nothing_but_itself() -> None:
-    html = reports(made_up())["REPORT.html"]
+    html = render_rehearsal_pages(made_up())["REPORT.html"]
     assert re.findall(r"(?:src|href)=|url\(|@import|<script|https?://(?!192\.168\.)", html) == []
 
 
 def test_what_a_runbook_said_stays_words() -> None:
-    pages = reports(FAILED)
+    pages = render_rehearsal_pages(FAILED)
     assert "<script>" not in pages["REPORT.html"] and "&lt;script&gt;alert(1)" in pages["REPORT.html"]
     assert f"FAILED: {FAILED.faults[0]}" in pages["REPORT.md"]
     assert "    <script>alert(1)</script> | x" in pages["REPORT.md"], "indented: code, and no markup"
@@ -102,7 +107,7 @@ def test_what_a_runbook_said_stays_words() -> None:
 
 @pytest.mark.parametrize("width", [960.0, 358.0])
 def test_everything_in_the_picture_lies_inside_of_it(width: float) -> None:
-    drawn = picture(made_up(), width)
+    drawn = build_timeline(made_up(), width)
     assert len(drawn.blocks) == 6 and len(drawn.marks) == 3 and len(drawn.lanes) == 3
     assert all(drawn.left <= b.x and b.x + b.width <= width for b in drawn.blocks)
     assert all(b.y + drawn.lane <= drawn.height for b in drawn.blocks)
@@ -113,17 +118,17 @@ def test_everything_in_the_picture_lies_inside_of_it(width: float) -> None:
 
 def test_a_drill_and_a_failure_have_colours_of_their_own() -> None:
     drill = Done(7, "master1", "phase", "move", 1.0, 1.0, exit=137, expected=137)
-    kinds = [b.kind for b in picture(made_up(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks]
+    kinds = [b.kind for b in build_timeline(made_up(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks]
     assert kinds == ["drill", "bad"]
 
 
 def test_a_line_that_no_host_has_begun_is_not_drawn() -> None:
     open_line = Done(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
-    assert picture(made_up(lines=(open_line,)), 960.0).blocks == ()
+    assert build_timeline(made_up(lines=(open_line,)), 960.0).blocks == ()
 
 
 def test_the_picture_in_letters_has_a_row_a_host() -> None:
-    rows = spark(made_up(), LOAD, columns=40)
+    rows = text_timeline(made_up(), LOAD, columns=40)
     assert rows[0] == "writes   " + "█" * 40
     assert rows[1] == "master1  aa        bbbbbbbbb"
     assert rows[-1] == "one column is 1.0 s; a preflight, b move"
@@ -172,29 +177,32 @@ def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
     these = sha256((made.folder / "SHA256SUMS").read_text())
     lines = (Done(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
     record(made, made_up(folder_sha256=these, lines=lines))
-    files, _ = change_report(made.folder)
+    files, _ = render_change_report(made.folder)
     move = next(r for r in rows(files["REPORT.html"]) if r[0] == "11")
     assert move == [
         "11", "master1", "move", "ann@jump", "2030-01-02 03:11:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
     ]  # fmt: skip
     assert files["REPORT.html"].count("<figure>") == 2
-    assert f"2030-01-02T03:04:05Z: {verdict(made_up())}" in files["REPORT.md"]
+    assert f"2030-01-02T03:04:05Z: {rehearsal_verdict(made_up())}" in files["REPORT.md"]
 
 
 def test_a_rehearsal_of_other_bytes_is_none(made: Scenario) -> None:
     record(made, made_up())
-    files, _ = change_report(made.folder)
-    assert files["REPORT.html"].count("<figure>") == 1 and verdict(made_up()) not in files["REPORT.md"]
+    files, _ = render_change_report(made.folder)
+    assert files["REPORT.html"].count("<figure>") == 1 and rehearsal_verdict(made_up()) not in files["REPORT.md"]
     assert "These files were not rehearsed." in files["REPORT.html"] and "were not rehearsed." in files["REPORT.md"]
 
 
 def test_a_change_without_a_load_has_a_picture_of_its_phases(made: Scenario) -> None:
-    html = change_report(made.folder)[0]["REPORT.html"]
+    html = render_change_report(made.folder)[0]["REPORT.html"]
     phases = sum(line.kind == "phase" for line in made.change.order)
     assert html.count("<svg") == 2 and html.count('class="block') == 2 * phases and 'class="area"' not in html
-    assert page(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
+    assert render_html_report(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
 
 
 def test_a_narrow_block_has_the_number_of_its_line_and_the_legend_its_phase() -> None:
-    assert [b.label for b in picture(made_up(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
-    assert '<span class="key reads">preflight</span> <span class="key changes">move</span>' in page(made_up())
+    assert [b.label for b in build_timeline(made_up(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
+    assert (
+        '<span class="key reads">checks and cleanup: preflight</span> <span class="key changes">changes: move</span>'
+        in render_html_report(made_up())
+    )

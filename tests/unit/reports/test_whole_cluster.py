@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.artifacts.bundle import as_folder, bundle
+from etcd_renumber.artifacts.bundle import open_folder_or_bundle, write_bundle
+from etcd_renumber.artifacts.folder_writer import write_folder
+from etcd_renumber.artifacts.integrity import verify_checksums
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.artifacts.verify import verify_checksums
-from etcd_renumber.artifacts.write import write
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.command_values import audited_hosts, rules_of
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.reports.change_report import audited, change_report
+from etcd_renumber.reports.change_report import audit_change, render_change_report
 from harness.scenario import Host, Scenario
 from tests.support import lib_call
 from tests.support.paper import START, Paper, add, stamp
@@ -33,7 +33,7 @@ PLANS: dict[str, Callable[[Path], Change]] = {
 
 
 def folder_of(tmp: Path, change: Change) -> Scenario:
-    write(tmp / "whole", render(change), change.digest)
+    write_folder(tmp / "whole", render(change), change.digest)
     members = [Host(one.name, str(one.old), str(one.new)) for one in change.cluster.mapping.members]
     return Scenario(members, tmp / "whole", change)
 
@@ -49,7 +49,11 @@ def paper(tmp_path: Path, change: Change) -> Paper:
 
 
 def codes(paper: Paper) -> list[str]:
-    return [problem.code for problem in change_report(paper.made.folder)[1] if problem.code != "no-commands-journalled"]
+    return [
+        problem.code
+        for problem in render_change_report(paper.made.folder)[1]
+        if problem.code != "no-commands-journalled"
+    ]
 
 
 def journal_command(paper: Paper, host: str, verb: str, phase: str, line: str) -> None:
@@ -71,11 +75,11 @@ def test_complete_evidence_has_no_finding(tmp_path: Path, plan: str) -> None:
     assert len(steps) == len(set(steps)), "the audit relies on each host having each phase once"
     assert any(line.batch for line in paper.made.change.order)
     assert codes(paper) == []
-    assert audited(paper.made.folder).run.passed
+    assert audit_change(paper.made.folder).run.passed
 
 
 def test_the_report_lists_the_addresses_of_workers_and_of_the_api(paper: Paper) -> None:
-    page = change_report(paper.made.folder)[0]["REPORT.md"]
+    page = render_change_report(paper.made.folder)[0]["REPORT.md"]
     assert "| worker2 | 192.168.100.52 | 192.168.110.52 |" in page and "| 192.168.100.5 | 192.168.110.5 |" in page
 
 
@@ -92,7 +96,7 @@ def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Pat
     # worker1 confirms while worker2 still switches its gateway. worker2 must wait for its own step.
     gateway = START + timedelta(minutes=paper.step("worker1", "gateway"), seconds=30)
     paper.edit("worker2/journal.jsonl", stamp(gateway), stamp(begun + timedelta(seconds=1)))
-    facts = [p.fact for p in change_report(paper.made.folder)[1] if p.code == "steps-out-of-order"]
+    facts = [p.fact for p in render_change_report(paper.made.folder)[1] if p.code == "steps-out-of-order"]
     assert len(facts) == 1 and "confirm-gateway on worker2" in facts[0]
 
 
@@ -118,7 +122,7 @@ def test_a_step_that_was_rolled_back_on_a_worker_is_not_complete(paper: Paper) -
 def test_an_allowed_reference_is_reported_with_its_id(paper: Paper, tmp_path: Path) -> None:
     ran = lib_call.call(tmp_path, "allowed_references=(hosts); blocking_reference hosts 'an entry remains'")
     add(paper.top / f"{paper.output('worker1', 'check-references')}.out", ran.stdout)
-    (problem,) = change_report(paper.made.folder)[1]
+    (problem,) = render_change_report(paper.made.folder)[1]
     assert (problem.code, problem.severity) == ("reference-allowed", "note") and problem.fact.endswith("[hosts]")
 
 
@@ -219,8 +223,8 @@ def test_every_pattern_has_its_values_on_every_host(change: Change) -> None:
 @pytest.mark.parametrize("plan", ["everything", "only workers"])
 def test_a_bundle_passes_review_and_an_edited_list_of_files_does_not(tmp_path: Path, plan: str) -> None:
     folder = folder_of(tmp_path, PLANS[plan](tmp_path)).folder
-    bundle(folder, tmp_path / "change.tar.gz")
-    with as_folder(tmp_path / "change.tar.gz") as source:
+    write_bundle(folder, tmp_path / "change.tar.gz")
+    with open_folder_or_bundle(tmp_path / "change.tar.gz") as source:
         assert [problem for problem in review(source.folder) if problem.severity != "note"] == []
 
     add(folder / "workers/config-files.txt", f"worker1 netplan {'0' * 64} /etc/shadow")

@@ -10,9 +10,9 @@ from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
-from etcd_renumber.rehearsal.control_plane.against import against
-from etcd_renumber.rehearsal.control_plane.wanted import images_of
-from etcd_renumber.rehearsal.rehearse import cannot_be_founded
+from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibilities
+from etcd_renumber.rehearsal.control_plane.lab_plan import images_of
+from etcd_renumber.rehearsal.simulated_rehearsal import validate_old_manifests
 from etcd_renumber.validation.cluster import check
 from tests.support.expected import Expected
 
@@ -52,22 +52,26 @@ def test_a_change_that_is_half_done_goes_on(tmp_path: Path) -> None:
 
 
 def test_no_replica_is_founded_with_such_manifests(tmp_path: Path) -> None:
-    assert cannot_be_founded(plan(load(EXAMPLE / "mapping.yaml", "bridge"))) == []
+    assert validate_old_manifests(plan(load(EXAMPLE / "mapping.yaml", "bridge"))) == []
     said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
-    (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml", "bridge")))
+    (problem,) = validate_old_manifests(plan(load(tmp_path / "e/mapping.yaml", "bridge")))
     assert problem.code == "rehearsal-of-moved-members" and "master1, master2, master3" in problem.fact and problem.hint
 
 
 def test_nor_with_those_of_one_member_that_has_moved(tmp_path: Path) -> None:
     said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
-    (problem,) = cannot_be_founded(plan(load(tmp_path / "e/mapping.yaml")))
+    (problem,) = validate_old_manifests(plan(load(tmp_path / "e/mapping.yaml")))
     assert problem.code == "rehearsal-of-moved-members" and "master1" in problem.fact and "master2" not in problem.fact
 
 
 def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) -> None:
     said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     change = plan(load(tmp_path / "e/mapping.yaml", "bridge"))
-    reasons = [reason for reason in against(change, "1.20.9", images_of(change), {}, "3.4") if "already" in reason]
+    reasons = [
+        reason
+        for reason in find_incompatibilities(change, "1.20.9", images_of(change), {}, "3.4")
+        if "already" in reason
+    ]
     assert len(reasons) == 1 and reasons[0].endswith("(master1)")
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.rehearsal.control_plane.wanted import refuse_what_cannot_be
+from etcd_renumber.rehearsal.control_plane.lab_plan import refuse_unsupported_cluster
 from etcd_renumber.validation.cluster import check
 from harness.scenario import Host, hosts, rendered
 from tests.support.checked_example import pod
@@ -109,6 +109,6 @@ def test_a_real_control_plane_cannot_run_a_unit(tmp_path: Path) -> None:
         folder.mkdir()
         made = rendered(folder, MASTERS, {h.name: facts(SHAPES[name], h, MASTERS) for h in MASTERS})
         with pytest.raises(Refused) as refused:
-            refuse_what_cannot_be(made.change)
+            refuse_unsupported_cluster(made.change)
         said = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]
         assert len(said) == 3 and said[0].hint == "rehearse without --control-plane"

@@ -1,1 +1,1 @@
-"""Which etcd a replica runs, and where it comes from."""
+"""Which etcd a lab runs, and where it comes from."""

@@ -14,16 +14,18 @@ from etcd_renumber.manifests.etcd import minor_of_image
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.binaries.etcd_download import MINORS, TOOLS, WHEEL, etcd
 
-ASK = f"use --etcd with one of the versions {', '.join(MINORS)}, or with a folder that contains etcd and etcdctl"
+ETCD_OPTION_HINT = (
+    f"use --etcd with one of the versions {', '.join(MINORS)}, or with a folder that contains etcd and etcdctl"
+)
 
 
 @dataclass(frozen=True)
-class Chosen:
+class EtcdChoice:
     """A folder with etcd's tools, what its etcd says it is ("3.4.23"), and why it is this one."""
 
     folder: Path
     version: str
-    why: str
+    reason: str
 
     @property
     def minor(self) -> str:
@@ -31,7 +33,9 @@ class Chosen:
         return self.version.rpartition(".")[0]
 
 
-def choose(asked: str | None, images: Iterable[str], tell: Callable[[str], None] = lambda line: None) -> Chosen:
+def choose_etcd(
+    asked: str | None, images: Iterable[str], tell: Callable[[str], None] = lambda line: None
+) -> EtcdChoice:
     """`asked` is a folder, a version or nothing; `images` are those of the cluster's etcd manifests.
 
     `tell` hears what is being built. Raises Refused with what was tried.
@@ -42,7 +46,7 @@ def choose(asked: str | None, images: Iterable[str], tell: Callable[[str], None]
         minor = re.fullmatch(r"v?(3\.\d+)(\.\d+)?", asked)
         if not minor or minor[1] not in MINORS:
             fact = f"--etcd {asked} is neither a folder nor an available version"
-            raise Refused(Problem(fact, hint=ASK, code="etcd-version-unknown"))
+            raise Refused(Problem(fact, hint=ETCD_OPTION_HINT, code="etcd-version-unknown"))
         return _there(etcd(minor[1], cache(), tell), f"requested with --etcd {asked}")
     wanted = image_minor(images)
     if not wanted:
@@ -74,29 +78,31 @@ def cache() -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "etcd-renumber" / "etcd"
 
 
-def _there(folder: Path, why: str) -> Chosen:
+def _there(folder: Path, why: str) -> EtcdChoice:
     missing = [tool for tool in ("etcd", "etcdctl") if not os.access(folder / tool, os.X_OK)]
     if missing:
         facts = [f"the folder contains no executable {tool}" for tool in missing]
-        raise Refused(*(Problem(fact, str(folder), hint=ASK, code="etcd-program-missing") for fact in facts))
+        raise Refused(
+            *(Problem(fact, str(folder), hint=ETCD_OPTION_HINT, code="etcd-program-missing") for fact in facts)
+        )
     said = subprocess.run([folder / "etcd", "--version"], capture_output=True, text=True, check=False)
     version = re.search(r"etcd Version: (\d+\.\d+\.\d+)", said.stdout)
     if not version:
         fact = f"etcd --version did not print a version: {(said.stderr or said.stdout)[:200]}"
-        raise Refused(Problem(fact, str(folder), hint=ASK, code="etcd-version-unreadable"))
-    return Chosen(folder, version[1], why)
+        raise Refused(Problem(fact, str(folder), hint=ETCD_OPTION_HINT, code="etcd-version-unreadable"))
+    return EtcdChoice(folder, version[1], why)
 
 
-def _embedded(because: str) -> Chosen:
+def _embedded(because: str) -> EtcdChoice:
     """The binaries of the PyPI package that the extra `rehearsal` installs."""
     try:
         files = metadata.distribution(WHEEL).files or []
     except metadata.PackageNotFoundError:
-        hint = f"install this package with the extra `rehearsal`, which includes etcd 3.5.1, or {ASK}"
+        hint = f"install this package with the extra `rehearsal`, which includes etcd 3.5.1, or {ETCD_OPTION_HINT}"
         raise Refused(
             Problem(f"no etcd is available for the rehearsal: {because}", hint=hint, code="etcd-unavailable")
         ) from None
     folders = {Path(str(f.locate())).parent for f in files if f.name in TOOLS and f.parts[-2:-1] == ("etcdbin",)}
     if not folders:
-        raise Refused(Problem(f"the package {WHEEL} contains no etcd", hint=ASK, code="etcd-unavailable"))
+        raise Refused(Problem(f"the package {WHEEL} contains no etcd", hint=ETCD_OPTION_HINT, code="etcd-unavailable"))
     return _there(folders.pop().resolve(), f"the bundled default; {because}")

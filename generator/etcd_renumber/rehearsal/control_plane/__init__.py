@@ -1,1 +1,1 @@
-"""A rehearsal on a real control plane: kubeadm, kubelet and the API as they are, see rehearse.py."""
+"""The rehearsal on a cluster with the real kubeadm, kubelet and API. It begins in kubeadm_rehearsal.py."""

@@ -15,27 +15,27 @@ from typing import Any
 import yaml
 
 from etcd_renumber.model.change import Address, Change
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec, first_free
+from etcd_renumber.rehearsal.change_reader import open_change_folder
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import USER
-from etcd_renumber.rehearsal.lab.namespaces import PYTHON
-from etcd_renumber.rehearsal.open_change import opened
-from etcd_renumber.rehearsal.simulated.host_spec import bare
-from etcd_renumber.rehearsal.subnets import bits
+from etcd_renumber.rehearsal.lab.addresses import first_free, strip_prefix
+from etcd_renumber.rehearsal.lab.namespaces import PYTHON_ENVIRONMENT
+from etcd_renumber.rehearsal.subnets import prefix_length_of
 
 REASON = "a move of the whole cluster edits configuration files whose text is not in the change folder"
 
 
-def with_moving_vip(spec: Spec) -> Spec:
+def with_moving_vip(spec: ClusterSpec) -> ClusterSpec:
     """Return the cluster behind a VIP that moves to the new subnet of its first node."""
     taken = spec.node_addresses | {ip_address(spec.vip), *(ip_interface(gateway).ip for gateway in spec.gateways)}
-    return replace(spec, endpoint="vip", new_vip=bare(first_free(_subnet(spec.nodes[0].new), taken, start=5)))
+    return replace(spec, endpoint="vip", new_vip=strip_prefix(first_free(_subnet(spec.nodes[0].new), taken, start=5)))
 
 
-def lab_mapping(change: Change, spec: Spec) -> dict[str, Any]:
+def lab_mapping(change: Change, spec: ClusterSpec) -> dict[str, Any]:
     """Return mapping.yaml for the lab. It automates every step that can be automated."""
     mapping = change.cluster.mapping
-    gateways = dict(zip(spec.subnets, map(bare, spec.gateways), strict=True))
+    gateways = dict(zip(spec.subnets, map(strip_prefix, spec.gateways), strict=True))
     pairs = dict.fromkeys((_subnet(node.old), _subnet(node.new)) for node in spec.machines)
     keep_old = {node.name for node in change.cluster.nodes.values() if node.old_stays}
     optional = {
@@ -56,19 +56,19 @@ def lab_mapping(change: Change, spec: Spec) -> dict[str, Any]:
     }
 
 
-def collect_and_render(cluster: Cluster, change: Change, directory: Path) -> tuple[Change, Path]:
+def collect_and_render(cluster: LabCluster, change: Change, directory: Path) -> tuple[Change, Path]:
     """Return the lab's own change and its folder. Raises RuntimeError with the output of a command that has failed."""
     directory.mkdir()
     text = yaml.safe_dump(lab_mapping(change, cluster.spec), sort_keys=False)
     (directory / "mapping.yaml").write_text(text, encoding="utf-8")
-    program = ["env", f"PYTHONPATH={PYTHON['PYTHONPATH']}", sys.executable, "-m", "etcd_renumber"]
+    program = ["env", f"PYTHONPATH={PYTHON_ENVIRONMENT['PYTHONPATH']}", sys.executable, "-m", "etcd_renumber"]
     for words in (["collect", str(directory)], ["render", str(directory), f"--out={directory / 'out'}"]):
-        cluster.tell(f"running {words[0]} for the lab")
+        cluster.report(f"running {words[0]} for the lab")
         ran = cluster.workstation.run([*program, *words])
         if ran.exit:
             raise RuntimeError(f"{words[0]} has failed for the lab: {ran.text}")
     folder = directory / "out" / change.cluster.mapping.cluster
-    return opened(folder), folder
+    return open_change_folder(folder), folder
 
 
 def differences(yours: Change, ours: Change) -> list[str]:
@@ -90,7 +90,7 @@ def differences(yours: Change, ours: Change) -> list[str]:
     return found
 
 
-def _hosts(nodes: Iterable[Node], keep_old: set[str]) -> list[dict[str, Any]]:
+def _hosts(nodes: Iterable[NodeSpec], keep_old: set[str]) -> list[dict[str, Any]]:
     return [
         {"name": node.name, "old": str(node.old), "ssh": f"{USER}@{node.old}"}
         | ({"stays": True} if node.old == node.new else {"new": str(node.new)})
@@ -100,4 +100,4 @@ def _hosts(nodes: Iterable[Node], keep_old: set[str]) -> list[dict[str, Any]]:
 
 
 def _subnet(address: Address) -> str:
-    return str(ip_network(f"{address}/{bits(address)}", strict=False))
+    return str(ip_network(f"{address}/{prefix_length_of(address)}", strict=False))

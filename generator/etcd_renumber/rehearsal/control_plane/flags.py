@@ -1,4 +1,4 @@
-"""The flags of the user's etcd and API server on a replica of another version: which can be kept, and why one cannot."""
+"""The flags of the user's etcd and API server on a lab of another version: which can be kept, and why one cannot."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ HAS = re.compile(rf"{PKI}|/etc/kubernetes/(admin|controller-manager|scheduler)\.
 
 
 @dataclass(frozen=True)
-class Known:
+class SupportedFlags:
     """What a program takes: names of flags, and the whole text of its --help."""
 
     flags: frozenset[str]
     text: str
 
 
-def known_of(program: Path, used: Iterable[tuple[str, str]] = ()) -> Known:
+def query_supported_flags(program: Path, used: Iterable[tuple[str, str]] = ()) -> SupportedFlags:
     """Return the flags in the program's --help, and those of `used` that it accepts although --help hides them.
 
     Deprecated flags are hidden, such as --insecure-port, which kubeadm 1.20 writes.
@@ -61,7 +61,7 @@ def known_of(program: Path, used: Iterable[tuple[str, str]] = ()) -> Known:
     text = help_with().stdout
     listed = set(re.findall(r"(?m)^\s+(?:-\w, )?--([a-z0-9.-]+)", text))
     hidden = {name for name, value in set(used) if name not in listed and not help_with(f"--{name}={value}").returncode}
-    return Known(frozenset(listed | hidden), text)
+    return SupportedFlags(frozenset(listed | hidden), text)
 
 
 def manifest_of(change: Change, member: Member, component: str) -> str:
@@ -90,7 +90,9 @@ def files_in(value: str) -> list[str]:
     return re.findall(r"(?:^|(?<=[,=;]))(?:file:/?/?)?(/[^,;]+)", value)
 
 
-def kept(change: Change, known: Mapping[str, Known], etcd_minor: str) -> tuple[dict[str, dict[str, str]], list[str]]:
+def select_lab_flags(
+    change: Change, known: Mapping[str, SupportedFlags], etcd_minor: str
+) -> tuple[dict[str, dict[str, str]], list[str]]:
     """(flags by component that kubeadm is told, why others are left out), of etcd and kube-apiserver.
 
     kubeadm has one list for all hosts: where hosts differ, the first one's counts.
@@ -125,7 +127,9 @@ def blocking_plugins(flag: str, value: str) -> list[str]:
     return [item for item in value.split(",") if item in BLOCKING_PLUGINS and flag == "enable-admission-plugins"]
 
 
-def _why_not(change: Change, component: str, name: str, value: str, known: Mapping[str, Known], etcd_minor: str) -> str:
+def _why_not(
+    change: Change, component: str, name: str, value: str, known: Mapping[str, SupportedFlags], etcd_minor: str
+) -> str:
     if files_in(value):
         return "it refers to files that are not in the facts"
     mapping = change.cluster.mapping
@@ -137,7 +141,7 @@ def _why_not(change: Change, component: str, name: str, value: str, known: Mappi
     return "" if name in known[component].flags else "this version does not support it"
 
 
-def _items(name: str, value: str, known: Known | None) -> tuple[str, list[str]]:
+def _items(name: str, value: str, known: SupportedFlags | None) -> tuple[str, list[str]]:
     """What of a list this version knows, and the rest of it. Anything else is kept as it is."""
     if name not in LISTS[:3] or known is None:
         return value, []
@@ -147,6 +151,6 @@ def _items(name: str, value: str, known: Known | None) -> tuple[str, list[str]]:
 
 
 def differences(yours: str, ours: str, moves: Iterable[str] = ()) -> list[str]:
-    """Flags of a manifest that are other ones on the replica, or none: "--x", sorted. `moves` are flags not looked at."""
+    """Flags of a manifest that are other ones on the lab, or none: "--x", sorted. `moves` are flags not looked at."""
     a, b = flags(yours), flags(ours)
     return [f"--{name}" for name in sorted({*a, *b} - {*moves}) if a.get(name) != b.get(name)]

@@ -1,1 +1,1 @@
-"""A real control plane in namespaces of this machine: containerd, kubelet and kubeadm as they are, see cluster.py."""
+"""The lab cluster: Kubernetes installed with kubeadm, on nodes that boot systemd in namespaces. See docs/lab.md."""

@@ -14,13 +14,13 @@ import typer
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.kubeadm import acceptance, bring_up, holder, manual_steps, releases, requirements
 from etcd_renumber.rehearsal.kubeadm import spec as specs
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN, Cluster
-from etcd_renumber.rehearsal.kubeadm.load import Load
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from etcd_renumber.rehearsal.kubeadm.programs import programs_for
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
-from etcd_renumber.rehearsal.simulated.host import ENVIRONMENT
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
+from etcd_renumber.rehearsal.lab.host import ROOT_ENVIRONMENT
 
 PROGRAM = "python -m etcd_renumber.rehearsal.kubeadm"
 MOST_WORKERS = 200  # their addresses run from 192.168.100.51 upwards
@@ -33,14 +33,14 @@ Action = Enum("Action", {name: name for name in ("add", "remove", "replace")})  
 app = typer.Typer(help=__doc__, add_completion=False, pretty_exceptions_enable=False, no_args_is_help=True)
 
 
-def tell(line: str) -> None:
+def print_line(line: str) -> None:
     """Print a line at once, in one piece, because several threads report their progress."""
     print(f"{line}\n", end="", flush=True)
 
 
 @app.command()
 def up(
-    version: Annotated[str, typer.Option(help="The Kubernetes version.")] = Spec.version,
+    version: Annotated[str, typer.Option(help="The Kubernetes version.")] = ClusterSpec.version,
     endpoint: Annotated[Endpoint, typer.Option(help="The control plane endpoint.")] = Endpoint["vip"],
     control_planes: Annotated[int | None, typer.Option(min=1, max=9, help="Default: 3, or 1 with no endpoint.")] = None,
     workers: Annotated[int, typer.Option(min=0, max=MOST_WORKERS)] = 2,
@@ -50,9 +50,9 @@ def up(
     name: Name = "cluster",
 ) -> None:
     """Start a cluster. It runs until `down`."""
-    spec = Spec(
+    spec = ClusterSpec(
         version,
-        specs.usual(1, control_planes or (1 if endpoint.value == "none" else 3)),
+        specs.moving_masters(1, control_planes or (1 if endpoint.value == "none" else 3)),
         endpoint=cast(specs.Endpoint, endpoint.value),
         node_ip=node_ip,
         workers=tuple(specs.worker(number + 1, moves=True) for number in range(workers)),
@@ -62,14 +62,14 @@ def up(
     )
     _check(spec)
     requirements.check()
-    holder.up(spec, name, tell)
+    holder.up(spec, name, print_line)
     for node in spec.machines:
-        tell(f"  {node.name:10} {node.old}")
-    tell(f"API: {spec.control_plane_endpoint or spec.nodes[0].old}")
-    tell(f"Next: {sys.executable} -m {__package__} --help. To remove the cluster: make cluster-down")
+        print_line(f"  {node.name:10} {node.old}")
+    print_line(f"API: {spec.control_plane_endpoint or spec.nodes[0].old}")
+    print_line(f"Next: {sys.executable} -m {__package__} --help. To remove the cluster: make cluster-down")
 
 
-def _check(spec: Spec) -> None:
+def _check(spec: ClusterSpec) -> None:
     problems = []
     if spec.version not in releases.versions():
         hint = f"choose one of {', '.join(releases.versions())}"
@@ -96,22 +96,22 @@ def _check(spec: Spec) -> None:
 @app.command()
 def down(name: Name = "cluster") -> None:
     """Remove the cluster."""
-    tell("The cluster has been removed." if holder.down(name) else "No cluster was running.")
+    print_line("The cluster has been removed." if holder.down(name) else "No cluster was running.")
 
 
 @app.command()
-def prepare(version: Annotated[str, typer.Option(help="The Kubernetes version.")] = Spec.version) -> None:
+def prepare(version: Annotated[str, typer.Option(help="The Kubernetes version.")] = ClusterSpec.version) -> None:
     """Download and build everything that a cluster needs, without starting one."""
-    _check(Spec(version))
+    _check(ClusterSpec(version))
     requirements.check()
-    programs_for(Spec(version), tell)
+    programs_for(ClusterSpec(version), print_line)
 
 
 @app.command(context_settings=PASS_THROUGH)
 def enter(host: str, command: Command = None, name: Name = "cluster") -> None:
     """Run a command as root on a node."""
-    machine = _machine(holder.attached(name), host)
-    environment = ENVIRONMENT | {"TERM": os.environ.get("TERM", "dumb"), "KUBECONFIG": ADMIN}
+    machine = _machine(holder.attach(name), host)
+    environment = ROOT_ENVIRONMENT | {"TERM": os.environ.get("TERM", "dumb"), "KUBECONFIG": ADMIN_CONF}
     argv = [*machine.enter(), *(command or ["bash"])]
     os.execvpe(argv[0], argv, environment)
 
@@ -119,7 +119,7 @@ def enter(host: str, command: Command = None, name: Name = "cluster") -> None:
 @app.command(context_settings=PASS_THROUGH)
 def workstation(command: Command = None, name: Name = "cluster") -> None:
     """Run a command of this machine with ssh access to the nodes, such as `etcd-renumber collect`."""
-    argv = [*holder.attached(name).workstation.enter(), *(command or ["bash"])]
+    argv = [*holder.attach(name).workstation.enter(), *(command or ["bash"])]
     os.execvp(argv[0], argv)
 
 
@@ -133,14 +133,14 @@ def address(
     lab: Annotated[int | None, typer.Option(hidden=True)] = None,
 ) -> None:
     """Change a node's address, now and for its next boot. On the workstation, this is `lab-address`."""
-    cluster = bring_up.attached(lab) if lab else holder.attached(name)
+    cluster = bring_up.attach_cluster(lab) if lab else holder.attach(name)
     manual_steps.change_address(cluster, _machine(cluster, host).name, action.value, old, new)
 
 
 @app.command()
 def power(host: str, on: Annotated[bool, typer.Option("--on/--off")], name: Name = "cluster") -> None:
     """Cut a node's power, or boot it."""
-    machine = _machine(holder.attached(name), host)
+    machine = _machine(holder.attach(name), host)
     if on:
         machine.up()
     else:
@@ -150,30 +150,31 @@ def power(host: str, on: Annotated[bool, typer.Option("--on/--off")], name: Name
 @app.command()
 def probe(name: Name = "cluster") -> None:
     """Run the probes and the API writers until Ctrl-C, then print the result."""
-    cluster, interrupted = holder.attached(name), threading.Event()
-    with Probes(cluster) as probes, Load(cluster, pause=0.1) as load:
+    cluster = holder.attach(name)
+    interrupted = threading.Event()
+    with Probes(cluster) as probes, ApiLoad(cluster, pause=0.1) as load:
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, lambda *_: interrupted.set())
-        tell("Probing. Press Ctrl-C to stop.")
+        print_line("Probing. Press Ctrl-C to stop.")
         interrupted.wait()
-    tell(f"{probes.summary()}\nAPI writes: {len(load.lost())} lost, {load.summary()}")
+    print_line(f"{probes.summary()}\nAPI writes: {len(load.lost())} lost, {load.summary()}")
 
 
 @app.command()
 def accept(name: Name = "cluster") -> None:
     """Run the acceptance check. It reboots every node."""
-    cluster = holder.attached(name)
-    cluster.tell = tell
+    cluster = holder.attach(name)
+    cluster.report = print_line
     acceptance.accept(cluster)
 
 
 @app.command(hidden=True)
 def hold(spec: str, name: Name = "cluster") -> None:
     """Own a cluster. `up` runs this in the background."""
-    holder.hold(specs.from_json(spec), name, tell)
+    holder.hold(specs.from_json(spec), name, print_line)
 
 
-def _machine(cluster: Cluster, host: str) -> Machine:
+def _machine(cluster: LabCluster, host: str) -> Machine:
     machines = {**cluster.hosts, "gateway": cluster.gateway}
     if host not in machines:
         raise Refused(

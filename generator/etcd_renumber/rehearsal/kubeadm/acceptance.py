@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from etcd_renumber.rehearsal.kubeadm import addons, probes
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 
 SECONDS = 180.0
@@ -19,23 +19,25 @@ class NotAccepted(RuntimeError):
 
     def __init__(self, check: str, details: str, after_reboot: bool = False) -> None:
         super().__init__(f"the check '{check}' failed{' after the reboot' if after_reboot else ''}: {details}")
-        self.check, self.details, self.after_reboot = check, details, after_reboot
+        self.check = check
+        self.details = details
+        self.after_reboot = after_reboot
 
 
-def accept(cluster: Cluster, seconds: float = SECONDS) -> None:
+def accept(cluster: LabCluster, seconds: float = SECONDS) -> None:
     """Check the cluster, reboot every machine and check it again. Each step may take `seconds`. Raises NotAccepted."""
-    cluster.tell("checking the probes, a new Deployment and a new Service")
+    cluster.report("checking the probes, a new Deployment and a new Service")
     check(cluster, seconds)
-    cluster.tell("rebooting every node")
+    cluster.report("rebooting every node")
     cluster.reboot()
     try:
         check(cluster, seconds)
     except NotAccepted as failure:
         raise NotAccepted(failure.check, failure.details, after_reboot=True) from None
-    cluster.tell("the acceptance check has passed")
+    cluster.report("the acceptance check has passed")
 
 
-def check(cluster: Cluster, seconds: float = SECONDS) -> None:
+def check(cluster: LabCluster, seconds: float = SECONDS) -> None:
     """Check the existing workload, then a new Deployment and Service. Raises NotAccepted."""
     try:
         wait_until_working(cluster, seconds)
@@ -46,10 +48,10 @@ def check(cluster: Cluster, seconds: float = SECONDS) -> None:
         raise NotAccepted("api", str(error)) from None
 
 
-def wait_until_working(cluster: Cluster, seconds: float = SECONDS) -> None:
+def wait_until_working(cluster: LabCluster, seconds: float = SECONDS) -> None:
     """Wait until every kubelet reaches the API, every DaemonSet is available and every path works."""
     started = time.time()
-    cluster.must_kubectl("get", "--raw=/readyz", seconds=seconds)
+    cluster.kubectl_or_fail("get", "--raw=/readyz", seconds=seconds)
     _wait("nodes", seconds, lambda: _node_problems(cluster, started))
     _wait("daemonsets", seconds, lambda: _daemonset_problems(cluster))
     _check_paths(cluster, seconds)
@@ -63,8 +65,11 @@ def _wait(name: str, seconds: float, find_problems: Callable[[], list[str]]) -> 
         time.sleep(1)
 
 
-def _node_problems(cluster: Cluster, since: float) -> list[str]:
-    """A Node stays Ready for 40 s without its kubelet. Only a Lease renewed after `since` proves that kubelet connects."""
+def _node_problems(cluster: LabCluster, since: float) -> list[str]:
+    """Return what is wrong with the Nodes.
+
+    A Node stays Ready for 40 s without its kubelet. Only a Lease renewed after `since` proves that kubelet connects.
+    """
     # Lease times are in UTC with microseconds, so they can be compared as text.
     earliest = time.strftime("%Y-%m-%dT%H:%M:%S.999999Z", time.gmtime(since))
     items = cluster.get("nodes,leases", "--namespace=kube-node-lease")["items"]
@@ -83,7 +88,7 @@ def _is_ready(item: dict[str, Any]) -> bool:
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
-def _daemonset_problems(cluster: Cluster) -> list[str]:
+def _daemonset_problems(cluster: LabCluster) -> list[str]:
     wanted = len(cluster.kubernetes_nodes())
     problems = []
     for item in cluster.get("daemonsets", "--all-namespaces")["items"]:
@@ -93,32 +98,36 @@ def _daemonset_problems(cluster: Cluster) -> list[str]:
     return problems
 
 
-def _check_paths(cluster: Cluster, seconds: float, services: tuple[str, ...] = ()) -> None:
+def _check_paths(cluster: LabCluster, seconds: float, services: tuple[str, ...] = ()) -> None:
     with Probes(cluster, services) as running:
         if broken := running.wait_until_working(seconds):
             raise NotAccepted("paths", probes.describe(broken))
     _forget_failed_connections(cluster)
 
 
-def _forget_failed_connections(cluster: Cluster) -> None:
-    """A node tracks an unanswered connection for two minutes. A later one from the same port would fail as well."""
+def _forget_failed_connections(cluster: LabCluster) -> None:
+    """Delete unanswered connections from conntrack.
+
+    A node tracks them for two minutes. A later connection from the same port would fail as well.
+    """
     for node in cluster.kubernetes_nodes():
         # The exit status is 1 if there is no such connection.
         cluster[node.name].run(["conntrack", "--delete", "--proto", "tcp", "--state", "SYN_SENT"])
 
 
-def _check_new_service(cluster: Cluster, seconds: float) -> None:
-    """Every kubelet must start a pod, and every kube-proxy must learn of a Service that did not exist before."""
-    name, replicas = f"acceptance-{secrets.token_hex(3)}", len(cluster.kubernetes_nodes())
+def _check_new_service(cluster: LabCluster, seconds: float) -> None:
+    """Check that every kubelet starts a pod, and that every kube-proxy learns of a new Service."""
+    name = f"acceptance-{secrets.token_hex(3)}"
+    replicas = len(cluster.kubernetes_nodes())
     manifest = addons.deployment_and_service(name, replicas)
 
     def problems() -> list[str]:
         ready = cluster.get("deployment", name, f"--namespace={addons.NAMESPACE}")["status"].get("readyReplicas", 0)
         return [] if ready == replicas else [f"the new Deployment has {ready} of {replicas} pods"]
 
-    cluster.must_kubectl("apply", "--validate=false", "--filename=-", stdin=manifest)
+    cluster.kubectl_or_fail("apply", "--validate=false", "--filename=-", stdin=manifest)
     try:
         _wait("deployment", seconds, problems)
         _check_paths(cluster, seconds, (name,))
     finally:
-        cluster.must_kubectl("delete", "--ignore-not-found", "--wait=false", "--filename=-", stdin=manifest)
+        cluster.kubectl_or_fail("delete", "--ignore-not-found", "--wait=false", "--filename=-", stdin=manifest)

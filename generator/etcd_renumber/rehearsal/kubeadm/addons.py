@@ -8,14 +8,14 @@ from pathlib import Path
 from string import Template
 
 from etcd_renumber.rehearsal.kubeadm.programs import FLANNEL_IMAGE, PROBE_IMAGE
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 MANIFESTS = Path(__file__).with_name("manifests")
 NAMESPACE = "lab"
 PROBE_DIRECTORY = "/var/lib/lab-probe"
 
 
-def manifests(spec: Spec, with_dns: bool) -> str:
+def manifests(spec: ClusterSpec, with_dns: bool) -> str:
     """Return everything to apply after `kubeadm init`."""
     documents = [
         _render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))),
@@ -27,7 +27,10 @@ def manifests(spec: Spec, with_dns: bool) -> str:
 
 
 def coredns_on_two_nodes() -> str:
-    """Return a patch for CoreDNS's Deployment. kubeadm starts both pods on the first node, where they restart together."""
+    """Return a patch for CoreDNS's Deployment.
+
+    kubeadm starts both pods on the first node, where they would restart together.
+    """
     other_pod = {"labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}}, "topologyKey": "kubernetes.io/hostname"}
     affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [other_pod]}}
     return json.dumps({"spec": {"template": {"spec": {"affinity": affinity}}}})

@@ -1,6 +1,6 @@
 """Creates a lab cluster with kubeadm, or boots a saved one.
 
-with running(Spec(version="1.34.3"), tell=print) as cluster:
+with running_cluster(ClusterSpec(version="1.34.3"), report=print) as cluster:
     cluster["master1"].run(["bash", "/root/change/runbook.sh", "apply", "move"])
     cluster.kubectl("get", "nodes")
 """
@@ -26,18 +26,20 @@ from etcd_renumber.rehearsal.kubeadm import (
     store,
 )
 from etcd_renumber.rehearsal.kubeadm import spec as specs
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import programs_for
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
-from etcd_renumber.rehearsal.subnets import bits
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.subnets import prefix_length_of
 
 SPEC_FILE = "spec.json"
 
 
 @contextmanager
-def running(spec: Spec, tell: Callable[[str], None] = lambda line: None, reuse: bool = True) -> Iterator[Cluster]:
+def running_cluster(
+    spec: ClusterSpec, report: Callable[[str], None] = lambda line: None, reuse: bool = True
+) -> Iterator[LabCluster]:
     """Provide a cluster whose workload answers on every path, and remove it afterwards.
 
     With `reuse`, a saved cluster of this topology is booted, or the new cluster is saved for the next time.
@@ -45,46 +47,46 @@ def running(spec: Spec, tell: Callable[[str], None] = lambda line: None, reuse: 
     """
     began = time.monotonic()
 
-    def report(line: str) -> None:
-        tell(f"{time.monotonic() - began:6.1f} s  {line}")
+    def report_with_time(line: str) -> None:
+        report(f"{time.monotonic() - began:6.1f} s  {line}")
 
     requirements.check()
-    programs = programs_for(spec, report)
+    programs = programs_for(spec, report_with_time)
     name = saved.name_of(spec, programs)
     with closing(lab.create()) as namespaces:
-        cluster = Cluster(spec, namespaces, programs, report)
+        cluster = LabCluster(spec, namespaces, programs, report_with_time)
         (namespaces.directory / SPEC_FILE).write_text(specs.to_json(spec))
         _install_programs(cluster)
         is_saved = reuse and saved.exists(name)
         if is_saved:
-            report("booting the saved cluster")
+            report_with_time("booting the saved cluster")
             saved.restore(namespaces, name)
             _boot(cluster)
         else:
-            report("booting the nodes")
+            report_with_time("booting the nodes")
             _prepare_gateway(cluster)
             for node in spec.machines:
                 _prepare_node(cluster, node)
             _boot(cluster)
             _bootstrap(cluster)
-        report("waiting for the Nodes, the pod network and the Services")
+        report_with_time("waiting for the Nodes, the pod network and the Services")
         acceptance.wait_until_working(cluster, seconds=300)
         if reuse and not is_saved:
-            report("saving the cluster")
+            report_with_time("saving the cluster")
             saved.save(namespaces, name)
             acceptance.wait_until_working(cluster)
-        report("the cluster is ready")
+        report_with_time("the cluster is ready")
         yield cluster
 
 
-def attached(pid: int) -> Cluster:
+def attach_cluster(pid: int) -> LabCluster:
     """Return the cluster in the lab whose first process is `pid`. Another process owns it."""
     namespaces = lab.attach(pid)
     spec = specs.from_json((namespaces.directory / SPEC_FILE).read_text())
-    return Cluster(spec, namespaces, programs_for(spec, lambda line: None))
+    return LabCluster(spec, namespaces, programs_for(spec, lambda line: None))
 
 
-def _install_programs(cluster: Cluster) -> None:
+def _install_programs(cluster: LabCluster) -> None:
     """Fill the layer that all nodes share between the image and their own disk."""
     layer = cluster.lab.directory / "programs"
     for path, source in cluster.programs.on_nodes.items():
@@ -103,9 +105,10 @@ def _write(machine: Machine, texts: dict[str, str]) -> None:
         machine.write_text(path, text)
 
 
-def _prepare_gateway(cluster: Cluster) -> None:
-    spec, gateway = cluster.spec, cluster.gateway
-    _write(gateway, files.identity("gateway", gateway.number, spec.known_as()))
+def _prepare_gateway(cluster: LabCluster) -> None:
+    spec = cluster.spec
+    gateway = cluster.gateway
+    _write(gateway, files.identity("gateway", gateway.number, spec.host_names()))
     for interface in (*spec.gateways, *spec.balancer):
         gateway.add_address(interface)
     cluster.workstation.authorize(gateway, "localhost")
@@ -116,10 +119,11 @@ def _prepare_gateway(cluster: Cluster) -> None:
         gateway.enable("haproxy")
 
 
-def _prepare_node(cluster: Cluster, node: Node) -> None:
-    spec, machine = cluster.spec, cluster[node.name]
-    _write(machine, files.identity(node.name, machine.number, spec.known_as()))
-    machine.add_address(f"{node.old}/{bits(node.old)}")
+def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
+    spec = cluster.spec
+    machine = cluster[node.name]
+    _write(machine, files.identity(node.name, machine.number, spec.host_names()))
+    machine.add_address(f"{node.old}/{prefix_length_of(node.old)}")
     cluster.workstation.authorize(machine, str(node.old))
     if spec.etcd_service and node in spec.etcd_hosts:
         return
@@ -134,31 +138,32 @@ def _prepare_node(cluster: Cluster, node: Node) -> None:
         machine.enable("keepalived")
 
 
-def _boot(cluster: Cluster) -> None:
+def _boot(cluster: LabCluster) -> None:
     builder = cluster.machine(HostSpec("lab_builder"), len(cluster.hosts) + 1)
-    images = store.cached(builder, cluster.programs, cluster.spec.docker, cluster.tell)
+    images = store.cached_store(builder, cluster.programs, cluster.spec.docker, cluster.report)
     store.distribute(images, cluster.hosts.values(), cluster.spec.docker)
     cluster.gateway.up()
     cluster.boot(cluster.hosts)
 
 
-def _bootstrap(cluster: Cluster) -> None:
-    spec, programs = cluster.spec, cluster.programs
+def _bootstrap(cluster: LabCluster) -> None:
+    spec = cluster.spec
+    programs = cluster.programs
     first, *others = spec.nodes
     if spec.has_own_etcd:
-        cluster.tell("starting etcd")
+        cluster.report("starting etcd")
         members = [cluster[node.name] for node in spec.members]
         external.start_etcd(spec, members, programs.etcd_tag)
         cluster.wait_healthy()
         external.copy_files(members[0], cluster[first.name], external.CLIENT)
 
-    cluster.tell(f"{first.name}: kubeadm init")
+    cluster.report(f"{first.name}: kubeadm init")
     options = ["--upload-certs"] if programs.has_dns else ["--upload-certs", "--skip-phases=addon/coredns"]
     cluster.kubeadm("init", cluster[first.name], configs.init(spec, programs.etcd_tag), *options)
-    cluster.must_kubectl("apply", "--validate=false", "--filename=-", stdin=addons.manifests(spec, programs.has_dns))
+    cluster.kubectl_or_fail("apply", "--validate=false", "--filename=-", stdin=addons.manifests(spec, programs.has_dns))
     if programs.has_dns and (others or spec.workers):
         patch = f"--patch={addons.coredns_on_two_nodes()}"
-        cluster.must_kubectl("patch", "deployment", "coredns", "--namespace=kube-system", patch)
+        cluster.kubectl_or_fail("patch", "deployment", "coredns", "--namespace=kube-system", patch)
 
     # etcd accepts one new member at a time. Workers can join side by side.
     for node in others:
@@ -168,10 +173,10 @@ def _bootstrap(cluster: Cluster) -> None:
     if programs.has_dns:
         # The scheduler of Kubernetes 1.24 takes five minutes to notice the new nodes for a pod that did not fit.
         unscheduled = ("--selector=k8s-app=kube-dns", "--field-selector=spec.nodeName=")
-        cluster.must_kubectl("delete", "pods", "--namespace=kube-system", *unscheduled)
+        cluster.kubectl_or_fail("delete", "pods", "--namespace=kube-system", *unscheduled)
         cluster[first.name].wait_for(lambda: _coredns_is_rolled_out(cluster), 180, "CoreDNS runs")
 
 
-def _coredns_is_rolled_out(cluster: Cluster) -> bool:
+def _coredns_is_rolled_out(cluster: LabCluster) -> bool:
     status = cluster.get("deployment", "coredns", "--namespace=kube-system")["status"]
     return all(status.get(count) == 2 for count in ("replicas", "updatedReplicas", "readyReplicas"))

@@ -15,26 +15,29 @@ from etcd_renumber.rehearsal.kubeadm import configs, external, files
 from etcd_renumber.rehearsal.kubeadm.lab import Lab
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import Programs
-from etcd_renumber.rehearsal.kubeadm.spec import GATEWAY, Node, Spec
+from etcd_renumber.rehearsal.kubeadm.spec import GATEWAY, ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import Workstation
-from etcd_renumber.rehearsal.lab.process import Ran
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.process import CommandResult
 
-ADMIN = "/etc/kubernetes/admin.conf"
+ADMIN_CONF = "/etc/kubernetes/admin.conf"
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 KUBEADM_SECONDS = 300.0
 
 
-class Cluster:
-    """The machines by name. `gateway` is the router, the external load balancer and the place of all outside clients.
+class LabCluster:
+    """The machines by name. `gateway` is the router, the external load balancer and the host of all outside clients.
 
-    `tell` receives one line for each step that begins.
+    `report` receives one line for each step that begins.
     """
 
     def __init__(
-        self, spec: Spec, lab: Lab, programs: Programs, tell: Callable[[str], None] = lambda line: None
+        self, spec: ClusterSpec, lab: Lab, programs: Programs, report: Callable[[str], None] = lambda line: None
     ) -> None:
-        self.spec, self.lab, self.programs, self.tell = spec, lab, programs, tell
+        self.spec = spec
+        self.lab = lab
+        self.programs = programs
+        self.report = report
         self.gateway = self.machine(HostSpec(GATEWAY), 0, routed=False)
         self.hosts = {node.name: self.machine(self._host_spec(node), n) for n, node in enumerate(spec.machines, 1)}
         self.workstation = Workstation(self.gateway)
@@ -47,11 +50,11 @@ class Cluster:
         gateways = self.spec.gateways if routed else ()
         return Machine(host, self.lab, number, self.programs.node_image.root, self.programs.etcd, gateways)
 
-    def _host_spec(self, node: Node) -> HostSpec:
+    def _host_spec(self, node: NodeSpec) -> HostSpec:
         has_service = self.spec.etcd_service and node in self.spec.members
         return HostSpec(node.name, unit_files=external.service_files(self.spec, node) if has_service else {})
 
-    def kubernetes_nodes(self) -> list[Node]:
+    def kubernetes_nodes(self) -> list[NodeSpec]:
         """Return the machines that are Nodes of the cluster by now."""
         joined = [node for node in self.spec.joining if self[node.name].path(KUBELET_CONF).exists()]
         return [*self.spec.nodes, *joined, *self.spec.workers]
@@ -78,60 +81,60 @@ class Cluster:
 
     # -- kubeadm
 
-    def kubeadm(self, verb: str, machine: Machine, config: str, *words: str) -> None:
+    def kubeadm(self, verb: str, machine: Machine, config: str, *arguments: str) -> None:
         """Run `kubeadm init` or `kubeadm join`. Raises RuntimeError with the last output of kubeadm and kubelet."""
         machine.write_text(configs.CONFIG, config, 0o600)
-        argv = ["kubeadm", verb, "--config", configs.CONFIG, "--ignore-preflight-errors=all", *words]
-        ran = machine.run(argv, timeout=KUBEADM_SECONDS)
-        machine.write_text(f"/var/log/kubeadm-{verb}.log", ran.text)
-        if ran.exit:
+        argv = ["kubeadm", verb, "--config", configs.CONFIG, "--ignore-preflight-errors=all", *arguments]
+        result = machine.run(argv, timeout=KUBEADM_SECONDS)
+        machine.write_text(f"/var/log/kubeadm-{verb}.log", result.text)
+        if result.exit:
             raise RuntimeError(
-                f"{machine.name}: {' '.join(argv)}: exit {ran.exit}\n{ran.text[-3000:]}\n{machine.log()}"
+                f"{machine.name}: {' '.join(argv)}: exit {result.exit}\n{result.text[-3000:]}\n{machine.log()}"
             )
 
     def upload_certificates(self) -> None:
         """Upload the certificates for a control plane node that joins. kubeadm deletes them after two hours."""
-        words = ["--upload-certs", f"--config={configs.CONFIG}"]
-        self[self.spec.nodes[0].name].must(["kubeadm", "init", "phase", "upload-certs", *words])
+        arguments = ["--upload-certs", f"--config={configs.CONFIG}"]
+        self[self.spec.nodes[0].name].run_or_fail(["kubeadm", "init", "phase", "upload-certs", *arguments])
 
-    def join(self, node: Node) -> None:
+    def join(self, node: NodeSpec) -> None:
         """Join a prepared machine, as a control plane node unless it is a worker."""
-        self.tell(f"{node.name}: kubeadm join")
+        self.report(f"{node.name}: kubeadm join")
         self.kubeadm("join", self[node.name], configs.join(self.spec, node))
 
     # -- the API
 
-    def kubectl(self, *words: str, host: str = "", timeout: float = 60, stdin: str | None = None) -> Ran:
+    def kubectl(self, *arguments: str, host: str = "", timeout: float = 60, stdin: str | None = None) -> CommandResult:
         """Run kubectl with admin.conf on `host`, or on the first control plane node."""
         machine = self[host or self.spec.nodes[0].name]
-        return machine.run(["kubectl", f"--kubeconfig={ADMIN}", *words], timeout=timeout, stdin=stdin)
+        return machine.run(["kubectl", f"--kubeconfig={ADMIN_CONF}", *arguments], timeout=timeout, stdin=stdin)
 
-    def must_kubectl(self, *words: str, stdin: str | None = None, seconds: float = 60) -> str:
+    def kubectl_or_fail(self, *arguments: str, stdin: str | None = None, seconds: float = 60) -> str:
         """Return the output of a kubectl command that is safe to repeat.
 
         It is retried, because a load balancer may still use an API server that is restarting. Raises RuntimeError.
         """
         deadline = time.monotonic() + seconds
-        while (ran := self.kubectl("--request-timeout=15s", *words, stdin=stdin, timeout=120)).exit:
+        while (result := self.kubectl("--request-timeout=15s", *arguments, stdin=stdin, timeout=120)).exit:
             if time.monotonic() > deadline:
-                raise RuntimeError(f"kubectl {' '.join(words)}: {ran.err.strip()[-500:]}")
+                raise RuntimeError(f"kubectl {' '.join(arguments)}: {result.err.strip()[-500:]}")
             time.sleep(1)
-        return ran.out
+        return result.out
 
-    def get(self, *words: str, seconds: float = 60) -> Any:
+    def get(self, *arguments: str, seconds: float = 60) -> Any:
         """Return the JSON output of `kubectl get`. Raises RuntimeError."""
-        return json.loads(self.must_kubectl("get", *words, "--output=json", seconds=seconds))
+        return json.loads(self.kubectl_or_fail("get", *arguments, "--output=json", seconds=seconds))
 
     def wait_ready(self, names: list[str], seconds: float = 120) -> None:
         """Wait until these Nodes are Ready. Raises TimeoutError with kubectl's output."""
-        form = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
+        jsonpath = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}'
         deadline = time.monotonic() + seconds
         while True:
-            ran = self.kubectl("get", "nodes", "-o", f"jsonpath={form}")
-            if {f"{name} True" for name in names} <= set(ran.out.splitlines()):
+            result = self.kubectl("get", "nodes", "-o", f"jsonpath={jsonpath}")
+            if {f"{name} True" for name in names} <= set(result.out.splitlines()):
                 return
             if time.monotonic() > deadline:
-                raise TimeoutError(f"Timed out after {seconds:g} s waiting for the Nodes to be Ready: {ran.text}")
+                raise TimeoutError(f"Timed out after {seconds:g} s waiting for the Nodes to be Ready: {result.text}")
             time.sleep(0.5)
 
     def wait_healthy(self, seconds: float = 60) -> None:
@@ -149,7 +152,8 @@ class Cluster:
     def facts(self, folder: Path) -> None:
         """Copy the manifests, etcd's unit and etcd's CA certificate of every host into a facts folder."""
         for node in self.spec.members:
-            machine, target = self[node.name], folder / node.name
+            machine = self[node.name]
+            target = folder / node.name
             self._copy_manifests(node, folder, "*.yaml")
             (target / "pki/etcd").mkdir(parents=True, exist_ok=True)
             shutil.copyfile(machine.path("/etc/kubernetes/pki/etcd/ca.crt"), target / "pki/etcd/ca.crt")
@@ -158,7 +162,7 @@ class Cluster:
         for node in self.spec.nodes if self.spec.etcd_hosts else ():
             self._copy_manifests(node, folder, "kube-apiserver.yaml")
 
-    def _copy_manifests(self, node: Node, folder: Path, pattern: str) -> None:
+    def _copy_manifests(self, node: NodeSpec, folder: Path, pattern: str) -> None:
         target = folder / node.name / "manifests"
         target.mkdir(parents=True, exist_ok=True)
         for manifest in sorted(self[node.name].path("/etc/kubernetes/manifests").glob(pattern)):
@@ -167,4 +171,4 @@ class Cluster:
     def rename(self, names: dict[str, str]) -> None:
         """Make these names resolve to these addresses on every machine, as a change in DNS would."""
         for machine in self.hosts.values():
-            machine.write_text("/etc/hosts", files.hosts(self.spec.known_as() | names))
+            machine.write_text("/etc/hosts", files.hosts(self.spec.host_names() | names))

@@ -1,4 +1,7 @@
-"""What kubeadm is told: v1beta4 for today's; v1beta3 for 1.24 and v1beta2 for 1.20, which want flags as a map."""
+"""kubeadm's configuration files.
+
+The API version is v1beta4, or v1beta3 for 1.24 and v1beta2 for 1.20. The older two take flags as a map.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,15 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec
-from etcd_renumber.rehearsal.simulated.host_spec import url_host
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
+from etcd_renumber.rehearsal.lab.addresses import url_host
 
-CONFIG = "/root/kubeadm.yaml"  # where a host has what kubeadm is told
+# The path of the configuration on a node.
+CONFIG = "/root/kubeadm.yaml"
 TOKEN = "abcdef.0123456789abcdef"
 CERTIFICATE_KEY = "0123456789abcdef" * 4
-SOCKET, DOCKERS = "unix:///run/containerd/containerd.sock", "/var/run/dockershim.sock"
+SOCKET = "unix:///run/containerd/containerd.sock"
+DOCKER_SOCKET = "/var/run/dockershim.sock"
 REPOSITORY = "registry.k8s.io"
 COMPONENTS = {
     "apiServer": "kube-apiserver",
@@ -28,37 +33,37 @@ KUBE_PROXY = {
 }
 
 
-def init(spec: Spec, etcd_tag: str) -> str:
-    """For `kubeadm init` on the first host."""
+def init(spec: ClusterSpec, etcd_tag: str) -> str:
+    """Return the configuration for `kubeadm init` on the first node."""
     first = spec.nodes[0]
-    begin = {
+    init_configuration = {
         "certificateKey": CERTIFICATE_KEY,
         "bootstrapTokens": [{"token": TOKEN, "ttl": "0s"}],
         "nodeRegistration": _registration(spec, first),
         "localAPIEndpoint": _api(first),
     }
-    kubeadm = _text(spec, InitConfiguration=begin, ClusterConfiguration=_cluster(spec, etcd_tag))
+    kubeadm = _render(spec, InitConfiguration=init_configuration, ClusterConfiguration=_cluster(spec, etcd_tag))
     return f"{kubeadm}---\n{yaml.safe_dump_all([kubelet(spec), KUBE_PROXY], sort_keys=False)}"
 
 
-def join(spec: Spec, node: Node) -> str:
-    """For `kubeadm join` on another one, with `--control-plane` unless it is a worker."""
+def join(spec: ClusterSpec, node: NodeSpec) -> str:
+    """Return the configuration for `kubeadm join`. The node joins the control plane unless it is a worker."""
     first = f"{url_host(str(spec.nodes[0].old))}:6443"
     token = {
         "token": TOKEN,
         "apiServerEndpoint": spec.control_plane_endpoint or first,
         "unsafeSkipCAVerification": True,
     }
-    begin: dict[str, Any] = {
+    configuration: dict[str, Any] = {
         "discovery": {"bootstrapToken": token},
         "nodeRegistration": _registration(spec, node),
     }
     if node not in spec.workers:
-        begin["controlPlane"] = {"localAPIEndpoint": _api(node), "certificateKey": CERTIFICATE_KEY}
-    return _text(spec, JoinConfiguration=begin)
+        configuration["controlPlane"] = {"localAPIEndpoint": _api(node), "certificateKey": CERTIFICATE_KEY}
+    return _render(spec, JoinConfiguration=configuration)
 
 
-def member_flags(spec: Spec, node: Node) -> dict[str, str]:
+def member_flags(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Return the flags of an etcd member that kubeadm does not manage, as kubeadm's documentation gives them."""
     urls = {n.name: f"https://{url_host(str(n.old))}" for n in spec.members}
     own = urls[node.name]
@@ -74,7 +79,7 @@ def member_flags(spec: Spec, node: Node) -> dict[str, str]:
     return flags | dict(spec.arguments.get("etcd", {}))
 
 
-def member(spec: Spec, node: Node, etcd_tag: str) -> str:
+def member(spec: ClusterSpec, node: NodeSpec, etcd_tag: str) -> str:
     """Return the configuration with which `kubeadm init phase` writes that member's certificates and manifest."""
     address = str(node.old)
     local = {
@@ -84,16 +89,16 @@ def member(spec: Spec, node: Node, etcd_tag: str) -> str:
         "peerCertSANs": [address],
         "extraArgs": _flags(spec, member_flags(spec, node)),
     }
-    begin = {"nodeRegistration": {"name": node.name}, "localAPIEndpoint": {"advertiseAddress": address}}
-    whole = {
+    init_configuration = {"nodeRegistration": {"name": node.name}, "localAPIEndpoint": {"advertiseAddress": address}}
+    cluster_configuration = {
         "kubernetesVersion": f"v{spec.version}",
         "imageRepository": REPOSITORY,
         "etcd": {"local": local},
     }
-    return _text(spec, InitConfiguration=begin, ClusterConfiguration=whole)
+    return _render(spec, InitConfiguration=init_configuration, ClusterConfiguration=cluster_configuration)
 
 
-def _etcd(spec: Spec, etcd_tag: str) -> dict[str, Any]:
+def _etcd(spec: ClusterSpec, etcd_tag: str) -> dict[str, Any]:
     if spec.has_own_etcd:
         client = "/etc/kubernetes/pki/apiserver-etcd-client"
         return {
@@ -105,78 +110,84 @@ def _etcd(spec: Spec, etcd_tag: str) -> dict[str, Any]:
             }
         }
     local: dict[str, Any] = {"imageTag": etcd_tag, "dataDir": spec.data_dir}
-    if found := spec.arguments.get("etcd"):
-        local["extraArgs"] = _flags(spec, found)
+    if flags := spec.arguments.get("etcd"):
+        local["extraArgs"] = _flags(spec, flags)
     return {"local": local}
 
 
-def _cluster(spec: Spec, etcd_tag: str) -> dict[str, Any]:
-    whole: dict[str, Any] = {
+def _cluster(spec: ClusterSpec, etcd_tag: str) -> dict[str, Any]:
+    cluster_configuration: dict[str, Any] = {
         "kubernetesVersion": f"v{spec.version}",
         "imageRepository": REPOSITORY,
         "networking": {"podSubnet": spec.pods, "serviceSubnet": spec.services},
         "etcd": _etcd(spec, etcd_tag),
     }
     if spec.control_plane_endpoint:
-        whole["controlPlaneEndpoint"] = spec.control_plane_endpoint
+        cluster_configuration["controlPlaneEndpoint"] = spec.control_plane_endpoint
     for key, component in COMPONENTS.items():
-        if found := spec.arguments.get(component):
-            whole[key] = {"extraArgs": _flags(spec, found)}
-    return whole
+        if flags := spec.arguments.get(component):
+            cluster_configuration[key] = {"extraArgs": _flags(spec, flags)}
+    return cluster_configuration
 
 
-def _registration(spec: Spec, node: Node) -> dict[str, Any]:
+def _registration(spec: ClusterSpec, node: NodeSpec) -> dict[str, Any]:
     flags = dict(spec.arguments.get("kubelet", {}))
     if spec.node_ip:
         flags["node-ip"] = str(node.old)
-    # Without taints: a Deployment made afterwards gets its pods, though there is no worker.
-    said: dict[str, Any] = {"name": node.name, "criSocket": DOCKERS if spec.docker else SOCKET, "taints": []}
+    # Without taints, a Deployment gets its pods even if there is no worker.
+    registration: dict[str, Any] = {
+        "name": node.name,
+        "criSocket": DOCKER_SOCKET if spec.docker else SOCKET,
+        "taints": [],
+    }
     if spec.minor >= (1, 22):
-        said["imagePullPolicy"] = "IfNotPresent"
-    return said | ({"kubeletExtraArgs": _flags(spec, flags)} if flags else {})
+        registration["imagePullPolicy"] = "IfNotPresent"
+    return registration | ({"kubeletExtraArgs": _flags(spec, flags)} if flags else {})
 
 
-def _api(node: Node) -> dict[str, Any]:
+def _api(node: NodeSpec) -> dict[str, Any]:
     return {"advertiseAddress": str(node.old), "bindPort": 6443}
 
 
-def _flags(spec: Spec, flags: Mapping[str, str]) -> object:
+def _flags(spec: ClusterSpec, flags: Mapping[str, str]) -> object:
     if spec.minor < (1, 31):
         return dict(flags)
     return [{"name": name, "value": value} for name, value in flags.items()]
 
 
-def kubelet_alone(spec: Spec) -> str:
-    """The configuration of a kubelet that has static pods and no API, as kubeadm's documentation has it."""
-    said = kubelet(spec) | {
+def standalone_kubelet(spec: ClusterSpec) -> str:
+    """Return the configuration of a kubelet with static pods and no API, from kubeadm's documentation."""
+    configuration = kubelet(spec) | {
         "address": "127.0.0.1",
         "authentication": {"anonymous": {"enabled": False}, "webhook": {"enabled": False}},
         "authorization": {"mode": "AlwaysAllow"},
         "staticPodPath": "/etc/kubernetes/manifests",
     }
     if spec.minor >= (1, 27):
-        said["containerRuntimeEndpoint"] = SOCKET
-    return yaml.safe_dump(said, sort_keys=False)
+        configuration["containerRuntimeEndpoint"] = SOCKET
+    return yaml.safe_dump(configuration, sort_keys=False)
 
 
-def kubelet(spec: Spec) -> dict[str, Any]:
-    """What every kubelet of these clusters is told."""
-    said: dict[str, Any] = {
+def kubelet(spec: ClusterSpec) -> dict[str, Any]:
+    """Return the configuration that all kubelets share."""
+    configuration: dict[str, Any] = {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         "cgroupDriver": "cgroupfs" if spec.docker else "systemd",
         "enforceNodeAllocatable": [],
         "failSwapOn": False,
-        # The disk is this machine's own: how full it is says nothing about the cluster.
+        # The disk belongs to this machine, so its usage must not evict pods or delete images.
         "imageGCHighThresholdPercent": 100,
         "evictionHard": {"imagefs.available": "0%", "nodefs.available": "0%", "nodefs.inodesFree": "0%"},
     }
     if spec.minor >= (1, 31):
-        said["failCgroupV1"] = False
-    return said
+        configuration["failCgroupV1"] = False
+    return configuration
 
 
-def _text(spec: Spec, **documents: Mapping[str, Any]) -> str:
+def _render(spec: ClusterSpec, **documents: Mapping[str, Any]) -> str:
     version = "v1beta4" if spec.minor >= (1, 31) else "v1beta3" if spec.minor >= (1, 22) else "v1beta2"
-    whole = [{"apiVersion": f"kubeadm.k8s.io/{version}", "kind": kind, **said} for kind, said in documents.items()]
-    return yaml.safe_dump_all(whole, sort_keys=False)
+    complete = [
+        {"apiVersion": f"kubeadm.k8s.io/{version}", "kind": kind, **fields} for kind, fields in documents.items()
+    ]
+    return yaml.safe_dump_all(complete, sort_keys=False)

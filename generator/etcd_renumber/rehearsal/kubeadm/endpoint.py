@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from etcd_renumber.rehearsal.kubeadm.spec import VIP_PORT, Node, Spec
-from etcd_renumber.rehearsal.simulated.host_spec import bare, url_host
+from etcd_renumber.rehearsal.kubeadm.spec import VIP_PORT, ClusterSpec, NodeSpec
+from etcd_renumber.rehearsal.lab.addresses import strip_prefix, url_host
 
 HAPROXY_FILE = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED_FILE = "/etc/keepalived/keepalived.conf"
@@ -45,25 +45,27 @@ vrrp_instance api {{
 """
 
 
-def external_haproxy(spec: Spec) -> str:
+def external_haproxy(spec: ClusterSpec) -> str:
     """Return the gateway's configuration. It has the old and the new address of every node from the start."""
-    binds = [f"{url_host(bare(interface))}:{spec.port}" for interface in spec.balancer]
-    backends = [(node, str(address)) for node in spec.everybody for address in dict.fromkeys((node.old, node.new))]
+    binds = [f"{url_host(strip_prefix(interface))}:{spec.port}" for interface in spec.balancer]
+    backends = [
+        (node, str(address)) for node in spec.all_control_plane_nodes for address in dict.fromkeys((node.old, node.new))
+    ]
     return _haproxy(binds, backends)
 
 
-def local_haproxy(spec: Spec, backends: Iterable[tuple[Node, str]]) -> str:
+def local_haproxy(spec: ClusterSpec, backends: Iterable[tuple[NodeSpec, str]]) -> str:
     """Return the configuration on a control plane node. `backends` are nodes with one of their addresses."""
     every_address = "[::]" if spec.nodes[0].old.version == 6 else "*"
     return _haproxy([f"{every_address}:{VIP_PORT}"], backends)
 
 
-def keepalived(spec: Spec, node: Node) -> str:
+def keepalived(spec: ClusterSpec, node: NodeSpec) -> str:
     """Return keepalived's configuration. The first control plane node has the highest priority."""
     return KEEPALIVED.format(priority=150 - spec.nodes.index(node), address=spec.vip)
 
 
-def _haproxy(binds: Iterable[str], backends: Iterable[tuple[Node, str]]) -> str:
+def _haproxy(binds: Iterable[str], backends: Iterable[tuple[NodeSpec, str]]) -> str:
     servers = [
         f"  server {node.name}-{'old' if address == str(node.old) else 'new'} {url_host(address)}:6443 check"
         for node, address in backends

@@ -5,10 +5,9 @@ from __future__ import annotations
 from etcd_renumber.rehearsal.kubeadm import configs, files
 from etcd_renumber.rehearsal.kubeadm.configs import CONFIG
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
-from etcd_renumber.rehearsal.kubeadm.spec import Node, Spec
-from etcd_renumber.rehearsal.simulated.host import ETCD_PKI
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
+from etcd_renumber.rehearsal.lab.certificates import ETCD_PKI, PKI
 
-PKI = "/etc/kubernetes/pki"
 CA = (f"{ETCD_PKI}/ca.crt", f"{ETCD_PKI}/ca.key")
 CLIENT = (f"{ETCD_PKI}/ca.crt", f"{PKI}/apiserver-etcd-client.crt", f"{PKI}/apiserver-etcd-client.key")
 CERTIFICATES = ("etcd-server", "etcd-peer", "etcd-healthcheck-client", "apiserver-etcd-client")
@@ -30,17 +29,17 @@ WantedBy=multi-user.target
 """
 
 
-def start_etcd(spec: Spec, machines: list[Machine], etcd_tag: str) -> None:
+def start_etcd(spec: ClusterSpec, machines: list[Machine], etcd_tag: str) -> None:
     """Issue certificates with kubeadm and start a member on each machine. The first machine creates the CA."""
     first, *others = machines
     for node, machine in zip(spec.members, machines, strict=True):
         machine.write_text(CONFIG, configs.member(spec, node, etcd_tag), 0o600)
-    first.must(["kubeadm", "init", "phase", "certs", "etcd-ca", f"--config={CONFIG}"])
+    first.run_or_fail(["kubeadm", "init", "phase", "certs", "etcd-ca", f"--config={CONFIG}"])
     for machine in others:
         copy_files(first, machine, CA)
     for machine in machines:
         for name in CERTIFICATES:
-            machine.must(["kubeadm", "init", "phase", "certs", name, f"--config={CONFIG}"])
+            machine.run_or_fail(["kubeadm", "init", "phase", "certs", name, f"--config={CONFIG}"])
     for machine in machines:
         if spec.etcd_service:
             _start_service(machine)
@@ -48,7 +47,7 @@ def start_etcd(spec: Spec, machines: list[Machine], etcd_tag: str) -> None:
             _start_static_pod(spec, machine)
 
 
-def service_files(spec: Spec, node: Node) -> dict[str, str]:
+def service_files(spec: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Return the unit and the environment file of a member, by their names in the facts."""
     flags = configs.member_flags(spec, node) | {
         "data-dir": spec.data_dir,
@@ -76,12 +75,12 @@ def _start_service(machine: Machine) -> None:
     for name, text in machine.spec.unit_files.items():
         machine.write_text(UNIT_PATHS[name], text)
     # etcd reports readiness only when it has a leader, which needs the other members.
-    machine.must(["systemctl", "enable", "--now", "--no-block", "etcd"])
+    machine.run_or_fail(["systemctl", "enable", "--now", "--no-block", "etcd"])
 
 
-def _start_static_pod(spec: Spec, machine: Machine) -> None:
+def _start_static_pod(spec: ClusterSpec, machine: Machine) -> None:
     for path, text in files.standalone_kubelet(spec).items():
         machine.write_text(path, text)
-    machine.must(["kubeadm", "init", "phase", "etcd", "local", f"--config={CONFIG}"])
-    machine.must(["systemctl", "daemon-reload"])
-    machine.must(["systemctl", "restart", "kubelet"])
+    machine.run_or_fail(["kubeadm", "init", "phase", "etcd", "local", f"--config={CONFIG}"])
+    machine.run_or_fail(["systemctl", "daemon-reload"])
+    machine.run_or_fail(["systemctl", "restart", "kubelet"])

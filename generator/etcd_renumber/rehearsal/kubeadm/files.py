@@ -7,7 +7,8 @@ from collections.abc import Mapping
 
 from etcd_renumber.rehearsal.kubeadm import configs
 from etcd_renumber.rehearsal.kubeadm.addons import PROBE_DIRECTORY
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
+from etcd_renumber.rehearsal.lab.kubelet_drop_in import KUBEADM_DROP_IN
 
 CNI_PLUGINS = "/usr/lib/cni"
 ADMIN_UNITS = "/etc/systemd/system"
@@ -26,18 +27,6 @@ RestartSec=10
 [Install]
 WantedBy=multi-user.target
 """
-DROP_IN = """# Note: This dropin only works with kubeadm and kubelet v1.11+
-[Service]
-Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
-Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"
-# This is a file that "kubeadm init" and "kubeadm join" generates at runtime, populating the KUBELET_KUBEADM_ARGS variable dynamically
-EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-# This is a file that the user can use for overrides of the kubelet args as a last resort. Preferably, the user should use
-# the .NodeRegistration.KubeletExtraArgs object in the configuration files instead. KUBELET_EXTRA_ARGS should be sourced from this file.
-EnvironmentFile=-/etc/default/kubelet
-ExecStart=
-ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
-"""  # noqa: E501 -- these are the lines of the file as it is
 STANDALONE = f"{ADMIN_UNITS}/kubelet.service.d"
 STANDALONE_DROP_IN = """[Service]
 ExecStart=
@@ -101,38 +90,38 @@ def hosts(names: Mapping[str, str]) -> str:
 
 def runtime(pause: str, docker: bool) -> dict[str, str]:
     """Return the container runtime's files by path. `pause` is the sandbox image."""
-    found = {
+    texts = {
         f"{ADMIN_UNITS}/containerd.service.d/lab.conf": CONTAINERD_DROP_IN,
         "/etc/containerd/config.toml": CONTAINERD.format(pause=pause, cni=CNI_PLUGINS),
         "/etc/crictl.yaml": f"runtime-endpoint: {configs.SOCKET}\n",
         "/etc/cni/net.d/10-flannel.conflist": json.dumps(CNI, indent=2) + "\n",
     }
     if docker:
-        found[f"{ADMIN_UNITS}/docker.service.d/lab.conf"] = DOCKER_DROP_IN
-        found["/etc/docker/daemon.json"] = json.dumps(DOCKER, indent=2) + "\n"
-    return found
+        texts[f"{ADMIN_UNITS}/docker.service.d/lab.conf"] = DOCKER_DROP_IN
+        texts["/etc/docker/daemon.json"] = json.dumps(DOCKER, indent=2) + "\n"
+    return texts
 
 
-def kubelet_unit_directory(spec: Spec) -> str:
+def kubelet_unit_directory(spec: ClusterSpec) -> str:
     """Return where the packages of this Kubernetes version install kubelet's unit."""
     return "/usr/lib/systemd/system" if spec.minor >= (1, 29) else ADMIN_UNITS
 
 
-def kubelet(spec: Spec) -> dict[str, str]:
+def kubelet(spec: ClusterSpec) -> dict[str, str]:
     """Return kubelet's unit and its environment file, by path."""
     units = kubelet_unit_directory(spec)
     extra_arguments = f"--cni-bin-dir={CNI_PLUGINS}" if spec.docker else ""
     return {
         f"{units}/kubelet.service": KUBELET,
-        f"{units}/kubelet.service.d/10-kubeadm.conf": DROP_IN,
+        f"{units}/kubelet.service.d/10-kubeadm.conf": KUBEADM_DROP_IN,
         "/etc/default/kubelet": f"KUBELET_EXTRA_ARGS={extra_arguments}\n",
     }
 
 
-def standalone_kubelet(spec: Spec) -> dict[str, str]:
+def standalone_kubelet(spec: ClusterSpec) -> dict[str, str]:
     """Return the files that make kubelet run static pods without an API, as kubeadm's documentation describes."""
     more = "" if spec.minor >= (1, 27) else BEFORE_1_27
     return {
         f"{STANDALONE}/20-etcd-service-manager.conf": STANDALONE_DROP_IN.format(directory=STANDALONE, more=more),
-        f"{STANDALONE}/kubelet.conf": configs.kubelet_alone(spec),
+        f"{STANDALONE}/kubelet.conf": configs.standalone_kubelet(spec),
     }

@@ -1,4 +1,4 @@
-"""A cluster that outlives the command that created it. A background process owns it, and a file names that process."""
+"""A cluster that outlives the command that created it. A file names the background process that owns it."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.binaries import go_build
 from etcd_renumber.rehearsal.kubeadm import bring_up
 from etcd_renumber.rehearsal.kubeadm import spec as specs
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
-from etcd_renumber.rehearsal.lab.namespaces import gone
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
+from etcd_renumber.rehearsal.lab.process import wait_for_exit
 
 
 @dataclass(frozen=True)
@@ -36,14 +36,16 @@ def state_file(name: str) -> Path:
     return folder / f"etcd-renumber-{name}.json"
 
 
-def hold(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
+def hold(spec: ClusterSpec, name: str, report: Callable[[str], None]) -> None:
     """Bring a cluster up and keep it until SIGTERM or SIGINT."""
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, _exit)
     path = state_file(name)
     try:
-        with bring_up.running(spec, tell) as cluster:
-            path.write_text(json.dumps(asdict(Owner(os.getpid(), _start_time(os.getpid()), cluster.lab.place.pid))))
+        with bring_up.running_cluster(spec, report) as cluster:
+            path.write_text(
+                json.dumps(asdict(Owner(os.getpid(), _start_time(os.getpid()), cluster.lab.namespaces.pid)))
+            )
             while True:
                 signal.pause()
     finally:
@@ -57,13 +59,13 @@ def _exit(number: int, frame: object) -> None:
 def owner(name: str) -> Owner | None:
     """Return the owner of the cluster, or None if no such cluster is running."""
     try:
-        found = Owner(**json.loads(state_file(name).read_text()))
+        recorded = Owner(**json.loads(state_file(name).read_text()))
     except (OSError, ValueError, TypeError):
         return None
-    return found if _start_time(found.pid) == found.started else None
+    return recorded if _start_time(recorded.pid) == recorded.started else None
 
 
-def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
+def up(spec: ClusterSpec, name: str, report: Callable[[str], None]) -> None:
     """Start the owner and relay its output until the cluster is ready. Raises Refused."""
     if owner(name):
         raise Refused(
@@ -87,14 +89,14 @@ def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
     shown = 0
     try:
         while process.poll() is None and not owner(name):
-            shown = _relay(log, shown, tell)
+            shown = _relay(log, shown, report)
             time.sleep(0.2)
     except BaseException:
         # The whole group, so that a compiler or debootstrap ends too.
         os.killpg(process.pid, signal.SIGINT)
         process.wait()
         raise
-    _relay(log, shown, tell)
+    _relay(log, shown, report)
     if not owner(name):
         raise Refused(
             Problem(
@@ -106,34 +108,36 @@ def up(spec: Spec, name: str, tell: Callable[[str], None]) -> None:
         )
 
 
-def _relay(log: Path, shown: int, tell: Callable[[str], None]) -> int:
+def _relay(log: Path, shown: int, report: Callable[[str], None]) -> int:
     text = log.read_text(errors="replace")
     complete = text[shown : text.rfind("\n") + 1]
     for line in complete.splitlines():
-        tell(line)
+        report(line)
     return shown + len(complete)
 
 
 def down(name: str) -> bool:
     """Remove the cluster and wait until it is gone. Return False if none was running."""
-    found = owner(name)
-    if not found:
+    current_owner = owner(name)
+    if not current_owner:
         state_file(name).unlink(missing_ok=True)
         return False
-    os.kill(found.pid, signal.SIGTERM)
-    if not gone(found.pid, 90):
-        raise Refused(Problem(f"timed out after 90 s waiting for process {found.pid} to exit", code="lab-stop-timeout"))
+    os.kill(current_owner.pid, signal.SIGTERM)
+    if not wait_for_exit(current_owner.pid, 90):
+        raise Refused(
+            Problem(f"timed out after 90 s waiting for process {current_owner.pid} to exit", code="lab-stop-timeout")
+        )
     return True
 
 
-def attached(name: str = "cluster") -> Cluster:
+def attach(name: str = "cluster") -> LabCluster:
     """Return the running cluster called `name`. Raises Refused."""
-    found = owner(name)
-    if not found:
+    current_owner = owner(name)
+    if not current_owner:
         raise Refused(
             Problem(f"the cluster '{name}' is not running", hint="start it: make cluster", code="lab-not-running")
         )
-    return bring_up.attached(found.lab)
+    return bring_up.attach_cluster(current_owner.lab)
 
 
 def _start_time(pid: int) -> str:

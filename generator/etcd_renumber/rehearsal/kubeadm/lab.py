@@ -9,34 +9,27 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm import cache
-from etcd_renumber.rehearsal.lab.namespaces import Place
+from etcd_renumber.rehearsal.lab.namespaces import Namespaces, OwnedNamespaces
+from etcd_renumber.rehearsal.lab.network import create_bridge
 
 HERE = Path(__file__).parent
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 CGROUP_PREFIX = "etcd-renumber-"
-
-
-class Namespaces(Place):
-    """The namespaces of a process that was started elsewhere."""
-
-    def __init__(self, pid: int) -> None:
-        self.pid = pid
-
-    def close(self, patience: float = 0) -> None:
-        """Do nothing: the process belongs to its owner."""
+# node.sh connects every node to this bridge.
+BRIDGE = "wire"
 
 
 class Lab:
     """A running lab. `mount_point` is its storage as seen from inside, `directory` as seen from this process."""
 
-    def __init__(self, place: Place) -> None:
-        self.place = place
+    def __init__(self, namespaces: Namespaces) -> None:
+        self.namespaces = namespaces
         self.mount_point = _mount_point()
-        self.directory = Path(f"/proc/{place.pid}/root{self.mount_point}")
+        self.directory = Path(f"/proc/{namespaces.pid}/root{self.mount_point}")
 
     def close(self) -> None:
         """End every process in the lab and remove all that it has created."""
-        self.place.close(patience=60)
+        self.namespaces.close(timeout=60)
 
     @contextmanager
     def frozen(self) -> Iterator[None]:
@@ -44,16 +37,16 @@ class Lab:
         cgroups = [Path(line) for line in (self.directory / "cgroups").read_text().splitlines()]
         version_1 = next((c / "freezer.state" for c in cgroups if (c / "freezer.state").exists()), None)
         if version_1:
-            control, status, freeze, done, thaw = version_1, version_1, "FROZEN", "FROZEN", "THAWED"
+            control = status = version_1
+            freeze = done = "FROZEN"
+            thaw = "THAWED"
         else:
             cgroup = next(c for c in cgroups if (c / "cgroup.freeze").exists())
-            control, status, freeze, done, thaw = (
-                cgroup / "cgroup.freeze",
-                cgroup / "cgroup.events",
-                "1",
-                "frozen 1",
-                "0",
-            )
+            control = cgroup / "cgroup.freeze"
+            status = cgroup / "cgroup.events"
+            freeze = "1"
+            done = "frozen 1"
+            thaw = "0"
         try:
             control.write_text(freeze)
             deadline = time.monotonic() + 30
@@ -71,7 +64,13 @@ def create() -> Lab:
     remove_abandoned_cgroups()
     cgroups = [str(parent / f"{CGROUP_PREFIX}{os.getpid()}") for parent in cgroup_parents()]
     argv = ["bash", str(HERE / "lab.sh"), str(_mount_point()), *cgroups]
-    return Lab(Place(argv, depth=2, what="namespaces on this machine"))
+    lab = Lab(OwnedNamespaces(argv, depth=2, description="namespaces on this machine"))
+    try:
+        create_bridge(lab.namespaces, BRIDGE)
+    except BaseException:
+        lab.close()
+        raise
+    return lab
 
 
 def attach(pid: int) -> Lab:
@@ -105,11 +104,11 @@ def cgroup_parents(root: Path = CGROUP_ROOT, membership: Path = Path("/proc/self
 
 def existing_cgroups() -> list[Path]:
     """Return the cgroups of all labs on this machine."""
-    found = []
+    cgroups = []
     for parent, names, _ in os.walk(CGROUP_ROOT):
-        found += [Path(parent, name) for name in names if name.startswith(CGROUP_PREFIX)]
+        cgroups += [Path(parent, name) for name in names if name.startswith(CGROUP_PREFIX)]
         names[:] = [name for name in names if not name.startswith(CGROUP_PREFIX)]
-    return found
+    return cgroups
 
 
 def remove_abandoned_cgroups() -> None:

@@ -2,8 +2,8 @@
 # Creates the namespaces that contain a lab, prints "ready" and waits until standard input closes.
 #
 # Usage: lab.sh DIRECTORY CGROUP...
-# The lab has a bridge called "wire" and a tmpfs on DIRECTORY. When its first process exits, the
-# kernel removes every process, mount and network device in it. This script removes the cgroups.
+# The lab has a tmpfs on DIRECTORY. When its first process exits, the kernel removes every
+# process, mount and network device in it. This script removes the cgroups.
 set -o errexit -o nounset -o pipefail
 umask 022
 
@@ -14,8 +14,6 @@ hold() {
   local directory=$1
   mount -t tmpfs -o mode=700,size=90% lab "$directory"
   printf '%s\n' "${@:2}" >"$directory/cgroups"
-  ip link add name wire type bridge mcast_snooping 0
-  ip link set wire up
   echo ready
   while read -r _; do
     :

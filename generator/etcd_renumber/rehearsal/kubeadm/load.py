@@ -1,6 +1,6 @@
-"""Load on a real cluster, and what was seen meanwhile: writers through the API, a watcher beside them.
+"""The write loads on a lab cluster. They run in the network of the gateway.
 
-with Load(cluster) as load:
+with ApiLoad(cluster) as load:
     cluster["master1"].run([...])
 assert load.lost() == [] and load.largest_gap() < 0.3
 print(load.summary())
@@ -8,61 +8,53 @@ print(load.summary())
 
 from __future__ import annotations
 
-import json
-import subprocess
-import sys
-import tempfile
-import threading
 import time
 from base64 import b64decode
-from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import pairwise
-from types import TracebackType
-from typing import Any
 
 import yaml
 
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN, Cluster
-from etcd_renumber.rehearsal.lab.namespaces import PATH, PYTHON
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.lab.addresses import strip_prefix, url_host
+from etcd_renumber.rehearsal.lab.certificates import ETCD_PKI, KeyPair
+from etcd_renumber.rehearsal.lab.load import WRITER_MODULE, WriteLoad, etcd_load
 
-WRITERS, PAUSE, LIMIT = 4, 0.02, 10.0
+WATCHER_MODULE = f"{__package__}.watcher"
+ETCD_CLIENT_PORT = 2379
 
 
-class Load:
-    """What was acknowledged (name, monotonic seconds), what was sent in vain (seconds, why), `unanswered` those of it that ran
-    into the time limit, `refused` attempts to connect; `changes` are what the watcher saw: (kind, seconds, who, what).
-    """
+class ApiLoad(WriteLoad):
+    """Writers that create ConfigMaps through the API, and a watcher of the control plane: see watcher.py."""
 
-    def __init__(self, cluster: Cluster, writers: int = WRITERS, pause: float = PAUSE) -> None:
-        self.cluster, self.writers, self.pause = cluster, writers, pause
-        self.acked: list[tuple[str, float]] = []
-        self.failed: list[tuple[float, str]] = []
-        self.unanswered: list[tuple[float, str]] = []
-        self.refused: list[tuple[float, str]] = []
-        self.changes: list[tuple[str, float, str, str]] = []
-        self.began = self.stopped = 0.0
-        self.paused = False
-        self.processes: list[subprocess.Popen[str]] = []
-        self.readers: list[threading.Thread] = []
+    def __init__(self, cluster: LabCluster, writers: int = 4, pause: float = 0.02) -> None:
+        super().__init__(self._list_configmaps, wait_timeout=30, stop_timeout=12)
+        self.cluster = cluster
+        self.writers = writers
+        self.pause = pause
 
-    def __enter__(self) -> Load:
+    def __enter__(self) -> ApiLoad:
         spec = self.cluster.spec
+        gateway = self.cluster.gateway.namespaces
+        client = self._admin_certificate()
         addresses, port = spec.api_targets
-        common = {"addresses": addresses, "port": port}
         hosts = {
-            n.name: {
-                "addresses": [str(n.old), str(n.new)] if n in spec.nodes else [],
-                "pid_file": str(self.cluster[n.name].pid_file) if n in spec.members else "",
+            node.name: {
+                "addresses": [str(node.old), str(node.new)] if node in spec.nodes else [],
+                "pid_file": str(self.cluster[node.name].pid_file) if node in spec.members else "",
             }
-            for n in spec.control_plane
+            for node in spec.control_plane
         }
-        with tempfile.NamedTemporaryFile("w", suffix=".pem") as pem:
-            pem.write(self._client())
-            pem.flush()
-            common["client"] = pem.name
-            self._begin("watching", common | {"hosts": hosts})
-            writing = {"writers": self.writers, "pause": self.pause, "limit": LIMIT, "vip_moves": bool(spec.new_vip)}
-            self._begin("writing", common | writing)
+        self.start(WATCHER_MODULE, gateway, client, {"addresses": addresses, "port": port, "hosts": hosts})
+        options = {
+            "target": "api",
+            "urls": [f"https://{url_host(address)}:{port}" for address in addresses],
+            "writers": self.writers,
+            "pause": self.pause,
+            "vip_moves": bool(spec.new_vip),
+        }
+        self.start(WRITER_MODULE, gateway, client, options)
         self.began = time.monotonic()
         try:
             self.wait_for(self.writers)
@@ -71,145 +63,87 @@ class Load:
             raise
         return self
 
-    def __exit__(self, *why: type[BaseException] | BaseException | TracebackType | None) -> None:
+    def __exit__(self, *exception: object) -> None:
         self.stop()
 
-    def _client(self) -> str:
-        """The administrator's certificate and key."""
-        user = yaml.safe_load(self.cluster[self.cluster.spec.nodes[0].name].read_text(ADMIN))["users"][0]["user"]
-        return "".join(b64decode(user[f"client-{kind}-data"]).decode() for kind in ("key", "certificate"))
+    def _admin_certificate(self) -> KeyPair:
+        first_node = self.cluster[self.cluster.spec.nodes[0].name]
+        user = yaml.safe_load(first_node.read_text(ADMIN_CONF))["users"][0]["user"]
+        return KeyPair(b64decode(user["client-certificate-data"]).decode(), b64decode(user["client-key-data"]).decode())
 
-    def _begin(self, module: str, options: dict[str, Any]) -> None:
-        """A process in the gateway's network, that says "ready" once it has read its certificate."""
-        process = subprocess.Popen(
-            [
-                *self.cluster.gateway.place.enter("net"),
-                sys.executable,
-                "-m",
-                f"{__package__}.{module}",
-                json.dumps(options),
-            ],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            env=PYTHON | {"PATH": PATH, "LC_ALL": "C"},
-            text=True,
-            start_new_session=True,
-        )
-        self.processes.append(process)
-        assert process.stdout
-        process.stdout.readline()
-        self.readers.append(threading.Thread(target=self._listen, args=(process,), daemon=True))
-        self.readers[-1].start()
+    def _list_configmaps(self) -> set[str]:
+        arguments = ("get", "configmaps", "--namespace=default", "--chunk-size=2000", "-o", "name")
+        result = self.cluster.kubectl(*arguments, timeout=120)
+        if result.exit:
+            raise RuntimeError(f"could not list the written objects: {result.text}")
+        return {line.rpartition("/")[2] for line in result.out.splitlines()}
 
-    def _listen(self, process: subprocess.Popen[str]) -> None:
-        assert process.stdout
-        for line in process.stdout:
-            kind, at, rest = line.rstrip("\n").split(" ", 2)
-            if kind == "acked":
-                self.acked.append((rest, float(at)))
-            elif kind == "refused":
-                self.refused.append((float(at), rest))
-            elif kind in ("failed", "timeout"):
-                self.failed.append((float(at), rest))
-                if kind == "timeout":
-                    self.unanswered.append((float(at), rest))
-            else:
-                who, _, what = rest.partition(" ")
-                self.changes.append((kind, float(at), who, what))
-
-    def tell(self, line: str) -> None:
-        """ "pause" hangs up, as when the API is taken away on purpose, until "resume"."""
-        self.paused = line == "pause"
-        writing = self.processes[-1]
-        assert writing.stdin
-        writing.stdin.write(line + "\n")
-        writing.stdin.flush()
-
-    def wait_for(self, count: int, seconds: float = 30) -> None:
-        """Until so many more writes are acknowledged. Raises TimeoutError with the last failures."""
-        wanted, deadline = len(self.acked) + count, time.monotonic() + seconds
-        while len(self.acked) < wanted:
-            if time.monotonic() > deadline or self.processes[-1].poll() is not None:
-                raise TimeoutError(
-                    f"timed out waiting for {count} acknowledged API writes: {self.refused[-2:]}, {self.failed[-2:]}"
-                )
-            time.sleep(0.01)
-
-    def stop(self) -> None:
-        """Let requests under way end, then stop. Twice is once."""
-        if self.stopped:
-            return
-        self.stopped = time.monotonic()
-        for process in reversed(self.processes):
-            assert process.stdin
-            process.stdin.close()
-        for process, reader in zip(self.processes, self.readers, strict=True):
-            try:
-                process.wait(LIMIT + 2)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
-            reader.join(5)
-
-    # -- what it says
+    # -- statistics
 
     @property
     def timeouts(self) -> list[tuple[float, str]]:
-        """The failed ones that a writer gave up, and those that etcd gave up: they get an answer, a 500 after 7 s."""
-        return [one for one in self.failed if one in self.unanswered or "etcdserver: request timed out" in one[1]]
+        """The failed writes that timed out in the writer, or in etcd. The latter get status 500 after 7 s."""
+        return [
+            failure
+            for failure in self.failed
+            if failure in self.unanswered or "etcdserver: request timed out" in failure[1]
+        ]
 
-    def gaps(self, since: float | None = None, until: float | None = None) -> list[tuple[float, float]]:
-        """Every time without an acknowledgement (when it began, seconds), the longest first, edges included."""
-        times = sorted(at for _, at in self.acked)
-        first, last = since or self.began, until or self.stopped or time.monotonic()
-        inside = times[bisect_left(times, first) : bisect_right(times, last)]
-        found = [(before, after - before) for before, after in pairwise([first, *inside, max(first, last)])]
-        return sorted(found, key=lambda gap: -gap[1])
+    def downtimes(self, kind: str, host: str, since: float = 0, until: float | None = None) -> list[float]:
+        """Return the length of each outage of a host's API server ("ready") or etcd process ("etcd").
 
-    def largest_gap(self, since: float | None = None, until: float | None = None) -> float:
-        """Seconds."""
-        return self.gaps(since, until)[0][1]
-
-    def lost(self) -> list[str]:
-        """The acknowledged ones that the cluster does not have."""
-        words = ("get", "configmaps", "--namespace=default", "--chunk-size=2000", "-o", "name")
-        said = self.cluster.kubectl(*words, timeout=120)
-        if said.exit:
-            raise RuntimeError(f"could not list the written objects: {said.text}")
-        there = {line.rpartition("/")[2] for line in said.out.splitlines()}
-        return [name for name, _ in self.acked if name not in there]
-
-    def away(self, kind: str, host: str, since: float = 0, until: float | None = None) -> list[float]:
-        """How long, each time, a host's API ("ready") or etcd's process ("etcd") was away, in seconds; begun after `since`."""
-        found, gone = [], 0.0
-        for k, at, who, what in list(self.changes):
-            if (k, who) != (kind, host):
+        Only outages that began between `since` and `until` count.
+        """
+        periods = []
+        down_since = 0.0
+        for event_kind, at, subject, state in list(self.changes):
+            if (event_kind, subject) != (kind, host):
                 continue
-            if what in ("no", "0"):
-                gone = gone or at
-            elif gone:
-                found.append((gone, at - gone))
-                gone = 0.0
-        if gone:
-            found.append((gone, (self.stopped or time.monotonic()) - gone))
-        return [seconds for at, seconds in found if at >= since and (until is None or at <= until)]
+            if state in ("no", "0"):
+                down_since = down_since or at
+            elif down_since:
+                periods.append((down_since, at - down_since))
+                down_since = 0.0
+        if down_since:
+            periods.append((down_since, (self.stopped or time.monotonic()) - down_since))
+        return [seconds for at, seconds in periods if at >= since and (until is None or at <= until)]
 
     def renewals(self, lease: str, since: float = 0) -> list[float]:
-        """When a Lease was seen renewed."""
-        return [at for kind, at, who, _ in list(self.changes) if (kind, who) == ("lease", lease) and at >= since]
+        """Return the times at which the watcher saw a renewal of a Lease."""
+        return [
+            at for kind, at, subject, _ in list(self.changes) if (kind, subject) == ("lease", lease) and at >= since
+        ]
 
     def summary(self) -> str:
-        """For people."""
+        """Return the statistics as text."""
         lines = [
             f"{len(self.acked)} acknowledged, longest write gap {self.largest_gap():.2f} s, {len(self.failed)} failed, "
             f"{len(self.timeouts)} of them timed out, {len(self.refused)} refused connections"
         ]
         for node in self.cluster.spec.control_plane:
-            api, etcd = (", ".join(f"{s:.1f}" for s in self.away(k, node.name)) or "0" for k in ("ready", "etcd"))
+            api, etcd = (", ".join(f"{s:.1f}" for s in self.downtimes(k, node.name)) or "0" for k in ("ready", "etcd"))
             lines.append(f"{node.name}: API down {api} s, etcd down {etcd} s")
         now = self.stopped or time.monotonic()
-        for lease in dict.fromkeys(who for kind, _, who, _ in self.changes if kind == "lease"):
+        for lease in dict.fromkeys(subject for kind, _, subject, _ in self.changes if kind == "lease"):
             times = [*self.renewals(lease), now]
             longest = max(after - before for before, after in pairwise(times))
             lines.append(f"Lease {lease}: {len(times) - 1} renewals, longest time without a renewal {longest:.1f} s")
         return "\n".join(lines)
+
+
+@contextmanager
+def etcd_load_from_gateway(cluster: LabCluster, writers: int, rate: float) -> Iterator[WriteLoad]:
+    """Write `rate` keys a second directly to etcd until the block ends. The load follows the members' addresses."""
+    members = [cluster[node.name] for node in cluster.spec.members]
+    path = f"{ETCD_PKI}/healthcheck-client"
+    client = KeyPair(members[0].read_text(f"{path}.crt"), members[0].read_text(f"{path}.key"))
+    urls = [_etcd_url(str(node.old)) for node in cluster.spec.members]
+    with etcd_load(cluster.gateway.namespaces, members, urls, client, writers, rate) as load:
+        for member in members:
+            member.on_address_added = lambda _, interface: load.send(f"+{_etcd_url(strip_prefix(interface))}")
+            member.on_address_removed = lambda interface: load.send(f"-{_etcd_url(strip_prefix(interface))}")
+        yield load
+
+
+def _etcd_url(address: str) -> str:
+    return f"https://{url_host(address)}:{ETCD_CLIENT_PORT}"

@@ -6,19 +6,22 @@ import fcntl
 import os
 import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm import netplan
-from etcd_renumber.rehearsal.kubeadm.lab import HERE, Lab, Namespaces
-from etcd_renumber.rehearsal.lab.namespaces import gone, ip
-from etcd_renumber.rehearsal.lab.process import Ran, Running, start
-from etcd_renumber.rehearsal.simulated.host import ENVIRONMENT, ETCD_PKI, Host
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, bare
+from etcd_renumber.rehearsal.kubeadm.lab import HERE, Lab
+from etcd_renumber.rehearsal.lab.addresses import strip_prefix
+from etcd_renumber.rehearsal.lab.certificates import ETCD_PKI
+from etcd_renumber.rehearsal.lab.host import ROOT_ENVIRONMENT, LabHost
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.namespaces import Namespaces
+from etcd_renumber.rehearsal.lab.network import run_ip, set_link
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand, find_processes, start, wait_for_exit
 
 ALL_NAMESPACES = ("net", "mount", "pid", "uts", "ipc", "cgroup")
-STATIC = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
+STATIC_PODS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
 # The same capabilities that node.sh takes from systemd: they would affect the real machine.
 DROP_CAPABILITIES = ("setpriv", "--bounding-set=-sys_module,-sys_rawio,-sys_time,-syslog")
 BOOT_SECONDS = 60
@@ -48,7 +51,7 @@ class CurrentBoot(Namespaces):
         raise RuntimeError(f"{self.pid_file.parent.name} is powered off")
 
 
-class Machine(Host):
+class Machine(LabHost):
     """A node. Its files and addresses can be changed while it is off.
 
     `number` determines its MAC address and bridge port. `image` is the lower layer of its root. `etcd` is a directory
@@ -59,10 +62,15 @@ class Machine(Host):
         self, spec: HostSpec, lab: Lab, number: int, image: Path, etcd: Path, gateways: Sequence[str] = ()
     ) -> None:
         self.directory = lab.directory / "nodes" / spec.name
-        self.disk, self.pid_file = self.directory / "disk", self.directory / "pid"
+        self.disk = self.directory / "disk"
+        self.pid_file = self.directory / "pid"
         super().__init__(spec, CurrentBoot(self.pid_file))
-        self.lab, self.number, self.image, self.etcd, self.gateways = lab, number, image, etcd, gateways
-        self.supervisor: Running | None = None
+        self.lab = lab
+        self.number = number
+        self.image = image
+        self.etcd = etcd
+        self.gateways = gateways
+        self.supervisor: RunningCommand | None = None
 
     # -- power
 
@@ -78,8 +86,8 @@ class Machine(Host):
         _make_directories(self.disk)
         arguments = (self.lab.mount_point, self.name, self.number, self.image)
         argv = ["bash", str(HERE / "node.sh"), "power_on", *map(str, arguments)]
-        self.supervisor = supervisor = start(argv, self.lab.place.enter("net", "mount", "pid"), ENVIRONMENT)
-        self.wait_for(lambda: self.is_on or not supervisor.runs, BOOT_SECONDS, "systemd starts")
+        self.supervisor = supervisor = start(argv, self.lab.namespaces.enter("net", "mount", "pid"), ROOT_ENVIRONMENT)
+        self.wait_for(lambda: self.is_on or not supervisor.is_running, BOOT_SECONDS, "systemd starts")
         if not self.is_on:
             raise RuntimeError(f"{self.name} does not boot: {supervisor.wait().text}")
 
@@ -93,13 +101,13 @@ class Machine(Host):
         self.wait_for(lambda: self._starting_services() <= AFTER_ETCD, BOOT_SECONDS, "the services have started")
 
     def _starting_services(self) -> set[str]:
-        jobs = self.must(["systemctl", "list-jobs", "--no-legend"]).split()
+        jobs = self.run_or_fail(["systemctl", "list-jobs", "--no-legend"]).split()
         return {word for word in jobs if word.endswith(".service")}
 
     def down(self) -> None:
         """Cut the power. The link goes down first, so that peers get no FIN or RST."""
         if pid := read_pid(self.pid_file):
-            ip(self.lab.place, "link", "set", f"h{self.number}", "down")
+            set_link(self.lab.namespaces, f"h{self.number}", up=False)
             os.kill(pid, signal.SIGKILL)
         with open(self.directory / "power", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -111,23 +119,19 @@ class Machine(Host):
         """Stop kubelet, let the control plane and etcd exit cleanly, then cut the power."""
         self.stop_kubelet()
         self.stop_unit()
-        pids = [pid for name in STATIC for pid in self.processes(name)]
+        pids = [pid for name in STATIC_PODS for pid in self.processes(name)]
         for pid in pids:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
         for pid in pids:
-            gone(pid, 30)
+            wait_for_exit(pid, 30)
         self.down()
 
     # -- commands and files
 
     def enter(self) -> list[str]:
-        """Return the words that run the following command on this node."""
-        return [*self.place.enter(*ALL_NAMESPACES), *DROP_CAPABILITIES]
-
-    def start(self, argv: Sequence[str], env: Mapping[str, str] | None = None, stdin: str | None = None) -> Running:
-        """Start a command as root on the node."""
-        return start(argv, self.enter(), ENVIRONMENT | dict(env or {}), stdin)
+        """Return the prefix that runs a command on this node."""
+        return [*self.namespaces.enter(*ALL_NAMESPACES), *DROP_CAPABILITIES]
 
     def path(self, name: str) -> Path:
         """Return a path of the node as seen from outside. While the node is off, files of the image are not there."""
@@ -146,23 +150,15 @@ class Machine(Host):
 
     def processes(self, name: str) -> list[int]:
         """Return the outside process IDs of the processes called `name` in the node's network namespace."""
-        if not self.is_on:
-            return []
-        network, found = os.readlink(f"/proc/{self.place.pid}/ns/net"), []
-        for pid in filter(str.isdecimal, os.listdir("/proc")):
-            try:
-                comm, rest = Path(f"/proc/{pid}/stat").read_text(errors="replace").split("(", 1)[1].rsplit(")", 1)
-                if comm == name[:15] and rest.split()[0] != "Z" and os.readlink(f"/proc/{pid}/ns/net") == network:
-                    found.append(int(pid))
-            except OSError:
-                continue
-        return sorted(found)
+        return find_processes(name, self.namespaces.pid, "net") if self.is_on else []
 
     def pipe(self, file: Path, argv: Sequence[str]) -> None:
         """Run a command on the node with `file` as its standard input. Raises RuntimeError if it fails."""
         with file.open("rb") as stream:
             command = [*self.enter(), *argv]
-            result = subprocess.run(command, stdin=stream, capture_output=True, text=True, env=ENVIRONMENT, check=False)
+            result = subprocess.run(
+                command, stdin=stream, capture_output=True, text=True, env=ROOT_ENVIRONMENT, check=False
+            )
         if result.returncode:
             raise RuntimeError(f"{self.name}: {' '.join(argv)} < {file.name}: {result.stderr.strip()}")
 
@@ -174,14 +170,14 @@ class Machine(Host):
 
     def has_address(self, address: str) -> bool:
         """Return whether the node has this address now or, if it is off, will have it after the boot."""
-        return super().has_address(address) if self.is_on else address in map(bare, self.configured_addresses())
+        return super().has_address(address) if self.is_on else address in map(strip_prefix, self.configured_addresses())
 
     def add_address(self, interface: str, device: str = "eth0") -> None:
         """Add an address as RUNBOOK.md describes: with `ip`, and in the configuration for the next boot."""
         if self.is_on:
             super().add_address(interface, device)
         else:
-            self.met(self.spec.network, interface)
+            self.on_address_added(self.spec.network, interface)
         self._configure(list(dict.fromkeys([*self.configured_addresses(), interface])))
 
     def remove_address(self, interface: str, device: str = "eth0") -> None:
@@ -190,45 +186,42 @@ class Machine(Host):
         if self.is_on:
             super().remove_address(interface, device)
         else:
-            self.left(interface)
+            self.on_address_removed(interface)
 
     def _configure(self, interfaces: list[str]) -> None:
         gateway = netplan.default_gateway(interfaces, self.gateways)
         self.write_text(netplan.FILE, netplan.render(interfaces, gateway), 0o600)
         if gateway and self.is_on:
             metric = "1024" if ":" in gateway else "0"
-            ip(self.place, "route", "replace", "default", "via", gateway, "proto", "static", "metric", metric)
+            run_ip(self.namespaces, "route", "replace", "default", "via", gateway, "proto", "static", "metric", metric)
 
     # -- services
 
-    def start_kubelet(self, at_once: bool = False) -> None:
+    def start_kubelet(self) -> None:
         """Start kubelet."""
-        self.must(["systemctl", "start", "kubelet"])
+        self.run_or_fail(["systemctl", "start", "kubelet"])
 
     def stop_kubelet(self) -> None:
         """Stop kubelet. Its pods keep running."""
-        self.must(["systemctl", "stop", "kubelet"], timeout=100)
+        self.run_or_fail(["systemctl", "stop", "kubelet"], timeout=100)
 
     def stop_unit(self) -> None:
         """Stop etcd if it is a systemd service on this node."""
         if self.spec.unit:
-            self.must(["systemctl", "stop", self.spec.unit.name], timeout=100)
+            self.run_or_fail(["systemctl", "stop", self.spec.unit.name], timeout=100)
 
     def log(self, unit: str = "kubelet", lines: int = 30) -> str:
         """Return the last lines of a service's journal."""
         return self.run(["journalctl", "-u", unit, "-n", str(lines), "--no-pager"]).out
 
-    def etcdctl(self, *words: str, timeout: float = 20, endpoints: str = "") -> Ran:
+    def etcdctl(self, *arguments: str, timeout: float = 20, endpoints: str = "") -> CommandResult:
         """Run the lab's etcdctl in the node's network, with the node's health check certificate."""
         if not self.is_on:
             message = f"{self.name} is powered off"
-            return Ran(("etcdctl", *words), 1, "", message, message, 0.0)
-        url = self.flags().get("listen-client-urls").split(",")[0]
-        url = endpoints or url.replace("0.0.0.0", "127.0.0.1").replace("[::]", "[::1]")
-        pki = self.path(ETCD_PKI)
-        tls = [f"--cacert={pki}/ca.crt", f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key"]
-        argv = [str(self.etcd / "etcdctl"), f"--endpoints={url}", *tls, *words]
-        return start(argv, self.place.enter("net"), ENVIRONMENT).wait(timeout)
+            return CommandResult(("etcdctl", *arguments), 1, "", message, message, 0.0)
+        options = self._etcdctl_options(endpoints, str(self.path(ETCD_PKI)))
+        argv = [str(self.etcd / "etcdctl"), *options, *arguments]
+        return start(argv, self.namespaces.enter("net"), ROOT_ENVIRONMENT).wait(timeout)
 
 
 def _make_directories(path: Path) -> None:

@@ -7,14 +7,14 @@ import re
 from ipaddress import ip_address
 
 from etcd_renumber.rehearsal.kubeadm import endpoint
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.simulated.host_spec import bare, url_host
-from etcd_renumber.rehearsal.subnets import bits
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.lab.addresses import strip_prefix, url_host
+from etcd_renumber.rehearsal.subnets import prefix_length_of
 
 CONFIGMAPS = (("kube-system", "kubeadm-config"), ("kube-public", "cluster-info"), ("kube-system", "kube-proxy"))
 
 
-def change_address(cluster: Cluster, host: str, action: str, old: str, new: str) -> None:
+def change_address(cluster: LabCluster, host: str, action: str, old: str, new: str) -> None:
     """Add the new address, remove the old one or replace it, and keep the VIP's HAProxy in step. It can be repeated."""
     machine = cluster[host]
     if action in ("remove", "replace") and _interface(old) in machine.configured_addresses():
@@ -25,14 +25,14 @@ def change_address(cluster: Cluster, host: str, action: str, old: str, new: str)
         _update_backends(cluster)
 
 
-def update_endpoint_name(cluster: Cluster) -> None:
+def update_endpoint_name(cluster: LabCluster) -> None:
     """If the endpoint is a DNS name for the first node, make it resolve to that node's new address."""
     spec = cluster.spec
     if spec.endpoint == "dns":
         cluster.rename({spec.endpoint_name: str(spec.nodes[0].new)})
 
 
-def update_configmaps(cluster: Cluster, old: str, new: str) -> None:
+def update_configmaps(cluster: LabCluster, old: str, new: str) -> None:
     """Replace an old address in kubeadm's ConfigMaps, and restart kube-proxy if it connects to that address."""
     address = re.compile(
         rf"(?<![\w.]){re.escape(url_host(old))}(?=:[0-9])|(?<=advertiseAddress: ){re.escape(old)}$", re.M
@@ -40,19 +40,19 @@ def update_configmaps(cluster: Cluster, old: str, new: str) -> None:
     for namespace, name in CONFIGMAPS:
         data = cluster.get("configmap", name, f"--namespace={namespace}")["data"]
         changed = {
-            key: address.sub(lambda found: new if found[0] == old else url_host(new), text)
+            key: address.sub(lambda match: new if match[0] == old else url_host(new), text)
             for key, text in data.items()
             if address.search(text)
         }
         if not changed:
             continue
         patch = json.dumps({"data": changed})
-        cluster.must_kubectl("patch", "configmap", name, f"--namespace={namespace}", f"--patch={patch}")
+        cluster.kubectl_or_fail("patch", "configmap", name, f"--namespace={namespace}", f"--patch={patch}")
         if name == "kube-proxy":
-            cluster.must_kubectl("rollout", "restart", "daemonset/kube-proxy", "--namespace=kube-system")
+            cluster.kubectl_or_fail("rollout", "restart", "daemonset/kube-proxy", "--namespace=kube-system")
 
 
-def restart_flannel(cluster: Cluster, host: str, old: str) -> None:
+def restart_flannel(cluster: LabCluster, host: str, old: str) -> None:
     """If flannel on a node still uses the old address, delete its pod and wait until the next one has taken over."""
 
     def has_left() -> bool:
@@ -61,15 +61,15 @@ def restart_flannel(cluster: Cluster, host: str, old: str) -> None:
     if has_left():
         return
     selectors = ("--selector=app=flannel", f"--field-selector=spec.nodeName={host}")
-    cluster.must_kubectl("delete", "pod", "--all-namespaces", *selectors, "--wait=false")
+    cluster.kubectl_or_fail("delete", "pod", "--all-namespaces", *selectors, "--wait=false")
     cluster[host].wait_for(has_left, 180, "flannel has published the node's new address")
 
 
 def _interface(address: str) -> str:
-    return f"{address}/{bits(ip_address(address))}"
+    return f"{address}/{prefix_length_of(ip_address(address))}"
 
 
-def _update_backends(cluster: Cluster, without: str = "") -> None:
+def _update_backends(cluster: LabCluster, without: str = "") -> None:
     """Make the current addresses of the control plane nodes the backends of every HAProxy behind the VIP."""
     spec = cluster.spec
     if spec.endpoint != "vip":
@@ -77,7 +77,7 @@ def _update_backends(cluster: Cluster, without: str = "") -> None:
     backends = [
         (node, address)
         for node in spec.nodes
-        for address in map(bare, cluster[node.name].configured_addresses())
+        for address in map(strip_prefix, cluster[node.name].configured_addresses())
         if address != without
     ]
     text = endpoint.local_haproxy(spec, backends)
@@ -85,4 +85,4 @@ def _update_backends(cluster: Cluster, without: str = "") -> None:
         if machine.read_text(endpoint.HAPROXY_FILE) != text:
             machine.write_text(endpoint.HAPROXY_FILE, text)
             if machine.is_on:
-                machine.must(["systemctl", "reload", "haproxy"])
+                machine.run_or_fail(["systemctl", "reload", "haproxy"])

@@ -79,6 +79,8 @@ isolate() {
     bash "${BASH_SOURCE[0]}" boot "${ARGUMENTS[@]}" 8</proc/self/ns/net
 }
 
+# The veth pair is created here and not by lab/network.py, because a node that reboots itself gets
+# a new network namespace while no Python process is waiting for it. lab.py has created the bridge.
 # File descriptor 8 is the lab's network namespace. The MAC address survives a reboot.
 connect_network() {
   local mac setting

@@ -57,13 +57,13 @@ class NodeImage:
         return {str(path.relative_to(top)): path for path in sorted(top.rglob("*")) if path.is_file()}
 
 
-def node_image(docker: bool, tell: Callable[[str], None], more_packages: tuple[str, ...] = ()) -> NodeImage:
+def node_image(docker: bool, report: Callable[[str], None], more_packages: tuple[str, ...] = ()) -> NodeImage:
     """Return the image, and build it first if it is not in the cache. Raises Refused."""
     packages = (*PACKAGES, *(("docker.io",) if docker else ()), *more_packages)
     key = hashlib.sha256(SCRIPT.read_bytes() + " ".join(packages).encode()).hexdigest()[:12]
 
     def build(directory: Path) -> None:
-        tell("building the node image with debootstrap (once)")
+        report("building the node image with debootstrap (once)")
         _debootstrap(directory, packages)
 
     return NodeImage(cache.entry(f"node-{key}", build))

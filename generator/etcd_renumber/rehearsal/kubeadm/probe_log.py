@@ -24,20 +24,20 @@ class Route(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Attempt:
+class ProbeAttempt:
     """One connection: when it started on the monotonic clock, and its error, which is empty after a success."""
 
     at: float
     error: str
 
 
-def parse(source: str, line: str) -> tuple[Route, Attempt]:
+def parse(source: str, line: str) -> tuple[Route, ProbeAttempt]:
     """Parse a line of the probe on `source`: "ok 12.5 pod worker1" or "failed 12.5 pod worker1 ERROR"."""
     outcome, at, kind, target, *error = line.split(" ", 4)
-    return Route(kind, source, target), Attempt(float(at), "" if outcome == "ok" else "".join(error).strip('"'))
+    return Route(kind, source, target), ProbeAttempt(float(at), "" if outcome == "ok" else "".join(error).strip('"'))
 
 
-def result(route: Route, attempts: Iterable[Attempt], since: float, until: float, zero: float) -> PathResult:
+def result(route: Route, attempts: Iterable[ProbeAttempt], since: float, until: float, zero: float) -> PathResult:
     """Summarise the attempts between two times. Times in the result count from `zero`."""
     inside = sorted((a for a in attempts if since <= a.at <= until), key=lambda attempt: attempt.at)
     periods = _outages(inside, since, until)
@@ -45,12 +45,12 @@ def result(route: Route, attempts: Iterable[Attempt], since: float, until: float
     return PathResult(*route, len(inside), sum(bool(attempt.error) for attempt in inside), outages)
 
 
-def _outages(attempts: list[Attempt], since: float, until: float) -> list[tuple[float, float]]:
+def _outages(attempts: list[ProbeAttempt], since: float, until: float) -> list[tuple[float, float]]:
     """Return the periods from a failure, or from the start of a silence, to the next success."""
     periods = []
     previous = since
     start: float | None = None
-    for attempt in (*attempts, Attempt(until, "")):
+    for attempt in (*attempts, ProbeAttempt(until, "")):
         if start is None and attempt.at - previous > SILENCE:
             start = previous
         if start is None and attempt.error:

@@ -22,10 +22,10 @@ from typing import Any
 from etcd_renumber.model.control_plane_run import Traffic
 from etcd_renumber.rehearsal.kubeadm import probe_log
 from etcd_renumber.rehearsal.kubeadm.addons import NAMESPACE, PROBE_DIRECTORY
-from etcd_renumber.rehearsal.kubeadm.cluster import Cluster
-from etcd_renumber.rehearsal.kubeadm.probe_log import Attempt, Route
-from etcd_renumber.rehearsal.kubeadm.spec import Node
-from etcd_renumber.rehearsal.simulated.host_spec import url_host
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.probe_log import ProbeAttempt, Route
+from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
+from etcd_renumber.rehearsal.lab.addresses import url_host
 
 OUTSIDE = "outside"
 KUBELET_FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
@@ -40,17 +40,18 @@ MOST_NODES = 7
 
 
 class Probes:
-    """A measurement. Only one can run in a cluster at a time. `services` names further Services in the lab's namespace."""
+    """A measurement. Only one can run in a cluster at a time. `services` are further Services to probe."""
 
-    def __init__(self, cluster: Cluster, services: tuple[str, ...] = ()) -> None:
-        self.cluster, self.nodes = cluster, probed_nodes(cluster.kubernetes_nodes())
+    def __init__(self, cluster: LabCluster, services: tuple[str, ...] = ()) -> None:
+        self.cluster = cluster
+        self.nodes = probed_nodes(cluster.kubernetes_nodes())
         listed = cluster.get("services", "--all-namespaces")["items"]
         specs = {(item["metadata"]["namespace"], item["metadata"]["name"]): item["spec"] for item in listed}
         self.shared_targets = _shared_targets(specs, services, cluster.programs.has_dns)
         self.node_port = specs[NAMESPACE, "probe"]["ports"][0]["nodePort"]
         machines = {OUTSIDE: cluster.gateway, **{node.name: cluster[node.name] for node in self.nodes}}
         self.directories = {name: machine.disk / PROBE_DIRECTORY.lstrip("/") for name, machine in machines.items()}
-        self.attempts: dict[Route, list[Attempt]] = defaultdict(list)
+        self.attempts: dict[Route, list[ProbeAttempt]] = defaultdict(list)
         self.offsets: dict[str, int] = {}
         self.containers_before: dict[str, set[str]] = {}
         self.began = self.stopped = 0.0
@@ -103,7 +104,7 @@ class Probes:
                 path.with_suffix(".new").write_text(text)
                 path.with_suffix(".new").replace(path)
 
-    def _current_address(self, node: Node) -> str:
+    def _current_address(self, node: NodeSpec) -> str:
         """Return the address that an outside client uses: the new one once kubelet has it, or the old one is gone."""
         machine = self.cluster[node.name]
         # The node may lose power between the check and the command.
@@ -129,14 +130,14 @@ class Probes:
         """Return the paths that have not worked throughout the last seconds, each with its last error."""
         self._collect()
         since = time.monotonic() - SETTLE_SECONDS - WORKING_SECONDS
-        found = {}
+        broken = {}
         for route in self.routes():
             recent = [attempt for attempt in self.attempts[route] if attempt.at >= since]
             if errors := [attempt.error for attempt in recent if attempt.error]:
-                found[route] = errors[-1]
+                broken[route] = errors[-1]
             elif not recent or recent[-1].at - recent[0].at < WORKING_SECONDS:
-                found[route] = "no attempts: the pod at one end is not running"
-        return found
+                broken[route] = "no attempts: the pod at one end is not running"
+        return broken
 
     def wait_until_working(self, seconds: float) -> dict[Route, str]:
         """Wait until every path works. Return those that are still broken after this time."""
@@ -172,7 +173,7 @@ class Probes:
         return "\n".join([*lines, f"restarted pods: {restarted}"])
 
 
-def probed_nodes(nodes: Sequence[Node]) -> Sequence[Node]:
+def probed_nodes(nodes: Sequence[NodeSpec]) -> Sequence[NodeSpec]:
     """Return all nodes, or the first two and the last two of a large cluster."""
     return nodes if len(nodes) <= MOST_NODES else (*nodes[:2], *nodes[-2:])
 
@@ -197,15 +198,15 @@ def _shared_targets(
     return targets
 
 
-def _workload_containers(cluster: Cluster) -> dict[str, set[str]]:
+def _workload_containers(cluster: LabCluster) -> dict[str, set[str]]:
     """Return the container IDs of every running pod in the pod network."""
-    found = {}
+    containers = {}
     for pod in cluster.get("pods", "--all-namespaces", "--field-selector=status.phase=Running")["items"]:
         metadata = pod["metadata"]
         if not pod["spec"].get("hostNetwork") and "deletionTimestamp" not in metadata:
             statuses = pod["status"].get("containerStatuses", [])
-            found[f"{metadata['namespace']}/{metadata['name']}"] = {s.get("containerID", "") for s in statuses}
-    return found
+            containers[f"{metadata['namespace']}/{metadata['name']}"] = {s.get("containerID", "") for s in statuses}
+    return containers
 
 
 def _read(path: Path, offset: int = 0) -> bytes:

@@ -15,7 +15,7 @@ from etcd_renumber.rehearsal.binaries import etcd_choice, etcd_download, go_buil
 from etcd_renumber.rehearsal.kubeadm import releases
 from etcd_renumber.rehearsal.kubeadm.configs import REPOSITORY
 from etcd_renumber.rehearsal.kubeadm.node_image import NodeImage, node_image
-from etcd_renumber.rehearsal.kubeadm.spec import Spec
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 FLANNEL_IMAGE = "lab.test/flannel:v0.28.4"
 PROBE_IMAGE = "lab.test/probe:v1"
@@ -51,40 +51,40 @@ class Programs:
         return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:12]
 
 
-def programs_for(spec: Spec, tell: Callable[[str], None]) -> Programs:
+def programs_for(spec: ClusterSpec, report: Callable[[str], None]) -> Programs:
     """Return everything that this cluster runs. Raises Refused if something is not available."""
     # debootstrap uses one processor and often waits, so the Go programs are built at the same time.
     with ThreadPoolExecutor(1) as pool:
-        image = pool.submit(node_image, spec.docker, tell)
-        return _programs(spec, tell, image)
+        image = pool.submit(node_image, spec.docker, report)
+        return _programs(spec, report, image)
 
 
-def _programs(spec: Spec, tell: Callable[[str], None], image: Future[NodeImage]) -> Programs:
-    kubernetes = releases.kubernetes(spec.version, tell)
-    etcd = etcd_download.etcd(spec.etcd_minor, etcd_choice.cache(), tell)
+def _programs(spec: ClusterSpec, report: Callable[[str], None], image: Future[NodeImage]) -> Programs:
+    kubernetes = releases.kubernetes(spec.version, report)
+    etcd = etcd_download.etcd(spec.etcd_minor, etcd_choice.cache(), report)
     etcd_programs = {name: etcd / name for name in etcd_download.TOOLS if (etcd / name).exists()}
     etcd_tag = _etcd_tag(etcd)
-    probe = go_build.built("probe", tell) / "probe"
+    probe = go_build.built("probe", report) / "probe"
     refs = {component(ref): ref for ref in _kubeadm_images(kubernetes / "kubeadm", spec.version)}
 
     images = {
         f"{REPOSITORY}/etcd:{etcd_tag}": etcd_programs,
-        refs["pause"]: {"pause": go_build.built("pause", tell) / "pause"},
-        FLANNEL_IMAGE: {"flanneld": go_build.built("flannel", tell) / "flannel"},
+        refs["pause"]: {"pause": go_build.built("pause", report) / "pause"},
+        FLANNEL_IMAGE: {"flanneld": go_build.built("flannel", report) / "flannel"},
         PROBE_IMAGE: {"probe": probe},
     }
     for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"):
         images[refs[name]] = {name: kubernetes / name}
     try:
-        images[refs["coredns"]] = {"coredns": releases.coredns(tell) / "coredns"}
+        images[refs["coredns"]] = {"coredns": releases.coredns(report) / "coredns"}
     except Refused as refused:
-        tell(f"the cluster will have no DNS: {refused.problems[0].fact}")
+        report(f"the cluster will have no DNS: {refused.problems[0].fact}")
 
     on_nodes = {f"/usr/bin/{name}": kubernetes / name for name in ("kubeadm", "kubectl", "kubelet")}
     on_nodes["/usr/libexec/lab-probe"] = probe
     on_nodes["/usr/lib/cni/flannel"] = Path(__file__).with_name("flannel_cni.sh")
     if spec.minor <= LAST_MINOR_WITH_CRICTL:
-        on_nodes["/usr/bin/crictl"] = go_build.built("cri-tools", tell) / "crictl"
+        on_nodes["/usr/bin/crictl"] = go_build.built("cri-tools", report) / "crictl"
     if spec.docker:
         on_nodes["/usr/libexec/docker-runc"] = Path(__file__).with_name("docker_runc.sh")
     if spec.etcd_service:
@@ -103,5 +103,5 @@ def _etcd_tag(directory: Path) -> str:
 
 
 def _kubeadm_images(kubeadm: Path, version: str) -> list[str]:
-    words = ["config", "images", "list", f"--kubernetes-version=v{version}", f"--image-repository={REPOSITORY}"]
-    return subprocess.run([kubeadm, *words], capture_output=True, text=True, check=True).stdout.split()
+    arguments = ["config", "images", "list", f"--kubernetes-version=v{version}", f"--image-repository={REPOSITORY}"]
+    return subprocess.run([kubeadm, *arguments], capture_output=True, text=True, check=True).stdout.split()

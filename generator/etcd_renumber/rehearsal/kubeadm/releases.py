@@ -1,4 +1,4 @@
-"""Kubernetes as conda-forge has it: a minute of download where building takes twenty. Other versions are built."""
+"""Kubernetes programs from conda-forge. A download takes one minute, and a build of another version takes twenty."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pathlib import Path
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.binaries import go_build
 
-# Version to package and its SHA-256, as the channel's repodata.json has them.
+# The packages of each version, with the SHA-256 checksums from the channel's repodata.json.
 RELEASES = {
     "1.20.3": {
         "kubernetes-client-1.20.3-h77c71de_0.tar.bz2": "2cdc1c26c100a41cc7ce01fbe198bfc69e78ee49b7d93fff566239f10d81c9b3",
@@ -37,36 +37,38 @@ RELEASES = {
     },
 }
 COREDNS = {"coredns-1.8.4-ha8f183a_0.tar.bz2": "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e"}
-BUILT = "kubernetes-"  # before the version, in what gobuild has
-MACHINES = ("x86_64", "amd64")  # conda-forge's are for these
+# The name of a Go build is this prefix and the version.
+BUILD_PREFIX = "kubernetes-"
+# conda-forge's packages run only on these architectures.
+MACHINES = ("x86_64", "amd64")
 
 
 def versions() -> tuple[str, ...]:
-    """Those that this machine can have, the newest first."""
-    built = [name.removeprefix(BUILT) for name in go_build.names() if name.startswith(BUILT)]
+    """Return the versions that are available on this machine, the newest first."""
+    built = [name.removeprefix(BUILD_PREFIX) for name in go_build.names() if name.startswith(BUILD_PREFIX)]
     fetched = RELEASES if platform.machine() in MACHINES else ()
     return tuple(sorted({*built, *fetched}, key=lambda v: [int(n) for n in v.split(".")], reverse=True))
 
 
-def kubernetes(version: str, tell: Callable[[str], None] = lambda line: None) -> Path:
-    """The folder with kube-apiserver, kubelet, kubeadm, kubectl and the others. Raises Refused with what to do."""
+def kubernetes(version: str, report: Callable[[str], None] = lambda line: None) -> Path:
+    """Return the folder with kube-apiserver, kubelet, kubeadm and the other programs. Raises Refused."""
     if version not in RELEASES or version not in versions():
-        return go_build.built(f"{BUILT}{version}", tell)
-    return _fetched(f"Kubernetes {version}", RELEASES[version], _folder(version), tell)
+        return go_build.built(f"{BUILD_PREFIX}{version}", report)
+    return _download_once(f"Kubernetes {version}", RELEASES[version], _folder(version), report)
 
 
-def coredns(tell: Callable[[str], None]) -> Path:
+def coredns(report: Callable[[str], None]) -> Path:
     """Return the folder with CoreDNS. Raises Refused if conda-forge's build cannot be downloaded or cannot run here."""
     if platform.machine() not in MACHINES:
         raise Refused(Problem(f"conda-forge has no CoreDNS for {platform.machine()}", code="coredns-unavailable"))
-    return _fetched("CoreDNS", COREDNS, go_build.cache().parent / "conda" / "coredns-1.8.4", tell)
+    return _download_once("CoreDNS", COREDNS, go_build.cache().parent / "conda" / "coredns-1.8.4", report)
 
 
-def _fetched(title: str, packages: Mapping[str, str], folder: Path, tell: Callable[[str], None]) -> Path:
+def _download_once(title: str, packages: Mapping[str, str], folder: Path, report: Callable[[str], None]) -> Path:
     if not folder.exists():
         hint = "install micromamba, and check that this works: micromamba search -c conda-forge kubernetes-server"
         try:
-            _fetch(packages, folder, tell)
+            _download(packages, folder, report)
         except (
             OSError,
             ValueError,
@@ -81,48 +83,48 @@ def _fetched(title: str, packages: Mapping[str, str], folder: Path, tell: Callab
     return folder
 
 
-def is_here(version: str) -> bool:
-    """Nothing is fetched or built for this version any more."""
-    return _folder(version).exists() or any(p.is_dir() for p in go_build.cache().glob(f"{BUILT}{version}-*"))
+def is_cached(version: str) -> bool:
+    """Return whether this version has already been downloaded or built."""
+    return _folder(version).exists() or any(p.is_dir() for p in go_build.cache().glob(f"{BUILD_PREFIX}{version}-*"))
 
 
 def _folder(version: str) -> Path:
-    return go_build.cache().parent / "conda" / f"{BUILT}{version}"
+    return go_build.cache().parent / "conda" / f"{BUILD_PREFIX}{version}"
 
 
-def _fetch(packages: Mapping[str, str], folder: Path, tell: Callable[[str], None]) -> None:
-    """Into a folder beside, each package compared with its sum, then renamed."""
+def _download(packages: Mapping[str, str], folder: Path, report: Callable[[str], None]) -> None:
+    """Download the packages, verify their checksums and unpack them. The folder appears only when it is complete."""
     folder.parent.mkdir(parents=True, exist_ok=True)
     with open(f"{folder}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if folder.exists():
             return
         with tempfile.TemporaryDirectory(dir=folder.parent, prefix=f".{folder.name}.") as scratch:
-            found = Path(scratch) / "found"
-            found.mkdir()
-            there = channel()
-            for name, wanted in packages.items():
-                tell(f"downloading {name} from conda-forge")
+            unpacked = Path(scratch) / "found"
+            unpacked.mkdir()
+            base_url = channel()
+            for name, expected in packages.items():
+                report(f"downloading {name} from conda-forge")
                 package = Path(scratch) / name
-                with urllib.request.urlopen(f"{there}/{name}", timeout=60) as answer, package.open("wb") as file:
-                    while block := answer.read(1 << 20):
+                with urllib.request.urlopen(f"{base_url}/{name}", timeout=60) as response, package.open("wb") as file:
+                    while block := response.read(1 << 20):
                         file.write(block)
-                if (said := hashlib.sha256(package.read_bytes()).hexdigest()) != wanted:
-                    raise ValueError(f"{there}/{name} has the SHA-256 checksum {said}, expected {wanted}")
-                with _content(package) as tar:
-                    _unpack(tar, found)
-            found.rename(folder)
+                if (checksum := hashlib.sha256(package.read_bytes()).hexdigest()) != expected:
+                    raise ValueError(f"{base_url}/{name} has the SHA-256 checksum {checksum}, expected {expected}")
+                with _open_package(package) as tar:
+                    _unpack(tar, unpacked)
+            unpacked.rename(folder)
 
 
 def channel() -> str:
-    """Where this machine has conda-forge's packages: a mirror, if micromamba is told to use one."""
-    asked = ["micromamba", "search", "--json", "--override-channels", "--channel", "conda-forge", "kubernetes-server"]
-    said = subprocess.run(asked, capture_output=True, text=True, check=True, timeout=300).stdout
-    return str(json.loads(said)["result"]["pkgs"][0]["url"]).rpartition("/")[0]
+    """Return the URL of conda-forge's packages. It is a mirror if micromamba is configured to use one."""
+    argv = ["micromamba", "search", "--json", "--override-channels", "--channel", "conda-forge", "kubernetes-server"]
+    output = subprocess.run(argv, capture_output=True, text=True, check=True, timeout=300).stdout
+    return str(json.loads(output)["result"]["pkgs"][0]["url"]).rpartition("/")[0]
 
 
 def _unpack(tar: tarfile.TarFile, folder: Path) -> None:
-    """Its programs: what else is in a package nobody needs here."""
+    """Extract only the programs."""
     for member in tar:
         if member.isfile() and member.name.startswith("bin/") and (content := tar.extractfile(member)):
             program = folder / Path(member.name).name
@@ -133,8 +135,8 @@ def _unpack(tar: tarfile.TarFile, folder: Path) -> None:
 
 
 @contextmanager
-def _content(package: Path) -> Iterator[tarfile.TarFile]:
-    """Older packages are a tar; newer ones a zip with a tar of the content and one of its description."""
+def _open_package(package: Path) -> Iterator[tarfile.TarFile]:
+    """Open the files of a package. An older package is a tar archive. A newer one is a zip file of two."""
     if package.suffix == ".bz2":
         with tarfile.open(package, "r|bz2") as tar:
             yield tar

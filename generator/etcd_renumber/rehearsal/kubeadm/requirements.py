@@ -109,7 +109,10 @@ def _cgroup_problems() -> list[Problem]:
 
 
 def _cannot_delegate(root: Path) -> bool:
-    """With cgroup v2, only the machine's real root is exempt from that rule. It alone has no cgroup.type."""
+    """Return whether a cgroup v2 root contains processes and so cannot delegate controllers.
+
+    Only the machine's real root is exempt from that rule. It is the only cgroup without cgroup.type.
+    """
     return (root / "cgroup.type").exists() and bool((root / "cgroup.procs").read_text())
 
 

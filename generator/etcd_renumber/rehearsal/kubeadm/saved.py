@@ -27,7 +27,7 @@ NOT_SAVED = (
 TAR = ("tar", "--numeric-owner", "--xattrs", "--xattrs-include=trusted.overlay.opaque")
 
 
-def name_of(cluster: spec.Spec, programs: Programs) -> str:
+def name_of(cluster: spec.ClusterSpec, programs: Programs) -> str:
     """Return the cache entry's name. It changes with the topology, the programs and the lab's own source."""
     topology = f"{spec.to_json(cluster.as_installed())} {cluster.gateways} {cluster.balancer} {cluster.vip}"
     checksum = hashlib.sha256(f"{topology} {programs.key}".encode())
@@ -71,8 +71,8 @@ def restore(lab: Lab, name: str) -> None:
     _tar(lab, cache.directory() / name / ARCHIVE, "--extract")
 
 
-def _tar(lab: Lab, archive: Path, *words: str) -> None:
-    argv = [*TAR, f"--file={archive}", f"--directory={lab.directory}", *words]
+def _tar(lab: Lab, archive: Path, *arguments: str) -> None:
+    argv = [*TAR, f"--file={archive}", f"--directory={lab.directory}", *arguments]
     result = subprocess.run(argv, capture_output=True, text=True, check=False)
     if result.returncode:
         raise RuntimeError(f"tar exited with status {result.returncode} for {archive}: {result.stderr[-500:]}")

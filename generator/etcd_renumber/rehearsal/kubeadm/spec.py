@@ -3,25 +3,25 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Literal
 
 from etcd_renumber.model.change import Address
-from etcd_renumber.rehearsal.simulated.host_spec import bare, url_host
-from etcd_renumber.rehearsal.subnets import bits
+from etcd_renumber.rehearsal.lab.addresses import first_free, last_free, strip_prefix, url_host
+from etcd_renumber.rehearsal.subnets import prefix_length_of
 
 Endpoint = Literal["lb", "vip", "dns", "first", "none"]
 # The etcd minor version that each Kubernetes minor version uses.
-ETCD = {"1.20": "3.4", "1.24": "3.5", "1.34": "3.6", "1.37": "3.7"}
+ETCD_VERSIONS = {"1.20": "3.4", "1.24": "3.5", "1.34": "3.6", "1.37": "3.7"}
 GATEWAY = "lab_gateway"  # not a valid Node name, so no user's node can have it
 VIP_PORT = 8443  # kube-apiserver has 6443 on the same nodes
 NODE_FIELDS = ("nodes", "joining", "workers", "etcd_hosts")
 
 
 @dataclass(frozen=True)
-class Node:
+class NodeSpec:
     """A machine with the address on which it first boots and the address that a change will give it."""
 
     name: str
@@ -29,31 +29,33 @@ class Node:
     new: Address
 
 
-def usual(first: int, last: int) -> tuple[Node, ...]:
+def moving_masters(first: int, last: int) -> tuple[NodeSpec, ...]:
     """Return master1, which moves from 192.168.100.10 to 192.168.110.10, and so on."""
-    ends = [(n, ip_address(f"192.168.100.{9 + n}"), ip_address(f"192.168.110.{9 + n}")) for n in range(first, last + 1)]
-    return tuple(Node(f"master{n}", old, new) for n, old, new in ends)
+    return tuple(
+        NodeSpec(f"master{n}", ip_address(f"192.168.100.{9 + n}"), ip_address(f"192.168.110.{9 + n}"))
+        for n in range(first, last + 1)
+    )
 
 
-def etcd_hosts(count: int = 3) -> tuple[Node, ...]:
+def etcd_hosts(count: int = 3) -> tuple[NodeSpec, ...]:
     """Return the hosts of an external etcd: etcd1, which moves from 192.168.100.10 to 192.168.110.10, and so on."""
-    return tuple(Node(n.name.replace("master", "etcd"), n.old, n.new) for n in usual(1, count))
+    return tuple(NodeSpec(n.name.replace("master", "etcd"), n.old, n.new) for n in moving_masters(1, count))
 
 
-def staying(first: int, last: int) -> tuple[Node, ...]:
+def staying_masters(first: int, last: int) -> tuple[NodeSpec, ...]:
     """Return control plane nodes for an external etcd: master1, which stays on 192.168.100.31, and so on."""
-    ends = [(n, ip_address(f"192.168.100.{30 + n}")) for n in range(first, last + 1)]
-    return tuple(Node(f"master{n}", address, address) for n, address in ends)
+    addresses = [(n, ip_address(f"192.168.100.{30 + n}")) for n in range(first, last + 1)]
+    return tuple(NodeSpec(f"master{n}", address, address) for n, address in addresses)
 
 
-def worker(number: int, moves: bool = False) -> Node:
+def worker(number: int, moves: bool = False) -> NodeSpec:
     """Return worker1, which stays on 192.168.100.51 or moves to 192.168.110.51, and so on."""
     old, new = (ip_address(f"192.168.{subnet}.50") + number for subnet in (100, 110))
-    return Node(f"worker{number}", old, new if moves else old)
+    return NodeSpec(f"worker{number}", old, new if moves else old)
 
 
 @dataclass(frozen=True)
-class Spec:
+class ClusterSpec:
     """A cluster.
 
     `nodes` are the control plane nodes. `joining` are prepared to become control plane nodes but have not joined.
@@ -69,8 +71,8 @@ class Spec:
     """
 
     version: str = "1.34.3"
-    nodes: tuple[Node, ...] = usual(1, 3)
-    joining: tuple[Node, ...] = ()
+    nodes: tuple[NodeSpec, ...] = moving_masters(1, 3)
+    joining: tuple[NodeSpec, ...] = ()
     endpoint: Endpoint = "lb"
     name: str = ""
     port: int = 6443
@@ -80,14 +82,14 @@ class Spec:
     data_dir: str = "/var/lib/etcd"
     pods: str = "10.244.0.0/16"
     services: str = "10.96.0.0/12"
-    workers: tuple[Node, ...] = ()
-    etcd_hosts: tuple[Node, ...] = ()
+    workers: tuple[NodeSpec, ...] = ()
+    etcd_hosts: tuple[NodeSpec, ...] = ()
     etcd_service: bool = False
     docker: bool = False
     new_vip: str = ""
 
     @property
-    def members(self) -> tuple[Node, ...]:
+    def members(self) -> tuple[NodeSpec, ...]:
         """The machines that run etcd at the start."""
         return self.etcd_hosts or self.nodes
 
@@ -97,7 +99,7 @@ class Spec:
         return bool(self.etcd_hosts) or self.etcd_service
 
     @property
-    def control_plane(self) -> tuple[Node, ...]:
+    def control_plane(self) -> tuple[NodeSpec, ...]:
         """The machines that run etcd, kube-apiserver or both at the start."""
         return (*self.etcd_hosts, *self.nodes)
 
@@ -110,17 +112,17 @@ class Spec:
     @property
     def etcd_minor(self) -> str:
         """The minor version of etcd, such as "3.6"."""
-        return self.etcd or ETCD["{}.{}".format(*self.minor)]
+        return self.etcd or ETCD_VERSIONS["{}.{}".format(*self.minor)]
 
     @property
-    def everybody(self) -> tuple[Node, ...]:
+    def all_control_plane_nodes(self) -> tuple[NodeSpec, ...]:
         """The control plane nodes, including those that join later."""
         return (*self.nodes, *self.joining)
 
     @property
-    def machines(self) -> tuple[Node, ...]:
+    def machines(self) -> tuple[NodeSpec, ...]:
         """Every machine except the gateway."""
-        return (*self.everybody, *self.workers, *self.etcd_hosts)
+        return (*self.all_control_plane_nodes, *self.workers, *self.etcd_hosts)
 
     @property
     def endpoint_name(self) -> str:
@@ -145,7 +147,7 @@ class Spec:
     def api_targets(self) -> tuple[list[str], int]:
         """The addresses at which a client outside the cluster tries the API, and the port."""
         if self.endpoint == "lb":
-            return [bare(self.balancer[0])], self.port
+            return [strip_prefix(self.balancer[0])], self.port
         if self.endpoint == "vip":
             return [self.vip, *filter(None, [self.new_vip])], VIP_PORT
         return [str(self.nodes[0].old), str(self.nodes[0].new)], 6443
@@ -153,8 +155,8 @@ class Spec:
     @property
     def subnets(self) -> list[str]:
         """The subnets of all addresses, the old ones first."""
-        every = [n.old for n in self.machines] + [n.new for n in self.machines]
-        return list(dict.fromkeys(str(ip_network(f"{a}/{bits(a)}", strict=False)) for a in every))
+        addresses = [n.old for n in self.machines] + [n.new for n in self.machines]
+        return list(dict.fromkeys(str(ip_network(f"{a}/{prefix_length_of(a)}", strict=False)) for a in addresses))
 
     @property
     def node_addresses(self) -> set[Address]:
@@ -169,57 +171,39 @@ class Spec:
     @property
     def balancer(self) -> list[str]:
         """The external load balancer's interface in each subnet: the last address that no node has."""
-        return [free(subnet, self.node_addresses) for subnet in self.subnets]
+        return [last_free(subnet, self.node_addresses) for subnet in self.subnets]
 
     @property
     def vip(self) -> str:
         """The VIP: the fifth address of the first subnet, or the next one that is free."""
         taken = self.node_addresses | {ip_interface(self.gateways[0]).ip}
-        return bare(first_free(self.subnets[0], taken, start=5))
+        return strip_prefix(first_free(self.subnets[0], taken, start=5))
 
-    def as_installed(self) -> Spec:
-        """Return the cluster without the addresses of its change. Only an external load balancer has them from the start."""
+    def as_installed(self) -> ClusterSpec:
+        """Return the cluster without its new addresses, unless an external load balancer has them from the start."""
         if self.endpoint == "lb":
             return self
-        staying = {key: tuple(Node(n.name, n.old, n.old) for n in getattr(self, key)) for key in NODE_FIELDS}
-        return replace(self, new_vip="", **staying)  # type: ignore[arg-type]
+        unmoved = {key: tuple(NodeSpec(n.name, n.old, n.old) for n in getattr(self, key)) for key in NODE_FIELDS}
+        return replace(self, new_vip="", **unmoved)  # type: ignore[arg-type]
 
-    def known_as(self) -> dict[str, str]:
+    def host_names(self) -> dict[str, str]:
         """Return the names in /etc/hosts at the start, each with its address."""
         names = {n.name: str(n.old) for n in self.machines}
         if self.endpoint == "lb":
-            names[self.endpoint_name] = bare(self.balancer[0])
+            names[self.endpoint_name] = strip_prefix(self.balancer[0])
         elif self.endpoint == "dns":
             names[self.endpoint_name] = str(self.nodes[0].old)
         return names
 
 
-def to_json(spec: Spec) -> str:
+def to_json(spec: ClusterSpec) -> str:
     """Return the cluster as text. Equal clusters give equal text."""
     return json.dumps(asdict(spec), default=str, sort_keys=True)
 
 
-def from_json(text: str) -> Spec:
+def from_json(text: str) -> ClusterSpec:
     """Return the cluster that `to_json` has written."""
     fields = json.loads(text)
     for key in NODE_FIELDS:
-        fields[key] = tuple(Node(n["name"], ip_address(n["old"]), ip_address(n["new"])) for n in fields[key])
-    return Spec(**fields)
-
-
-def first_free(subnet: str, taken: Collection[Address], start: int = 1) -> str:
-    """Return the lowest interface in the subnet, from host number `start` on, whose address is not taken."""
-    network = ip_network(subnet)
-    address = network.network_address + start
-    while address in taken:
-        address += 1
-    return f"{address}/{network.prefixlen}"
-
-
-def free(subnet: str, taken: Collection[Address]) -> str:
-    """Return an interface near the end of the subnet whose address is not taken."""
-    network = ip_network(subnet)
-    last = network.network_address + (min(network.num_addresses, 1 << 16) - 2)
-    while last in taken:
-        last -= 1
-    return f"{last}/{network.prefixlen}"
+        fields[key] = tuple(NodeSpec(n["name"], ip_address(n["old"]), ip_address(n["new"])) for n in fields[key])
+    return ClusterSpec(**fields)

@@ -22,11 +22,11 @@ def directory_on_node(docker: bool) -> str:
     return "/var/lib/docker" if docker else "/var/lib/containerd"
 
 
-def cached(builder: Machine, programs: Programs, docker: bool, tell: Callable[[str], None]) -> Path:
+def cached_store(builder: Machine, programs: Programs, docker: bool, report: Callable[[str], None]) -> Path:
     """Return the directory in the cache. If it is missing, boot the spare node `builder` to create it."""
 
     def fill(directory: Path) -> None:
-        tell("importing container images (once)")
+        report("importing container images (once)")
         for path, text in files.runtime(programs.pause, docker).items():
             builder.write_text(path, text)
         # Docker waits for a configured network.
@@ -55,12 +55,12 @@ def _import_images(builder: Machine, programs: Programs, docker: bool) -> None:
     service = "docker" if docker else "containerd"
     load = ["docker", "load"] if docker else ["ctr", "--namespace", "k8s.io", "images", "import", "-"]
     userland = programs.node_image.userland()
-    builder.must(["systemctl", "start", service])
+    builder.run_or_fail(["systemctl", "start", service])
     with tempfile.TemporaryDirectory(dir=builder.directory) as scratch:
         for ref, contents in programs.images.items():
-            more = {} if component(ref) in SELF_CONTAINED else userland
-            builder.pipe(image(contents, ref, Path(scratch) / "image.tar", files=more), load)
-    builder.must(["systemctl", "stop", service])
+            extra_files = {} if component(ref) in SELF_CONTAINED else userland
+            builder.pipe(image(contents, ref, Path(scratch) / "image.tar", files=extra_files), load)
+    builder.run_or_fail(["systemctl", "stop", service])
 
 
 def _copy(source: Path, target: Path, *options: str) -> None:

@@ -1,4 +1,4 @@
-"""The operator's workstation: programs of this machine, run in the gateway's network with ssh access to every node."""
+"""The operator's workstation: programs of this machine, run in the gateway's network with ssh access to the nodes."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
-from etcd_renumber.rehearsal.lab.namespaces import PATH, PYTHON
-from etcd_renumber.rehearsal.lab.process import Ran, Running, start
+from etcd_renumber.rehearsal.lab.namespaces import PATH, PYTHON_ENVIRONMENT
+from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand, start
 
 USER = "admin"
 ADDRESS_COMMAND = "lab-address"
@@ -48,23 +48,23 @@ class Workstation:
             "IdentitiesOnly yes\nUpdateHostKeys no\n"
         )
         commands = {name: [shutil.which(name, path=PATH) or name, "-F", str(config)] for name in ("ssh", "scp", "sftp")}
-        lab = f"--lab={self.gateway.lab.place.pid}"
-        python = ["env", f"PYTHONPATH={PYTHON['PYTHONPATH']}", sys.executable]
+        lab = f"--lab={self.gateway.lab.namespaces.pid}"
+        python = ["env", f"PYTHONPATH={PYTHON_ENVIRONMENT['PYTHONPATH']}", sys.executable]
         commands[ADDRESS_COMMAND] = [*python, "-m", __package__ or "", "address", lab]
-        for name, words in commands.items():
-            (self.programs / name).write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
+        for name, argv in commands.items():
+            (self.programs / name).write_text(f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n')
             (self.programs / name).chmod(0o755)
 
     def enter(self) -> list[str]:
-        """Return the words that run the following command on the workstation."""
+        """Return the prefix that runs a command on the workstation."""
         path = os.pathsep.join((str(self.programs), str(Path(sys.executable).parent), os.environ.get("PATH", PATH)))
-        return [*self.gateway.place.enter("net"), "env", f"PATH={path}"]
+        return [*self.gateway.namespaces.enter("net"), "env", f"PATH={path}"]
 
-    def start(self, argv: Sequence[object]) -> Running:
+    def start(self, argv: Sequence[object]) -> RunningCommand:
         """Start a command."""
-        return start([str(word) for word in argv], self.enter())
+        return start([str(argument) for argument in argv], self.enter())
 
-    def run(self, argv: Sequence[object], timeout: float = 900) -> Ran:
+    def run(self, argv: Sequence[object], timeout: float = 900) -> CommandResult:
         """Run a command to its end."""
         return self.start(argv).wait(timeout)
 

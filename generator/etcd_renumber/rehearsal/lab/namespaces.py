@@ -1,8 +1,10 @@
-"""The namespaces of a bed: one outer set that holds the wires, one set a host inside it. All by pid, nothing by name.
+"""Sets of Linux namespaces. A lab has an outer set with the bridges, and one set inside it for each host.
 
-The outer set's first process reads from a pipe that this process holds: when this process ends, however it ends, the
-pipe is closed, that first process leaves, and the kernel takes every process, mount and interface inside with it.
-Seen: unshare with --map-root-user gives an ordinary user bridges, veth pairs and mounts; `ip netns add` does not.
+The first process of the outer set reads from a pipe that this process keeps open. When this process ends, in whatever
+way, the pipe closes and the first process exits. The kernel then removes every process, mount and device inside.
+
+Namespaces are identified by a process ID, never by a name. `unshare --map-root-user` lets an ordinary user create
+bridges, veth pairs and mounts, whereas `ip netns add` needs root.
 """
 
 from __future__ import annotations
@@ -11,24 +13,42 @@ import os
 import select
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.rehearsal.lab.process import children
+from etcd_renumber.rehearsal.lab.process import child_pids
 
-HERE = Path(__file__).parent
-WAIT = "echo ready; while read -r _; do :; done"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-PYTHON = {"PYTHONPATH": os.pathsep.join(p for p in (str(HERE.parents[2]), *sys.path) if p)}  # finds what this one finds
-NEEDED = ("unshare", "nsenter", "mount", "pivot_root", "ip", "ss", "hostname", "openssl")
+# With this environment, a new interpreter finds the same modules as this one.
+PYTHON_ENVIRONMENT = {"PYTHONPATH": os.pathsep.join(filter(None, (str(Path(__file__).parents[3]), *sys.path)))}
+REQUIRED_PROGRAMS = ("unshare", "nsenter", "mount", "pivot_root", "ip", "ss", "hostname", "openssl")
+WAIT_FOR_END_OF_INPUT = "echo ready; while read -r _; do :; done"
 
 
-class Place:
-    """A set of namespaces, kept alive by its first process. `pid` is that process as seen from here."""
+class Namespaces:
+    """The namespaces of the process `pid`."""
 
-    def __init__(self, argv: list[str], depth: int, what: str) -> None:
-        self.first = subprocess.Popen(
+    def __init__(self, pid: int) -> None:
+        self.pid = pid
+
+    def enter(self, *kinds: str) -> list[str]:
+        """Return the prefix that runs a command in these kinds of namespace, such as "net" and "pid"."""
+        user = ["--user", "--preserve-credentials"] if os.geteuid() else []
+        return ["nsenter", "-t", str(self.pid), *user, *(f"--{kind}" for kind in kinds)]
+
+    def close(self, timeout: float = 10) -> None:
+        """Do nothing, because another process owns these namespaces."""
+
+
+class OwnedNamespaces(Namespaces):
+    """New namespaces that last until `close`, or until this process ends.
+
+    `argv` creates them, prints a line, and waits until its input closes. The first process in the namespaces is
+    `depth` generations below `argv`. `description` names them in an error message.
+    """
+
+    def __init__(self, argv: list[str], depth: int, description: str) -> None:
+        self.popen = subprocess.Popen(
             argv,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -36,92 +56,47 @@ class Place:
             start_new_session=True,
             env=os.environ | {"PATH": PATH, "LC_ALL": "C"},
         )
-        self._until_ready(what)
-        self.pid = self.first.pid
+        self._wait_until_ready(description)
+        pid = self.popen.pid
         for _ in range(depth):
-            self.pid = children(self.pid)[0]
+            pid = child_pids(pid)[0]
+        super().__init__(pid)
 
-    def _until_ready(self, what: str) -> None:
-        assert self.first.stdout
-        readable, _, _ = select.select([self.first.stdout], [], [], 30)
-        if not readable or not self.first.stdout.readline():
-            self.first.kill()
-            _, err = self.first.communicate()
+    def _wait_until_ready(self, description: str) -> None:
+        assert self.popen.stdout
+        readable, _, _ = select.select([self.popen.stdout], [], [], 30)
+        if not readable or not self.popen.stdout.readline():
+            self.popen.kill()
+            _, err = self.popen.communicate()
             hint = "the kernel or the container does not allow it; check the sysctl kernel.unprivileged_userns_clone"
-            fact = f"cannot create {what}: {err.decode(errors='replace').strip()}"
+            fact = f"cannot create {description}: {err.decode(errors='replace').strip()}"
             raise Refused(Problem(fact, hint=hint, code="machine-restricted"))
 
-    def enter(self, *kinds: str) -> list[str]:
-        """The words before a command that shall run in these namespaces: "net", "mount", "pid", "uts"."""
-        user = ["--user", "--preserve-credentials"] if os.geteuid() else []
-        return ["nsenter", "-t", str(self.pid), *user, *(f"--{kind}" for kind in kinds)]
-
-    def close(self, patience: float = 10) -> None:
-        """End the first process and wait until the kernel has taken everything inside with it."""
-        assert self.first.stdin and self.first.stdout and self.first.stderr
-        self.first.stdin.close()
+    def close(self, timeout: float = 10) -> None:
+        """End the first process, and wait until the kernel has removed everything inside."""
+        assert self.popen.stdin and self.popen.stdout and self.popen.stderr
+        self.popen.stdin.close()
         try:
-            self.first.wait(patience)
+            self.popen.wait(timeout)
         except subprocess.TimeoutExpired:
-            self.first.kill()
-            self.first.wait()
-        self.first.stdout.close()
-        self.first.stderr.close()
+            self.popen.kill()
+            self.popen.wait()
+        self.popen.stdout.close()
+        self.popen.stderr.close()
 
 
-def needed() -> None:
-    """Raises Refused with every tool that is not on this machine."""
-    missing = [tool for tool in NEEDED if not any((Path(p) / tool).exists() for p in PATH.split(":"))]
+def require_programs() -> None:
+    """Raise Refused with every required program that this machine lacks."""
+    folders = [Path(folder) for folder in PATH.split(":")]
+    missing = [tool for tool in REQUIRED_PROGRAMS if not any((folder / tool).exists() for folder in folders)]
     if missing:
         hint = "install iproute2, util-linux, hostname and openssl"
         raise Refused(*(Problem(f"{tool} is not installed", hint=hint, code="lab-program-missing") for tool in missing))
 
 
-def outer() -> Place:
-    """The set in which the wires are; with a user namespace where this process is not root."""
-    needed()
+def create_outer_namespaces() -> OwnedNamespaces:
+    """Create a network and a PID namespace. An ordinary user also gets a user namespace."""
+    require_programs()
     user = ["--user", "--map-root-user"] if os.geteuid() else []
-    return Place(
-        ["unshare", *user, "--net", "--pid", "--fork", "--kill-child", "bash", "-c", WAIT],
-        depth=1,
-        what="namespaces on this machine",
-    )
-
-
-def inner(wire: Place, name: str, etcd: Path) -> Place:
-    """A host inside the outer set, with its own root folder and nothing but a loopback interface."""
-    words = ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child"]
-    return Place(
-        [
-            *wire.enter("net", "pid"),
-            *words,
-            "bash",
-            str(HERE.parent / "simulated" / "host.sh"),
-            name,
-            str(etcd.resolve()),
-        ],
-        depth=2,
-        what=f"host {name}",
-    )
-
-
-def ip(place: Place, *words: str, missing_ok: bool = False) -> str:
-    """One `ip` command in the network namespace of `place`; pids in it are those seen from here. Returns its output."""
-    argv = [*place.enter("net"), "ip", *words]
-    ran = subprocess.run(argv, capture_output=True, text=True, env={"PATH": PATH, "LC_ALL": "C"}, check=False)
-    if ran.returncode and not missing_ok:
-        raise RuntimeError(f"ip {' '.join(words)}: {ran.stderr.strip()}")
-    return ran.stdout
-
-
-def gone(pid: int, seconds: float) -> bool:
-    """Whether the process is gone, or only a zombie, within so many seconds."""
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        try:
-            if Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z":
-                return True
-        except OSError:
-            return True
-        time.sleep(0.01)
-    return False
+    argv = ["unshare", *user, "--net", "--pid", "--fork", "--kill-child", "bash", "-c", WAIT_FOR_END_OF_INPUT]
+    return OwnedNamespaces(argv, depth=1, description="namespaces on this machine")

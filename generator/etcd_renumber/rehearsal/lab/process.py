@@ -1,4 +1,4 @@
-"""A command inside namespaces: started, its two streams kept apart and together, killed as a whole or alone."""
+"""Processes in namespaces: starting them, collecting their output, finding them and killing them."""
 
 from __future__ import annotations
 
@@ -9,14 +9,18 @@ import subprocess
 import threading
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
+# The kernel cuts the name of a process to this length.
+NAME_LENGTH = 15
+
 
 @dataclass(frozen=True)
-class Ran:
-    """A finished command. `exit` is 128 + N after signal N; `text` is both streams in the order in which they came."""
+class CommandResult:
+    """A finished command. `exit` is 128 + N after signal N. `text` has both streams in the order of arrival."""
 
     argv: tuple[str, ...]
     exit: int
@@ -26,91 +30,94 @@ class Ran:
     seconds: float
 
 
-def children(pid: int) -> list[int]:
-    """The processes whose parent is `pid`, all numbers as seen from here."""
-    found = []
+def child_pids(pid: int) -> list[int]:
+    """Return the children of a process. All process IDs are those of this PID namespace."""
+    pids = []
     for other in filter(str.isdecimal, os.listdir("/proc")):
         try:
-            rest = Path(f"/proc/{other}/stat").read_text(errors="replace").rsplit(")", 1)[1].split()
+            fields = Path(f"/proc/{other}/stat").read_text(errors="replace").rsplit(")", 1)[1].split()
         except OSError:
             continue
-        if int(rest[1]) == pid:
-            found.append(int(other))
-    return sorted(found)
+        if int(fields[1]) == pid:
+            pids.append(int(other))
+    return sorted(pids)
 
 
 @dataclass
-class Running:
-    """A command that runs. `first` is what was started; the command itself is its child, `inside` its namespaces."""
+class RunningCommand:
+    """A started command. If `forks` is set, `popen` is nsenter and the command is its child."""
 
     argv: tuple[str, ...]
-    first: subprocess.Popen[bytes]
+    popen: subprocess.Popen[bytes]
     started: float
     forks: bool = True
-    parts: list[tuple[int, bytes]] = field(default_factory=list)
+    chunks: list[tuple[int, bytes]] = field(default_factory=list)
     reader: threading.Thread | None = None
-    quiet: float = 0.0  # when both streams had ended; 0 while somebody has them open
+    # When both streams were closed. It is 0 while a process has one of them open.
+    streams_closed: float = 0.0
 
     @property
-    def inside(self) -> int:
-        """The command's own pid as seen from outside. 0 once it has ended."""
+    def pid(self) -> int:
+        """The command's own process ID as seen from outside, or 0 after it has exited."""
         if not self.forks:
-            return self.first.pid if self.first.poll() is None else 0
+            return self.popen.pid if self.popen.poll() is None else 0
         deadline = time.monotonic() + 5
-        while self.first.poll() is None and time.monotonic() < deadline:
-            if found := children(self.first.pid):
-                return found[0]
+        while self.popen.poll() is None and time.monotonic() < deadline:
+            if pids := child_pids(self.popen.pid):
+                return pids[0]
             time.sleep(0.002)
         return 0
 
     @property
-    def runs(self) -> bool:
-        """Whether it has not ended."""
-        return self.first.poll() is None
+    def is_running(self) -> bool:
+        """Whether the command has not exited yet."""
+        return self.popen.poll() is None
 
     def kill(self, number: int = signal.SIGKILL) -> None:
-        """Signal the command alone: its children live on, left to the host's first process, as on a real host."""
-        if pid := self.inside:
+        """Signal only the command. As on a real host, the host's first process adopts its children."""
+        if pid := self.pid:
             os.kill(pid, number)
 
     def kill_all(self, number: int = signal.SIGKILL) -> None:
         """Signal the command and everything it started that has not left its process group."""
         try:
-            os.killpg(self.first.pid, number)
+            os.killpg(self.popen.pid, number)
         except ProcessLookupError:
             return
 
-    def wait(self, timeout: float = 60) -> Ran:
-        """Until it has ended. Raises TimeoutError, with what it said, after `timeout` seconds; and kills it."""
+    def wait(self, timeout: float = 60) -> CommandResult:
+        """Wait for the command to exit. After `timeout` seconds, kill it and raise TimeoutError with its output."""
         try:
-            status = self.first.wait(timeout)
+            status = self.popen.wait(timeout)
         except subprocess.TimeoutExpired:
             self.kill_all()
-            self.first.wait()
+            self.popen.wait()
             text = self._text(None)
             raise TimeoutError(f"{' '.join(self.argv)}: timed out after {timeout} s; its output:\n{text}") from None
-        seen = time.monotonic()
+        exited = time.monotonic()
         if self.reader:
-            self.reader.join(0.5)  # a child that lives on may keep the stream open for good
-        seconds = min(seen, self.quiet or seen) - self.started  # it may have ended long before anybody waited for it
-        exit_ = status if status >= 0 else 128 - status
-        return Ran(self.argv, exit_, self._text(1), self._text(2), self._text(None), seconds)
+            # A child that outlives the command may keep a stream open forever.
+            self.reader.join(0.5)
+        # The command may have exited long before this method was called.
+        seconds = min(exited, self.streams_closed or exited) - self.started
+        exit_status = status if status >= 0 else 128 - status
+        return CommandResult(self.argv, exit_status, self._text(1), self._text(2), self._text(None), seconds)
 
     def _text(self, stream: int | None) -> str:
-        kept = [chunk for number, chunk in list(self.parts) if stream in (None, number)]
+        kept = [chunk for number, chunk in list(self.chunks) if stream in (None, number)]
         return b"".join(kept).decode(errors="replace")
 
     @property
     def text(self) -> str:
-        """What it has said so far."""
+        """The output so far."""
         return self._text(None)
 
 
 def start(
     argv: Sequence[str], prefix: Sequence[str] = (), env: Mapping[str, str] | None = None, stdin: str | None = None
-) -> Running:
-    """Start `argv` behind `prefix` (nsenter, which forks once) in its own session. `env` is the whole environment."""
-    first = subprocess.Popen(
+) -> RunningCommand:
+    """Start a command in its own session. `prefix` is usually nsenter. `env` is the whole environment."""
+    popen = subprocess.Popen(
         [*prefix, *argv],
         stdin=subprocess.DEVNULL if stdin is None else subprocess.PIPE,
         stdout=subprocess.PIPE,
@@ -118,19 +125,19 @@ def start(
         env=None if env is None else dict(env),
         start_new_session=True,
     )
-    running = Running(tuple(argv), first, time.monotonic(), forks="--pid" in prefix)
-    assert first.stdout and first.stderr
-    running.reader = threading.Thread(target=_read, args=(first.stdout, first.stderr, running), daemon=True)
+    running = RunningCommand(tuple(argv), popen, time.monotonic(), forks="--pid" in prefix)
+    assert popen.stdout and popen.stderr
+    running.reader = threading.Thread(target=_read_streams, args=(popen.stdout, popen.stderr, running), daemon=True)
     running.reader.start()
     if stdin is not None:
-        assert first.stdin
-        first.stdin.write(stdin.encode())
-        first.stdin.close()
+        assert popen.stdin
+        popen.stdin.write(stdin.encode())
+        popen.stdin.close()
     return running
 
 
-def _read(out: IO[bytes], err: IO[bytes], running: Running) -> None:
-    """Both streams as they come, until both have ended."""
+def _read_streams(out: IO[bytes], err: IO[bytes], running: RunningCommand) -> None:
+    """Collect the output until both streams are closed."""
     with selectors.DefaultSelector() as selector, out, err:
         selector.register(out, selectors.EVENT_READ, 1)
         selector.register(err, selectors.EVENT_READ, 2)
@@ -138,7 +145,39 @@ def _read(out: IO[bytes], err: IO[bytes], running: Running) -> None:
             for key, _ in selector.select():
                 chunk = os.read(key.fd, 65536)
                 if chunk:
-                    running.parts.append((key.data, chunk))
+                    running.chunks.append((key.data, chunk))
                 else:
                     selector.unregister(key.fileobj)
-    running.quiet = time.monotonic()
+    running.streams_closed = time.monotonic()
+
+
+def running_name_of(pid: int) -> str:
+    """Return the name of a process, or "" if it does not exist or is a zombie."""
+    try:
+        stat = Path(f"/proc/{pid}/stat").read_text(errors="replace")
+    except OSError:
+        return ""
+    name, fields = stat.split("(", 1)[1].rsplit(")", 1)
+    return "" if fields.split()[0] == "Z" else name
+
+
+def find_processes(name: str, neighbour: int, kind: str) -> list[int]:
+    """Return the processes called `name` that share the namespace `kind`, such as "net", with process `neighbour`."""
+    namespace = os.readlink(f"/proc/{neighbour}/ns/{kind}")
+    pids = []
+    for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
+        # The link is read first. Reading a file of every process would slow down the cluster that is measured.
+        with suppress(OSError):
+            if os.readlink(f"/proc/{pid}/ns/{kind}") == namespace and running_name_of(pid) == name[:NAME_LENGTH]:
+                pids.append(pid)
+    return sorted(pids)
+
+
+def wait_for_exit(pid: int, seconds: float) -> bool:
+    """Wait until a process is gone or is a zombie. Return False if it still runs after this time."""
+    deadline = time.monotonic() + seconds
+    while time.monotonic() < deadline:
+        if not running_name_of(pid):
+            return True
+        time.sleep(0.01)
+    return False

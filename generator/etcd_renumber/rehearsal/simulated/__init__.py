@@ -1,1 +1,1 @@
-"""Hosts in namespaces of this machine, with a real etcd and stand-ins for kubelet and the API."""
+"""The simulated cluster: hosts in namespaces with a real etcd, and fakes of systemd, kubelet and the API server."""

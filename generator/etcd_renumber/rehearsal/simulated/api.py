@@ -1,50 +1,54 @@
-"""A stand-in for what answers on a control plane host: kube-apiserver's port and the health ports of the others.
+"""A fake of kube-apiserver's port and of the other components' health ports.
 
-One process a host, forked by `init.py`. A port is open while the pod's own process, a placeholder, runs. It answers GET
-alone, and only from what this host's kubelet wrote down: no other host's objects, no watch, no admission; but the kubelet
-of another host may renew its Lease. What a real
-one refuses to an anonymous client or to a kubelet's certificate, it refuses too.
+systemd.py forks one such process per host. A port is open only while the pod's placeholder process runs.
+
+The API supports GET for the objects of this host's kubelet. It has no objects of other hosts, no watch and no
+admission. The kubelet of another host can renew its Lease. Anonymous clients and kubelets are refused whatever a real
+API server refuses them.
 """
 
 from __future__ import annotations
 
 import json
 import select
-import socket
 import ssl
-import threading
 import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from etcd_renumber.rehearsal.simulated.api_objects import LEASES, Known, Pod, found, guest_lease
-from etcd_renumber.rehearsal.simulated.door import REASONS, Door, Request, Said, context, self_signed
-from etcd_renumber.rehearsal.simulated.etcd_calls import EtcdCalls
-from etcd_renumber.rehearsal.simulated.host_spec import Flags
+from etcd_renumber.rehearsal.lab.certificates import PKI
+from etcd_renumber.rehearsal.lab.host_spec import Flags
+from etcd_renumber.rehearsal.simulated.api_objects import LEASES, ApiState, StaticPod, find_object, remote_lease
+from etcd_renumber.rehearsal.simulated.etcd_connections import EtcdConnections
+from etcd_renumber.rehearsal.simulated.http_server import REASONS, FakeHttpServer, HttpRequest, HttpResponse
 from etcd_renumber.rehearsal.simulated.kubelet import STATE
 
 POLL = 0.1
-READY_AFTER = 1.0  # the process's start to its open port; a real one is ready after 5 to 6 s
-HANGS = 60.0  # an apiserver whose etcd is down answers nothing for so long
-OPEN = ("/readyz", "/livez", "/healthz", "/version")
-ALL = ("system:masters", "kubeadm:cluster-admins")
+# The seconds from the start of the process until its port opens. A real API server is ready after 5 to 6 s.
+READY_AFTER = 1.0
+# While etcd is down, a request gets no response for this long.
+REQUEST_TIMEOUT = 60.0
+# Like the real ones, the controller manager and the scheduler have a self-signed certificate.
+HEALTH_CERTIFICATE = "/run/units/health"
+PUBLIC_PATHS = ("/readyz", "/livez", "/healthz", "/version")
+ADMIN_GROUPS = ("system:masters", "kubeadm:cluster-admins")
 VERSION = {"major": "1", "minor": "37", "gitVersion": "v1.37.2", "platform": "linux/amd64"}
 
 
-def refused(code: int, message: str) -> Said:
-    """A Status."""
+def failure_status(code: int, message: str) -> HttpResponse:
+    """Return a response with a Status object."""
     status = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure"}
     return code, status | {"message": message, "reason": REASONS[code], "code": code}
 
 
-def may(who: dict[str, str], node: str, target: str) -> bool:
-    """Whether this client may read that: an administrator everything, a kubelet what the node authorizer lets it see."""
+def is_authorized(subject: dict[str, str], node: str, target: str) -> bool:
+    """Return whether a client has access to `target`. A kubelet is limited as by the node authorizer."""
     path, _, query = target.partition("?")
-    if who.get("organizationName") in ALL or path in OPEN:
+    if subject.get("organizationName") in ADMIN_GROUPS or path in PUBLIC_PATHS:
         return True
-    user = who.get("commonName", "")
-    if path == own_lease(user):
+    user = subject.get("commonName", "")
+    if path == lease_path_of(user):
         return True
     if user != f"system:node:{node}":
         return False
@@ -53,113 +57,144 @@ def may(who: dict[str, str], node: str, target: str) -> bool:
     return path == f"/api/v1/nodes/{node}" or path.startswith("/api/v1/namespaces/kube-system/pods/")
 
 
-def own_lease(user: str) -> str:
-    """The path of the Lease that this kubelet may read and renew; empty for whoever is no kubelet."""
+def lease_path_of(user: str) -> str:
+    """Return the path of the Lease that a kubelet may read and renew, or "" if the user is not a kubelet."""
     name = user.removeprefix("system:node:")
     return f"{LEASES}/kube-node-lease/leases/{name}" if name != user else ""
 
 
-def listens(port: str) -> bool:
-    """Whether anything on this host listens on a TCP port."""
-    for file in ("/proc/self/net/tcp", "/proc/self/net/tcp6"):
-        rows = (row.split() for row in (Path(file).read_text().splitlines()[1:] if Path(file).exists() else ()))
-        if any(row[3] == "0A" and row[1].rpartition(":")[2] == f"{int(port):04X}" for row in rows):
-            return True
+def has_listener(port: str) -> bool:
+    """Return whether any process on this host listens on a TCP port."""
+    for table in (Path("/proc/self/net/tcp"), Path("/proc/self/net/tcp6")):
+        if not table.exists():
+            continue
+        for row in table.read_text().splitlines()[1:]:
+            _, local_address, _, state, *_ = row.split()
+            if state == "0A" and local_address.endswith(f":{int(port):04X}"):
+                return True
     return False
 
 
-class Apiserver:
-    """What kube-apiserver's port says, by the arguments that its process has."""
+class FakeApiServer:
+    """The responses of a kube-apiserver, according to the flags of its process."""
 
-    def __init__(self, known: Known, owner: Pod) -> None:
-        self.known, self.owner, self.flags = known, owner, Flags(owner.argv)
-        self.calls = EtcdCalls(owner, self.flags)
+    def __init__(self, state: ApiState, pod: StaticPod) -> None:
+        self.state = state
+        self.pod = pod
+        self.flags = Flags(pod.argv)
+        self.etcd = EtcdConnections(pod, self.flags)
 
-    def __call__(self, request: Request) -> Said:
-        """Nothing while no etcd is there, but for the health paths, which say so."""
-        method, target, _, who = request
+    def __call__(self, request: HttpRequest) -> HttpResponse:
+        """Respond to a request. While etcd is down, the health paths report that and requests for objects hang."""
+        method = request.method
+        target = request.target
+        subject = request.subject
         path = target.partition("?")[0]
-        user = who.get("commonName", "system:anonymous")
-        if not who and self.flags.get("anonymous-auth") == "false":
-            return refused(401, "Unauthorized")
-        if not may(who, self.known.node, target):
-            return refused(403, f'forbidden: User "{user}" cannot get path "{path}"')
-        if method == "PUT" and path == own_lease(user):
-            self.known.guests[path] = time.time()
-            return 200, guest_lease(self.known, path)
+        user = subject.get("commonName", "system:anonymous")
+        if not subject and self.flags.get("anonymous-auth") == "false":
+            return failure_status(401, "Unauthorized")
+        if not is_authorized(subject, self.state.node, target):
+            return failure_status(403, f'forbidden: User "{user}" cannot get path "{path}"')
+        if method == "PUT" and path == lease_path_of(user):
+            self.state.remote_leases[path] = time.time()
+            return 200, remote_lease(self.state, path)
         if method != "GET":
-            return refused(405, f"the server does not allow this method on the requested resource: {method}")
+            return failure_status(405, f"the server does not allow this method on the requested resource: {method}")
         if path == "/version":
             return 200, VERSION
-        if path in OPEN:
+        if path in PUBLIC_PATHS:
             down = f"[-]etcd failed: reason withheld\n{path[1:]} check failed\n"
             return (200, "ok") if self.has_etcd() else (500, down)
-        limit = time.monotonic() + HANGS
-        while not self.has_etcd() and self.owner.lives:
-            if time.monotonic() > limit:
-                return refused(504, "request did not complete within requested timeout - context deadline exceeded")
+        deadline = time.monotonic() + REQUEST_TIMEOUT
+        while not self.has_etcd() and self.pod.is_running:
+            if time.monotonic() > deadline:
+                return failure_status(
+                    504, "request did not complete within requested timeout - context deadline exceeded"
+                )
             time.sleep(0.2)
-        there = found(self.known, self.flags, path)
-        return (200, there) if there else refused(404, f'the server could not find the requested resource "{path}"')
+        api_object = find_object(self.state, self.flags, path)
+        return (
+            (200, api_object)
+            if api_object
+            else failure_status(404, f'the server could not find the requested resource "{path}"')
+        )
 
     def has_etcd(self) -> bool:
-        """Whether etcd is there: on this host, or where it is called."""
+        """Return whether etcd is available, on this host or on another one."""
         port = self.flags.get("etcd-servers").split(",")[0].rpartition(":")[2].strip("/")
-        return self.calls.answers if self.calls.elsewhere else listens(port)
+        return self.etcd.is_connected if self.etcd.is_remote else has_listener(port)
 
 
-def healthy(path: str, request: Request) -> Said:
-    """A health port's answer."""
-    return (200, "ok") if request[1] == path else (404, "404 page not found\n")
+def respond_to_health_check(path: str, request: HttpRequest) -> HttpResponse:
+    """Respond to a request on a health port."""
+    return (200, "ok") if request.target == path else (404, "404 page not found\n")
 
 
-def door(known: Known, owner: Pod) -> Door | None:
-    """The port of a pod; None where it has none, or somebody else has it."""
-    first = owner.manifest["spec"]["containers"][0]
-    probe = first.get("livenessProbe", {}).get("httpGet", {})
-    answer: Callable[[Request], Said]
+def apiserver_tls(flags: Flags) -> ssl.SSLContext:
+    """Return TLS settings with the current certificate. A real API server also reloads it without a restart."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    certificate = flags.get("tls-cert-file", f"{PKI}/apiserver.crt")
+    key = flags.get("tls-private-key-file", f"{PKI}/apiserver.key")
+    context.load_cert_chain(certificate, key)
+    context.load_verify_locations(flags.get("client-ca-file", f"{PKI}/ca.crt"))
+    context.verify_mode = ssl.CERT_OPTIONAL
+    return context
+
+
+def self_signed_tls() -> ssl.SSLContext:
+    """Return the TLS settings of a health port."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(f"{HEALTH_CERTIFICATE}.crt", f"{HEALTH_CERTIFICATE}.key")
+    return context
+
+
+def open_port(state: ApiState, pod: StaticPod) -> FakeHttpServer | None:
+    """Open the port of a pod. Return None if the pod has no port, or if the port is in use."""
+    container = pod.manifest["spec"]["containers"][0]
+    probe = container.get("livenessProbe", {}).get("httpGet", {})
+    respond: Callable[[HttpRequest], HttpResponse]
     tls: Callable[[], ssl.SSLContext] | None
-    if owner.argv[:1] and owner.argv[0].endswith("kube-apiserver"):
-        flags = Flags(owner.argv)
-        host, port = "", int(flags.get("secure-port", "6443"))
-        answer, tls = Apiserver(known, owner), partial(context, flags)
-    elif probe.get("host") in ("127.0.0.1", "localhost", "::1") and first["name"] != "etcd":
-        named = {p.get("name"): p["containerPort"] for p in first.get("ports") or ()}  # as kubeadm has it from 1.34 on
-        host, port = str(probe["host"]), int(named.get(probe["port"], probe["port"]))
-        answer = partial(healthy, str(probe.get("path", "/healthz")))
-        tls = self_signed if probe.get("scheme") == "HTTPS" else None
+    if pod.argv and pod.argv[0].endswith("kube-apiserver"):
+        flags = Flags(pod.argv)
+        address = ("", int(flags.get("secure-port", "6443")))
+        respond = FakeApiServer(state, pod)
+        tls = partial(apiserver_tls, flags)
+    elif probe.get("host") in ("127.0.0.1", "localhost", "::1") and container["name"] != "etcd":
+        # From kubeadm 1.34 on, a probe refers to its port by name.
+        named_ports = {port.get("name"): port["containerPort"] for port in container.get("ports") or ()}
+        address = (str(probe["host"]), int(named_ports.get(probe["port"], probe["port"])))
+        respond = partial(respond_to_health_check, str(probe.get("path", "/healthz")))
+        tls = self_signed_tls if probe.get("scheme") == "HTTPS" else None
     else:
         return None
     try:
-        both = not host and socket.has_dualstack_ipv6()
-        family = socket.AF_INET6 if ":" in host or both else socket.AF_INET
-        listener = socket.create_server((host, port), family=family, dualstack_ipv6=both)
+        return FakeHttpServer(address, respond, tls)
     except OSError:
         return None
-    listener.setblocking(False)
-    return Door(owner, answer, tls, listener)
 
 
 def main() -> None:
-    """Open, close, renew, for ever; each guest in a thread of its own."""
-    known, doors, since, read = Known(), dict[str, Door](), dict[str, float](), (0, 0)
+    """Renew the Leases, open and close the pods' ports, and accept connections, forever."""
+    state = ApiState()
+    servers: dict[str, tuple[StaticPod, FakeHttpServer]] = {}
+    first_seen: dict[tuple[str, str], float] = {}
+    loaded_version = (0, 0)
     while True:
-        if STATE.exists() and (now := STATE.stat()) and (now.st_ino, now.st_mtime_ns) != read:
-            known.read(json.loads(STATE.read_text()))
-            read = (now.st_ino, now.st_mtime_ns)
-        known.renew()
-        for name, one in list(doors.items()):
-            if not one.owner.lives:
-                doors.pop(name).close()
-        for name, owner in known.pods.items():
-            began = since.setdefault(f"{name} {owner.ticks}", time.monotonic())
-            ready = time.monotonic() >= began + (READY_AFTER if "apiserver" in name else 0)
-            if name not in doors and ready and owner.lives and (made := door(known, owner)):
-                doors[name] = made
-        by = {one.listener: one for one in doors.values()}
-        for listener in select.select(list(by), [], [], POLL)[0]:
-            try:
-                guest, _ = listener.accept()
-            except OSError:
-                continue  # it has gone already
-            threading.Thread(target=by[listener].serve, args=(guest,), daemon=True).start()
+        if STATE.exists():
+            stat = STATE.stat()
+            if (stat.st_ino, stat.st_mtime_ns) != loaded_version:
+                state.read(json.loads(STATE.read_text()))
+                loaded_version = (stat.st_ino, stat.st_mtime_ns)
+        state.renew()
+        for name, (pod, server) in list(servers.items()):
+            if not pod.is_running:
+                server.server_close()
+                del servers[name]
+        for name, pod in state.pods.items():
+            began = first_seen.setdefault((name, pod.ticks), time.monotonic())
+            is_ready = time.monotonic() >= began + (READY_AFTER if "apiserver" in name else 0)
+            if name not in servers and is_ready and pod.is_running and (opened := open_port(state, pod)):
+                servers[name] = (pod, opened)
+        readable, _, _ = select.select([server for _, server in servers.values()], [], [], POLL)
+        for server in readable:
+            server.handle_request()

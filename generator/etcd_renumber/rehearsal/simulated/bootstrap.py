@@ -1,4 +1,4 @@
-"""How a bed's cluster begins: empty and with one list of members, or with the data of a snapshot."""
+"""The bootstrap of a simulated cluster's etcd, either empty or from a snapshot."""
 
 from __future__ import annotations
 
@@ -7,67 +7,78 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from etcd_renumber.rehearsal.lab.process import Running
-from etcd_renumber.rehearsal.simulated.host import Host
+from etcd_renumber.rehearsal.lab.process import RunningCommand
+from etcd_renumber.rehearsal.simulated.host import SimulatedHost
 
 TOKEN = "rehearsal"
-# Nobody's clients wait before the cluster is founded: the first leader may come at once, not after a second or two.
-SOON = ("--heartbeat-interval=50", "--election-timeout=250")
+# With the default timing, the first election would take a second or two.
+FAST_ELECTION = ("--heartbeat-interval=50", "--election-timeout=250")
 
 
-def found_with(members: Sequence[Host], whole: str, until_healthy: Callable[[], None]) -> None:
-    """Start every member with the whole list, wait, and kill them: what they have acknowledged is on their disks.
+def bootstrap_empty(members: Sequence[SimulatedHost], initial_cluster: str, wait_healthy: Callable[[], None]) -> None:
+    """Start every member with the complete member list, wait until all are healthy, and kill them.
 
-    One after another: a new member asks each other one whether it is known there, and waits a second for a port that is
-    open already and not served yet. Its log is made after that.
+    Everything that they have acknowledged is then on their disks.
+
+    They start one after another. A new member checks with every other one whether it is already registered, and loses a
+    second at a port that is open but not served yet. It creates its WAL after that check.
     """
-    started: list[Running] = []
+    started: list[RunningCommand] = []
     try:
         for host in members:
             assert host.spec.etcd
-            words = [*host.spec.etcd.argv, f"--initial-cluster={whole}", "--initial-cluster-state=new", *SOON]
-            started.append(running := host.start(words))
-            host.wait_for(partial(_has_a_log, host, running), 30, "etcd has a log")
-        until_healthy()
+            arguments = [
+                *host.spec.etcd.argv,
+                f"--initial-cluster={initial_cluster}",
+                "--initial-cluster-state=new",
+                *FAST_ELECTION,
+            ]
+            running = host.start(arguments)
+            started.append(running)
+            host.wait_for(partial(_has_wal_or_exited, host, running), 30, "etcd has a WAL")
+        wait_healthy()
     except TimeoutError as error:
-        raise RuntimeError("; ".join([str(error), *dict.fromkeys(last_words(r.text) for r in started)])) from None
+        raise RuntimeError("; ".join([str(error), *dict.fromkeys(last_log_lines(r.text) for r in started)])) from None
     for host, running in zip(members, started, strict=True):
         host.kill_etcd()
         running.wait()
 
 
-def last_words(text: str) -> str:
-    """What an etcd said last, in one line: without its usage, which it prints to whoever gives it a flag too many."""
+def last_log_lines(text: str) -> str:
+    """Return etcd's last lines of output as one line, without the usage text that follows an unknown flag."""
     lines = [
         line.strip() for line in text.partition("\nUsage:")[0].partition("\nusage:")[0].splitlines() if line.strip()
     ]
     return " / ".join(lines[-3:])[-1000:]
 
 
-def _has_a_log(host: Host, running: Running) -> bool:
-    """Or it has ended: then whoever waits for the members says so."""
+def _has_wal_or_exited(host: SimulatedHost, running: RunningCommand) -> bool:
+    """Return whether etcd has created its WAL or has exited. The health check reports an exit later."""
     flags = host.spec.etcd
     assert flags
     log = host.path(flags.get("wal-dir") or f"{flags.data_dir}/member/wal")
-    return log.exists() or running.first.poll() is not None
+    return log.exists() or not running.is_running
 
 
-def found_from(snapshot: Path, members: Sequence[Host], whole: str) -> None:
-    """Restore the snapshot on every member, under its name and old peer URL. Raises RuntimeError with what the tool said."""
+def bootstrap_from_snapshot(snapshot: Path, members: Sequence[SimulatedHost], initial_cluster: str) -> None:
+    """Restore the snapshot on every member, with its name and old peer URL. Raises RuntimeError."""
     for host in members:
         flags = host.spec.etcd
         assert flags
-        there, scratch = "/root/snapshot.db", f"{flags.data_dir}/.founding"
-        shutil.copyfile(snapshot, host.path(there))
-        words = ["snapshot", "restore", there, f"--name={flags.get('name')}", f"--initial-cluster={whole}"]
-        words += [f"--initial-advertise-peer-urls={flags.peer_url}", f"--initial-cluster-token={TOKEN}"]
-        words += [f"--data-dir={scratch}"]
+        copy = "/root/snapshot.db"
+        scratch = f"{flags.data_dir}/.restoring"
+        shutil.copyfile(snapshot, host.path(copy))
+        arguments = ["snapshot", "restore", copy, f"--name={flags.get('name')}", f"--initial-cluster={initial_cluster}"]
+        arguments += [f"--initial-advertise-peer-urls={flags.peer_url}", f"--initial-cluster-token={TOKEN}"]
+        arguments += [f"--data-dir={scratch}"]
         tool = "etcdutl" if host.path("/usr/local/bin/etcdutl").exists() else "etcdctl"
-        ran = host.run([tool, *words], {"ETCDCTL_API": "3"}, timeout=600)
-        if ran.exit:
-            raise RuntimeError(f"{host.name}: {tool} snapshot restore: exit {ran.exit}\n{ran.text[-2000:]}")
-        host.must(["mv", f"{scratch}/member", flags.data_dir])
-        host.must(["rm", "-r", scratch, there])
+        result = host.run([tool, *arguments], {"ETCDCTL_API": "3"}, timeout=600)
+        if result.exit:
+            raise RuntimeError(f"{host.name}: {tool} snapshot restore: exit {result.exit}\n{result.text[-2000:]}")
+        host.run_or_fail(["mv", f"{scratch}/member", flags.data_dir])
+        host.run_or_fail(["rm", "-r", scratch, copy])
         if wal := flags.get("wal-dir"):
-            host.must(["mkdir", "-p", wal])
-            host.must(["bash", "-c", 'mv "$1"/member/wal/* "$2" && rmdir "$1/member/wal"', "-", flags.data_dir, wal])
+            host.run_or_fail(["mkdir", "-p", wal])
+            host.run_or_fail(
+                ["bash", "-c", 'mv "$1"/member/wal/* "$2" && rmdir "$1/member/wal"', "-", flags.data_dir, wal]
+            )

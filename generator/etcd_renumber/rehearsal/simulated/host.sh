@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# The first process of a host: gives its namespaces a root folder of their own, says "ready", then waits and reaps.
-# Usage: host.sh NAME ETCD_FOLDER [SCRIPT [PROGRAM...]], in new network, mount, pid and uts namespaces. SCRIPT runs on the
-# finished host before "ready"; each PROGRAM is in its /usr/local/bin. It ends when its standard input does, and with it
-# everything that runs on this host.
+# The first process of a simulated host. It creates the host's root folder, prints "ready" and waits.
+#
+# Usage: host.sh NAME ETCD_FOLDER, in new network, mount, PID and UTS namespaces.
+# It exits when its standard input closes, which ends every process of the host.
 set -o errexit -o nounset -o pipefail
 umask 022
 
-# A folder to mount on that does not hide the one with etcd in it; only this host ever sees the mount.
-somewhere() {
+# Prints a mount point that does not hide etcd's folder. Only this host sees the mount.
+find_mount_point() {
   local folder
   for folder in /mnt /srv /media /opt /home; do
     if [[ -d $folder && $1/ != "$folder"/* ]]; then
@@ -19,12 +19,11 @@ somewhere() {
   return 1
 }
 
-programs() {
+mount_programs() {
   local root=$1 etcd=$2 folder tool
-  shift 2
   mkdir "$root/usr"
   mount --rbind /usr "$root/usr"
-  # As an ordinary user this is refused, and not needed: nobody can write there.
+  # This fails for an ordinary user, who cannot write there anyway.
   mount -o remount,bind,ro "$root/usr" 2>/dev/null || true
   for folder in bin sbin lib lib32 lib64 libx32; do
     if [[ -L /$folder ]]; then
@@ -36,7 +35,7 @@ programs() {
   done
   mount -t tmpfs -o mode=755 tmpfs "$root/usr/local"
   mkdir "$root/usr/local/bin"
-  for tool in "$etcd"/etcd "$etcd"/etcdctl "$etcd"/etcdutl "$@"; do
+  for tool in "$etcd"/etcd "$etcd"/etcdctl "$etcd"/etcdutl; do
     if [[ -e $tool ]]; then
       : >"$root/usr/local/bin/${tool##*/}"
       mount --bind "$tool" "$root/usr/local/bin/${tool##*/}"
@@ -44,7 +43,7 @@ programs() {
   done
 }
 
-kernel() {
+mount_kernel_file_systems() {
   local root=$1
   mkdir "$root/dev" "$root/proc" "$root/sys"
   mount --rbind /dev "$root/dev"
@@ -53,32 +52,34 @@ kernel() {
   mount -t sysfs sysfs "$root/sys" 2>/dev/null || mount --rbind /sys "$root/sys"
 }
 
-folders() {
+create_files() {
   local root=$1 name=$2 entry
   mkdir -p "$root"/{etc,home,opt,root,run,tmp,var/{lib,log,tmp}}
   chmod 1777 "$root/tmp" "$root/var/tmp"
   chmod 700 "$root/root"
   ln -s /run "$root/var/run"
-  for entry in alternatives crypto-policies iproute2 ld.so.cache ld.so.conf ld.so.conf.d localtime os-release pki ssl; do
-    # Not everything is there everywhere, and an ordinary user cannot read all of it (private keys): neither is needed.
+  for entry in alternatives crypto-policies iproute2 ld.so.cache ld.so.conf ld.so.conf.d \
+    localtime os-release pki ssl; do
+    # Missing entries and unreadable private keys are not needed.
     cp -r --no-dereference --preserve=mode "/etc/$entry" "$root/etc/" 2>/dev/null || true
   done
-  printf 'root:x:0:0:root:/root:/bin/bash\nnobody:x:65534:65534:nobody:/:/usr/sbin/nologin\n' >"$root/etc/passwd"
+  printf 'root:x:0:0:root:/root:/bin/bash\nnobody:x:65534:65534:nobody:/:/usr/sbin/nologin\n' \
+    >"$root/etc/passwd"
   printf 'root:x:0:\nnogroup:x:65534:\n' >"$root/etc/group"
   printf 'passwd: files\ngroup: files\nhosts: files\n' >"$root/etc/nsswitch.conf"
-  printf '127.0.0.1 localhost\n::1 localhost ip6-localhost\n127.0.1.1 %s\n' "$name" >"$root/etc/hosts"
+  printf '127.0.0.1 localhost\n::1 localhost ip6-localhost\n127.0.1.1 %s\n' "$name" \
+    >"$root/etc/hosts"
   printf '%s\n' "$name" >"$root/etc/hostname"
   ln -s /proc/self/mounts "$root/etc/mtab"
 }
 
 main() {
-  local name=$1 etcd=$2 script=${3:-/dev/null} root
-  exec 9<"$script" # its path is not there any more once the root folder is another one
-  root=$(somewhere "$etcd")
+  local name=$1 etcd=$2 root
+  root=$(find_mount_point "$etcd")
   mount -t tmpfs -o mode=755 tmpfs "$root"
-  programs "$root" "$etcd" "${@:4}"
-  kernel "$root"
-  folders "$root" "$name"
+  mount_programs "$root" "$etcd"
+  mount_kernel_file_systems "$root"
+  create_files "$root" "$name"
   hostname "$name"
   mkdir "$root/.old"
   cd "$root"
@@ -87,10 +88,8 @@ main() {
   umount -l /.old
   rmdir /.old
   ip link set lo up
-  bash /dev/fd/9
-  exec 9<&-
   echo ready
-  # Bash reaps what is left to it while it waits here.
+  # Bash reaps orphaned processes while it waits here.
   while read -r _; do :; done
 }
 

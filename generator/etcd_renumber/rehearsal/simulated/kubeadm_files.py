@@ -1,16 +1,24 @@
-"""Kubeconfigs and kubelet's files as kubeadm 1.33 and later leaves them: controller-manager, scheduler and kubelet ask
-this host's own API, admin.conf and super-admin.conf the control plane endpoint where there is one."""
+"""Kubeconfigs and kubelet's files, as kubeadm 1.33 and later write them.
+
+The controller manager, the scheduler and kubelet connect to the host's own API server. admin.conf and super-admin.conf
+use the control plane endpoint if there is one.
+"""
 
 from __future__ import annotations
 
 from base64 import b64encode
 
-from etcd_renumber.rehearsal.simulated.host_spec import HostSpec, url_host
-from etcd_renumber.rehearsal.simulated.pki import CLIENT, Kind, Pair, authority, leaf
+from etcd_renumber.rehearsal.lab.addresses import url_host
+from etcd_renumber.rehearsal.lab.certificates import KeyPair
+from etcd_renumber.rehearsal.lab.host_spec import HostSpec
+from etcd_renumber.rehearsal.lab.kubelet_drop_in import KUBEADM_DROP_IN
+from etcd_renumber.rehearsal.simulated.pki import CLIENT, DEFAULT_CA_SET, KeyType, authority, issue_certificate
 
-ETC, CURRENT = "/etc/kubernetes", "/var/lib/kubelet/pki/kubelet-client-current.pem"
-MANAGER, SCHEDULER = "system:kube-controller-manager", "system:kube-scheduler"
-# file: (name of the user in it, subject of its certificate)
+ETC = "/etc/kubernetes"
+KUBELET_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+MANAGER = "system:kube-controller-manager"
+SCHEDULER = "system:kube-scheduler"
+# The user's name and the certificate's subject in each kubeconfig.
 USERS = {
     "admin": ("kubernetes-admin", "/O=kubeadm:cluster-admins/CN=kubernetes-admin"),
     "super-admin": ("kubernetes-super-admin", "/O=system:masters/CN=kubernetes-super-admin"),
@@ -38,20 +46,8 @@ kind: KubeletConfiguration
 rotateCertificates: true
 staticPodPath: /etc/kubernetes/manifests
 """
-DROP_IN = """# Note: This dropin only works with kubeadm and kubelet v1.11+
-[Service]
-Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
-Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"
-# This is a file that "kubeadm init" and "kubeadm join" generates at runtime, populating the KUBELET_KUBEADM_ARGS variable dynamically
-EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-# This is a file that the user can use for overrides of the kubelet args as a last resort. Preferably, the user should use
-# the .NodeRegistration.KubeletExtraArgs object in the configuration files instead. KUBELET_EXTRA_ARGS should be sourced from this file.
-EnvironmentFile=-/etc/default/kubelet
-ExecStart=
-ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
-"""  # noqa: E501
 
-# As the page "Set up a High Availability etcd Cluster with kubeadm" has it, but for the place of the configuration.
+# From the page "Set up a High Availability etcd Cluster with kubeadm", with another path for the configuration.
 STANDALONE = """[Service]
 Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"
 ExecStart=
@@ -60,11 +56,11 @@ Restart=always
 """
 
 
-def files(spec: HostSpec, kind: Kind = "EC", of: str = "bed") -> dict[str, str]:
-    """Path to text; nothing for a host without manifests."""
-    ca = authority("kubernetes", kind, of)
+def files(spec: HostSpec, kind: KeyType = "EC", ca_set: str = DEFAULT_CA_SET) -> dict[str, str]:
+    """Return a host's files by path. A host that is not a worker and has no manifests gets none."""
+    ca = authority("kubernetes", kind, ca_set)
     if spec.calls:
-        return {f"{ETC}/pki/ca.crt": ca.crt} | _kubelet(spec, ca, spec.calls, kind)
+        return {f"{ETC}/pki/ca.crt": ca.crt} | _kubelet_files(spec, ca, spec.calls, kind)
     if not spec.manifests:
         return {}
     if spec.standalone:
@@ -72,30 +68,37 @@ def files(spec: HostSpec, kind: Kind = "EC", of: str = "bed") -> dict[str, str]:
         return {"/var/lib/kubelet/config.yaml": KUBELET_CONFIG, drop_in: STANDALONE}
     port = spec.apiserver.get("secure-port", "6443") if spec.apiserver else "6443"
     own = f"{url_host(spec.address)}:{port}"
-    found = _kubelet(spec, ca, spec.kubelet_calls or own, kind)
+    texts = _kubelet_files(spec, ca, spec.kubelet_server or own, kind)
     for name, (user, subject) in USERS.items():
-        pair, server = leaf(ca, subject, CLIENT, (), kind), spec.endpoint if "admin" in name else ""
+        pair = issue_certificate(ca, subject, CLIENT, (), kind)
+        server = spec.endpoint if "admin" in name else ""
         data = f"client-certificate-data: {_base64(pair.crt)}", f"client-key-data: {_base64(pair.key)}"
-        found[f"{ETC}/{name}.conf"] = kubeconfig(ca, server or own, user, *data)
-    health = authority("localhost", kind, of)
-    return found | {"/run/units/health.crt": health.crt, "/run/units/health.key": health.key}
+        texts[f"{ETC}/{name}.conf"] = kubeconfig(ca, server or own, user, *data)
+    health = authority("localhost", kind, ca_set)
+    return texts | {"/run/units/health.crt": health.crt, "/run/units/health.key": health.key}
 
 
-def _kubelet(spec: HostSpec, ca: Pair, server: str, kind: Kind) -> dict[str, str]:
-    """Its own files, on whatever host."""
+def _kubelet_files(spec: HostSpec, ca: KeyPair, server: str, kind: KeyType) -> dict[str, str]:
+    """Return the files of a kubelet that connects to `server`."""
     return {
-        CURRENT: _both(leaf(ca, f"/O=system:nodes/CN=system:node:{spec.name}", CLIENT, (), kind)),
+        KUBELET_CERTIFICATE: _certificate_and_key(
+            issue_certificate(ca, f"/O=system:nodes/CN=system:node:{spec.name}", CLIENT, (), kind)
+        ),
         f"{ETC}/kubelet.conf": kubeconfig(
-            ca, server, f"system:node:{spec.name}", f"client-certificate: {CURRENT}", f"client-key: {CURRENT}"
+            ca,
+            server,
+            f"system:node:{spec.name}",
+            f"client-certificate: {KUBELET_CERTIFICATE}",
+            f"client-key: {KUBELET_CERTIFICATE}",
         ),
         "/var/lib/kubelet/kubeadm-flags.env": f'KUBELET_KUBEADM_ARGS="--node-ip={spec.address}"\n',
         "/var/lib/kubelet/config.yaml": KUBELET_CONFIG,
-        "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf": DROP_IN,
+        "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf": KUBEADM_DROP_IN,
     }
 
 
-def kubeconfig(ca: Pair, server: str, user: str, *credentials: str) -> str:
-    """As kubeadm's YAML writer puts it."""
+def kubeconfig(ca: KeyPair, server: str, user: str, *credentials: str) -> str:
+    """Return a kubeconfig in kubeadm's formatting."""
     return f"""apiVersion: v1
 clusters:
 - cluster:
@@ -119,5 +122,5 @@ def _base64(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
-def _both(pair: Pair) -> str:
+def _certificate_and_key(pair: KeyPair) -> str:
     return pair.crt + pair.key

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Stands in for kubectl on a host of a bed: its API keeps no ConfigMap and no DaemonSet, so every question has an empty answer,
-# as kubectl gives it with --ignore-not-found.
+# A fake kubectl. The fake API has no ConfigMaps or DaemonSets, so every `get` prints nothing,
+# as the real kubectl does with --ignore-not-found.
 set -o errexit -o nounset -o pipefail
 
 main() {
   case " $* " in
     *' get '*) ;;
     *)
-      echo "error: the API of this bed keeps none of these objects" >&2
+      echo "error: the simulated cluster does not have these objects" >&2
       exit 1
       ;;
   esac

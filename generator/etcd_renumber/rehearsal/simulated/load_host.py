@@ -1,53 +1,52 @@
-"""The writer's place in the network: an address in every subnet that a host has, and the URLs of every member."""
+"""The host on which the write load runs. It has an address in every subnet, and tracks the members' client URLs."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from ipaddress import ip_interface
+from urllib.parse import urlsplit
 
-from etcd_renumber.rehearsal.lab.namespaces import Place, ip
-from etcd_renumber.rehearsal.simulated.host import Host
-from etcd_renumber.rehearsal.simulated.host_spec import bare, url_host
+from etcd_renumber.rehearsal.lab.addresses import last_free, strip_prefix, url_host
+from etcd_renumber.rehearsal.lab.namespaces import Namespaces
+from etcd_renumber.rehearsal.lab.network import add_device_address, run_ip
+from etcd_renumber.rehearsal.simulated.host import SimulatedHost
 
-Interface = IPv4Interface | IPv6Interface
 
-
-class Neighbour:
-    """`networks` are the writer's interfaces in order; `tell` hears "+URL" and "-URL" as addresses come and go."""
+class LoadHost:
+    """`networks` are those of eth0, eth1 and so on. `send` receives "+URL" and "-URL" when the URLs change."""
 
     def __init__(
-        self, place: Place, networks: Sequence[str], taken: Iterable[str], tell: Callable[[str], None]
+        self, namespaces: Namespaces, networks: Sequence[str], taken: Iterable[str], send: Callable[[str], None]
     ) -> None:
-        self.place, self.networks, self.tell = place, list(networks), tell
-        self.taken = set(taken)
+        self.namespaces = namespaces
+        self.networks = list(networks)
+        self.send = send
+        self.taken = {ip_interface(interface).ip for interface in taken}
         self.subnets: set[tuple[str, str]] = set()
         self.urls: list[str] = []
 
-    def meet(self, host: Host, network: str, interface: str) -> None:
-        """An address came up on a host: get one in its subnet (a route to it, where it has none), note its URL."""
-        here, device = ip_interface(interface), f"eth{self.networks.index(network)}"
-        self.taken.add(str(here.ip))
-        if here.network.num_addresses == 1:
-            ip(self.place, "route", "replace", str(here.network), "dev", device)
-        elif (network, str(here.network)) not in self.subnets:
-            self.subnets.add((network, str(here.network)))
-            nodad = ["nodad"] if here.version == 6 else []
-            ip(self.place, "address", "add", self._free(here), "dev", device, *nodad)
+    def follow_new_address(self, host: SimulatedHost, network: str, interface: str) -> None:
+        """Take an address in the subnet of a host's new address, or add a route if it has none. Record etcd's URL."""
+        added = ip_interface(interface)
+        subnet = str(added.network)
+        device = f"eth{self.networks.index(network)}"
+        self.taken.add(added.ip)
+        if added.network.num_addresses == 1:
+            run_ip(self.namespaces, "route", "replace", subnet, "dev", device)
+        elif (network, subnet) not in self.subnets:
+            self.subnets.add((network, subnet))
+            own = last_free(subnet, self.taken)
+            self.taken.add(ip_interface(own).ip)
+            add_device_address(self.namespaces, device, own)
         flags = host.spec.etcd
-        if flags and (str(here.ip) == flags.address or host.was_up):
-            self.urls.append(f"https://{url_host(str(here.ip))}:{host.flags().client_port}")
-            self.tell(f"+{self.urls[-1]}")
+        if flags and (str(added.ip) == flags.address or host.kubelet_was_started):
+            url = f"https://{url_host(str(added.ip))}:{host.flags().client_port}"
+            self.urls.append(url)
+            self.send(f"+{url}")
 
-    def leave(self, interface: str) -> None:
-        """An address went."""
-        for url in [u for u in self.urls if u.split("://")[1].rsplit(":", 1)[0] == url_host(bare(interface))]:
-            self.urls.remove(url)
-            self.tell(f"-{url}")
-
-    def _free(self, here: Interface) -> str:
-        """An address near the end of the subnet that nobody has."""
-        last = here.network.network_address + (min(here.network.num_addresses, 1 << 16) - 2)
-        while str(last) in self.taken:
-            last -= 1
-        self.taken.add(str(last))
-        return f"{last}/{here.network.prefixlen}"
+    def forget_address(self, interface: str) -> None:
+        """Remove the URLs with an address that a host no longer has."""
+        for url in list(self.urls):
+            if urlsplit(url).hostname == strip_prefix(interface):
+                self.urls.remove(url)
+                self.send(f"-{url}")

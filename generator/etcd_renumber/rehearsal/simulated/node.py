@@ -1,4 +1,4 @@
-"""What kubelet's stand-in knows of its own Node: its flags, its name, its address, and whether its API answers."""
+"""The Node of the fake kubelet: its flags, its name, its address and its API servers."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from etcd_renumber.manifests.container import process
-from etcd_renumber.rehearsal.simulated.host_spec import Flags
+from etcd_renumber.rehearsal.lab.host_spec import Flags
 
 VARIABLES = ("KUBELET_KUBECONFIG_ARGS", "KUBELET_CONFIG_ARGS", "KUBELET_KUBEADM_ARGS", "KUBELET_EXTRA_ARGS")
-# Enough of kubelet's flags for files that kubeadm and people write; any other one is unknown.
-KNOWN = re.compile(
+# The flags that kubeadm and operators commonly give kubelet. The fake rejects all others.
+KNOWN_FLAGS = re.compile(
     "("
     "address|anonymous-auth|authentication-token-webhook|bootstrap-kubeconfig|cert-dir|cgroup-driver|cloud-config|"
     "cloud-provider|cluster-dns|cluster-domain|cni-bin-dir|cni-conf-dir|config|container-runtime|"
@@ -29,94 +29,99 @@ KNOWN = re.compile(
     "system-reserved|tls-cert-file|tls-private-key-file|v|volume-plugin-dir"
     ")"
 )
-KUBELET_CONF, ETCD = Path("/etc/kubernetes/kubelet.conf"), Path("/etc/kubernetes/manifests/etcd.yaml")
+KUBELET_CONF = Path("/etc/kubernetes/kubelet.conf")
+ETCD_MANIFEST = Path("/etc/kubernetes/manifests/etcd.yaml")
 
 
 def command_line(variables: Mapping[str, str]) -> tuple[str, ...]:
-    """kubelet's arguments as its unit file puts them together."""
-    return tuple(word for name in VARIABLES for word in shlex.split(variables.get(name, "")))
+    """Return kubelet's arguments, in the order of its unit file."""
+    return tuple(argument for name in VARIABLES for argument in shlex.split(variables.get(name, "")))
 
 
-def unknown(argv: Sequence[str]) -> str:
-    """The first flag that kubelet does not have, as it stands there; empty when there is none."""
-    flags = (word.split("=")[0] for word in argv if word.startswith("-"))
-    return next((flag for flag in flags if not KNOWN.fullmatch(flag.lstrip("-"))), "")
+def find_unknown_flag(argv: Sequence[str]) -> str:
+    """Return the first flag that kubelet does not have, as it was written, or ""."""
+    flags = (argument.split("=")[0] for argument in argv if argument.startswith("-"))
+    return next((flag for flag in flags if not KNOWN_FLAGS.fullmatch(flag.lstrip("-"))), "")
 
 
 def name_of(flags: Flags) -> str:
-    """The Node's name."""
+    """Return the Node's name."""
     return flags.get("hostname-override", os.uname().nodename).lower()
 
 
-def is_here(address: str) -> bool:
-    """Whether the host has this address."""
+def is_local_address(address: str) -> bool:
+    """Return whether the host has this address."""
     try:
         family = socket.AF_INET6 if ip_address(address).version == 6 else socket.AF_INET
-        with socket.socket(family, socket.SOCK_DGRAM) as one:
-            one.bind((address, 0))
+        with socket.socket(family, socket.SOCK_DGRAM) as connection:
+            connection.bind((address, 0))
     except (OSError, ValueError):
         return False
     return True
 
 
-def address_of(flags: Flags, before: str) -> str:
-    """InternalIP: --node-ip if the host has it, nothing if not; without it the host name's address, else the first one.
+def address_of(flags: Flags, previous: str) -> str:
+    """Return the Node's InternalIP.
 
-    `before` is what it was: without --node-ip it stays as long as the host has it (seen on 1.37.2, over a restart too).
+    With --node-ip, it is that address, or "" if the host does not have it. Otherwise it is the first of these that the
+    host has: the address of the host name, the `previous` InternalIP, any global address. kubelet 1.37.2 was observed
+    to keep the previous address even across a restart.
     """
-    asked = flags.get("node-ip").split(",")[0]
-    if asked and not ip_address(asked).is_unspecified:
-        return asked if is_here(asked) else ""
+    node_ip = flags.get("node-ip").split(",")[0]
+    if node_ip and not ip_address(node_ip).is_unspecified:
+        return node_ip if is_local_address(node_ip) else ""
     try:
         lines = [line.split() for line in Path("/etc/hosts").read_text().splitlines()]
     except OSError:
         lines = []
-    named = [w[0] for w in lines if w and os.uname().nodename in w[1:] and not w[0].startswith(("127.", "::1", "#"))]
-    shown = subprocess.run(["ip", "-o", "address", "show", "scope", "global"], capture_output=True, text=True).stdout
-    return next(filter(is_here, [*named, before, *re.findall(r" inet6? ([^/ ]+)/", shown)]), "")
+    entries = [fields[0] for fields in lines if os.uname().nodename in fields[1:]]
+    named = [address for address in entries if not address.startswith(("127.", "::1", "#"))]
+    output = subprocess.run(["ip", "-o", "address", "show", "scope", "global"], capture_output=True, text=True).stdout
+    return next(filter(is_local_address, [*named, previous, *re.findall(r" inet6? ([^/ ]+)/", output)]), "")
 
 
 def api_of_kubelet() -> tuple[str, int] | None:
-    """Host and port of kubelet.conf's server."""
+    """Return the host and the port of the server in kubelet.conf."""
     text = KUBELET_CONF.read_text() if KUBELET_CONF.exists() else ""
-    found = re.search(r"server: https://(\S+):(\d+)", text)
-    return (found[1].strip("[]"), int(found[2])) if found else None
+    match = re.search(r"server: https://(\S+):(\d+)", text)
+    return (match[1].strip("[]"), int(match[2])) if match else None
 
 
-def apis() -> list[tuple[str, int]]:
-    """kubelet.conf's server, and where the other members' would be."""
-    found = [own for own in (api_of_kubelet(),) if own]
+def api_servers() -> list[tuple[str, int]]:
+    """Return the server in kubelet.conf, and the presumed API servers on the etcd members."""
+    own = api_of_kubelet()
+    servers = [own] if own else []
     try:
-        flags = Flags(process(ETCD.read_text()).argv)
+        flags = Flags(process(ETCD_MANIFEST.read_text()).argv)
     except (OSError, ValueError):
-        return found
+        return servers
     peers = (
         peer.partition("://")[2].rpartition(":")[0].strip("[]") for peer in flags.get("initial-cluster").split(",")
     )
-    return [*found, *((peer, 6443) for peer in peers if peer)]
+    return [*servers, *((peer, 6443) for peer in peers if peer)]
 
 
-def answers(places: Sequence[tuple[str, int]], seconds: float = 0.3) -> bool:
-    """Whether any of them takes a connection, within so many seconds."""
+def any_accepts_connection(servers: Sequence[tuple[str, int]], seconds: float = 0.3) -> bool:
+    """Return whether any of the servers accepts a connection within this time."""
     waiting: list[socket.socket] = []
     try:
-        for host, port in places:
+        for host, port in servers:
             try:
-                family, _, _, _, place = socket.getaddrinfo(host.encode(), port, type=socket.SOCK_STREAM)[0]
-                one = socket.socket(family, socket.SOCK_STREAM)
-                waiting.append(one)
-                one.setblocking(False)
-                if one.connect_ex(place) not in (0, errno.EINPROGRESS):
-                    waiting.remove(one)
+                family, _, _, _, address = socket.getaddrinfo(host.encode(), port, type=socket.SOCK_STREAM)[0]
+                connection = socket.socket(family, socket.SOCK_STREAM)
+                waiting.append(connection)
+                connection.setblocking(False)
+                if connection.connect_ex(address) not in (0, errno.EINPROGRESS):
+                    waiting.remove(connection)
             except OSError:
                 continue
         pending = list(waiting)
         while pending:
             done = select.select([], pending, [], seconds)[1]
-            if any(one.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == 0 for one in done):
+            if any(connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == 0 for connection in done):
                 return True
-            pending = [one for one in pending if one not in done] if done else []
+            pending = [connection for connection in pending if connection not in done] if done else []
     finally:
-        for one in waiting:
-            one.close()
+        for connection in waiting:
+            connection.close()
     return False

@@ -1,7 +1,8 @@
-"""A program that waits for a signal and ignores its arguments, as bytes: it stands in for every pod but etcd.
+"""A program that ignores its arguments and waits for a signal. It runs in place of every pod except etcd.
 
-/proc must show exactly the manifest's arguments and name. Interpreters refuse foreign arguments or show their own, and
-a user's machine has no compiler, so this is the smallest static executable there is: one system call in a loop.
+/proc must show exactly the name and the arguments from the manifest. An interpreter would reject the arguments or show
+its own, and a user's machine may have no compiler. So this is a minimal static executable, with one system call in a
+loop.
 """
 
 from __future__ import annotations
@@ -11,20 +12,22 @@ import struct
 
 from etcd_renumber.model.problem import Problem, Refused
 
-# machine: (ELF machine number, code)
+# The ELF machine number and the machine code for each architecture.
 CODE = {
-    "x86_64": (62, bytes.fromhex("b822000000 0f05 ebf7".replace(" ", ""))),  # mov eax,34 (pause); syscall; jmp
+    # mov eax,34 (pause); syscall; jmp to the start
+    "x86_64": (62, bytes.fromhex("b822000000 0f05 ebf7")),
     # mov x0..x3,#0; mov x8,#73 (ppoll); svc #0; b to the start
     "aarch64": (
         183,
         struct.pack("<7I", 0xD2800000, 0xD2800001, 0xD2800002, 0xD2800003, 0xD2800928, 0xD4000001, 0x17FFFFFA),
     ),
 }
-BASE, HEADERS = 0x400000, 64 + 56
+BASE = 0x400000
+HEADERS = 64 + 56
 
 
 def program(machine: str = "") -> bytes:
-    """An ELF executable for this machine. Raises Refused where nobody has written one."""
+    """Return the bytes of the ELF executable. Raises Refused if the architecture is not supported."""
     machine = machine or platform.machine()
     if machine not in CODE:
         fact = f"the rehearsal does not support the architecture {machine}"

@@ -1,65 +1,110 @@
-"""What systemctl says and how it ends, as version 252 does: the words of a runbook, on kubelet.service and units of etcd."""
+"""The output and exit statuses of systemctl 252, for the commands that runbooks use on kubelet and etcd."""
 
 from __future__ import annotations
 
-from etcd_renumber.rehearsal.simulated.etcd_unit import EtcdUnit
-from etcd_renumber.rehearsal.simulated.units import FOLDER, Unit, drop_ins
+from dataclasses import dataclass, field
+
+from etcd_renumber.rehearsal.simulated.etcd_service import EtcdService
+from etcd_renumber.rehearsal.simulated.kubelet_service import FOLDER, KubeletService, read_drop_ins
 
 VERBS = ("start", "stop", "restart", "is-active", "is-enabled", "show", "daemon-reload", "reset-failed")
-NO_KUBELET = FOLDER / "no-kubelet"  # the host is one of etcd alone
-NOTHING = {"Restart": "no", "MainPID": "0", "LoadState": "not-found", "ActiveState": "inactive", "SubState": "dead"}
+# This file exists on a host that runs only etcd.
+NO_KUBELET = FOLDER / "no-kubelet"
+NOT_FOUND = {"Restart": "no", "MainPID": "0", "LoadState": "not-found", "ActiveState": "inactive", "SubState": "dead"}
 
-Answer = tuple[int, list[str], list[str]]  # exit code, lines of standard output, lines of standard error
+Service = KubeletService | EtcdService
+# The exit status, the lines of standard output and the lines of standard error.
+Reply = tuple[int, list[str], list[str]]
 
 
-def answer(unit: Unit, words: list[str], etcds: dict[str, EtcdUnit] | None = None) -> Answer:
-    """Do what the words ask for. `etcds` are the units of etcd by name."""
-    quiet, value, at_once, waits, asked, plain = False, False, False, True, list[str](), list[str]()
-    rest = iter(words)
-    for word in rest:
-        if word in ("-p", "--property", "-P"):
-            asked += next(rest, "").split(",")
-            value = value or word == "-P"
-        elif word.startswith(("--property=", "-p")):
-            asked += word.removeprefix("--property=").removeprefix("-p").split(",")
-        elif word.startswith("-"):
-            quiet, value = quiet or word in ("-q", "--quiet"), value or word == "--value"
-            at_once = at_once or word == "--at-once"  # no word of systemctl: see Unit.start
-            waits = waits and word != "--no-block"
-        else:
-            plain.append(word)
-    verb, name = (*plain, "", "")[:2]
+@dataclass
+class SystemctlArguments:
+    """A parsed command line. `flags` are the options without a value."""
+
+    verb: str = ""
+    name: str = ""
+    properties: list[str] = field(default_factory=list)
+    flags: set[str] = field(default_factory=set)
+
+
+def run_systemctl(argv: list[str], kubelet: KubeletService, etcd_services: dict[str, EtcdService]) -> Reply:
+    """Run a systemctl command."""
+    arguments = _parse(argv)
+    verb = arguments.verb
     if verb not in VERBS:
         return 1, [], [f"Unknown command verb '{verb}'."]
     if verb == "daemon-reload":
-        unit.environment = drop_ins()
-        for one in (etcds or {}).values():
-            one.reload()
+        kubelet.environment = read_drop_ins()
+        for etcd in etcd_services.values():
+            etcd.reload()
         return 0, [], []
-    etcd = (etcds or {}).get(f"{name.removesuffix('.service')}.service")
-    known = bool(etcd) or (name.removesuffix(".service") == "kubelet" and not NO_KUBELET.exists())
-    shown: Unit | EtcdUnit = etcd or unit
+
+    unit = f"{arguments.name.removesuffix('.service')}.service"
+    service: Service | None = etcd_services.get(unit)
+    if unit == "kubelet.service" and not NO_KUBELET.exists():
+        service = kubelet
     if verb == "show":
-        # In systemd's own order, whatever the order in which it was asked.
-        found = shown.properties() if known else NOTHING | {"Id": name}
-        lines = [f"{n}={v}" for n, v in found.items() if not asked or n in asked]
-        return 0, [line.partition("=")[2] for line in lines] if value else lines, []
+        return _show(service, arguments)
     if verb in ("is-active", "is-enabled"):
-        said = (shown.active if known else "inactive") if verb == "is-active" else "enabled" if known else "not-found"
-        return 0 if said in ("active", "enabled") else 3 if known else 4, [] if quiet else [said], []
-    if not known:
-        unit_name = f"{name.removesuffix('.service')}.service"
-        return 5, [], [f"Failed to {verb} {unit_name}: Unit {unit_name} not {'loaded' if verb == 'stop' else 'found'}."]
-    if verb == "reset-failed":
-        if etcd:
-            etcd.failed = False
+        return _query(service, arguments)
+    if service is None:
+        return 5, [], [f"Failed to {verb} {unit}: Unit {unit} not {'loaded' if verb == 'stop' else 'found'}."]
+    return _control(service, arguments)
+
+
+def _parse(argv: list[str]) -> SystemctlArguments:
+    arguments = SystemctlArguments()
+    positional = []
+    remaining = iter(argv)
+    for argument in remaining:
+        if argument in ("-p", "--property", "-P"):
+            arguments.properties += next(remaining, "").split(",")
+            if argument == "-P":
+                arguments.flags.add("--value")
+        elif argument.startswith(("--property=", "-p")):
+            arguments.properties += argument.removeprefix("--property=").removeprefix("-p").split(",")
+        elif argument.startswith("-"):
+            arguments.flags.add(argument)
+        else:
+            positional.append(argument)
+    arguments.verb, arguments.name = (*positional, "", "")[:2]
+    return arguments
+
+
+def _show(service: Service | None, arguments: SystemctlArguments) -> Reply:
+    """Return the properties in systemd's order, which does not depend on the order of the options."""
+    properties = service.properties() if service else NOT_FOUND | {"Id": arguments.name}
+    lines = []
+    for name, value in properties.items():
+        if not arguments.properties or name in arguments.properties:
+            lines.append(value if "--value" in arguments.flags else f"{name}={value}")
+    return 0, lines, []
+
+
+def _query(service: Service | None, arguments: SystemctlArguments) -> Reply:
+    if service is None:
+        state = "inactive" if arguments.verb == "is-active" else "not-found"
+        status = 4
+    else:
+        state = service.active if arguments.verb == "is-active" else "enabled"
+        status = 0 if state in ("active", "enabled") else 3
+    is_quiet = bool(arguments.flags & {"-q", "--quiet"})
+    return status, [] if is_quiet else [state], []
+
+
+def _control(service: Service, arguments: SystemctlArguments) -> Reply:
+    if arguments.verb == "reset-failed" and isinstance(service, EtcdService):
+        service.failed = False
+    if arguments.verb in ("stop", "restart"):
+        service.stop()
+    if arguments.verb not in ("start", "restart"):
         return 0, [], []
-    if verb != "start":
-        shown.stop()
-    if verb != "stop":
-        shown.start(at_once if shown is unit else waits)
-    return (
-        (1, [], [f"Job for {etcd.name} failed."])
-        if etcd and verb != "stop" and waits and not etcd.ready
-        else (0, [], [])
-    )
+    if isinstance(service, KubeletService):
+        # The real systemctl has no such option. The cluster's bootstrap uses it.
+        service.start(at_once="--at-once" in arguments.flags)
+        return 0, [], []
+    wait = "--no-block" not in arguments.flags
+    service.start(wait)
+    if wait and not service.ready:
+        return 1, [], [f"Job for {service.name} failed."]
+    return 0, [], []

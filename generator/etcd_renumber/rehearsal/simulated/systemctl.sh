@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stands in for systemctl on a host of a bed: hands its words to the host's units.py and prints what that answers.
+# A fake systemctl. It sends its arguments to the host's systemd.py and prints the reply.
 set -o errexit -o nounset -o pipefail
 readonly FOLDER=/run/units
 
@@ -9,11 +9,11 @@ main() {
     echo "System has not been booted with systemd as init system (PID 1). Can't operate." >&2
     exit 1
   fi
-  # Expanded now: the name is not known any more when the trap runs.
+  # The name is expanded now, because the variable is out of scope when the trap runs.
   # shellcheck disable=SC2064
   trap "rm -f '$reply'" EXIT
   mkfifo "$reply"
-  # Open for both, so that neither side waits for the other to open it.
+  # The pipes are opened for reading and writing, so that neither side waits for the other.
   exec 3<>"$reply" 4<>"$FOLDER/request"
   printf -v line '%s\t' "$reply" "$@"
   printf '%s\n' "$line" >&4

@@ -1,1 +1,1 @@
-"""What the runs left on the hosts: read, held against the plan, put together."""
+"""Reads the evidence that a change left on the hosts, and compares it with the plan."""

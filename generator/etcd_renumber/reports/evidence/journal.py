@@ -1,4 +1,4 @@
-"""Lines and files that came from other machines, read without trust."""
+"""Parses journal lines and reads files that come from other machines, and so cannot be trusted."""
 
 from __future__ import annotations
 
@@ -10,52 +10,66 @@ from typing import Any
 
 from etcd_renumber.model.problem import Problem
 
+# A time as a journal has it: 2030-01-02T03:04:05.678Z
 TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,6})?Z")
-LARGEST = 99_999  # of an exit code and of a line of the order, with room
+# These keys have a step number or an exit status. All other keys have text.
+NUMBER_KEYS = ("line", "exit")
+MAX_NUMBER = 99_999
+# The keys that every line of a host's journal has.
+JOURNAL_KEYS = ("at", "event", "verb", "phase", "step", "exit")
 
 
-def between(began: str, ended: str) -> float:
-    """Seconds from one time to another, both as a journal writes them; 0 where one is missing."""
+def seconds_between(began: str, ended: str) -> float:
+    """Return the seconds between two journal times, or 0 if one of them is missing."""
     if not began or not ended:
         return 0.0
-    return (_time(ended) - _time(began)).total_seconds()
+    return (_parse_time(ended) - _parse_time(began)).total_seconds()
 
 
 def is_time(text: str) -> bool:
-    """Whether it is a time as a journal writes it, and one that exists."""
+    """Return whether the text has the format of a journal time, and that time exists."""
     try:
-        return bool(TIME.fullmatch(text)) and bool(_time(text))
+        return bool(TIME.fullmatch(text)) and bool(_parse_time(text))
     except ValueError:
         return False
 
 
-def _time(text: str) -> datetime:
-    exact = f"{text[:19]}.{text[20:-1]:0<6}"  # Python 3.10 reads three or six digits only
-    return datetime.fromisoformat(exact).replace(tzinfo=timezone.utc)
+def _parse_time(text: str) -> datetime:
+    # Python 3.10 accepts only three or six decimal places.
+    padded = f"{text[:19]}.{text[20:-1]:0<6}"
+    return datetime.fromisoformat(padded).replace(tzinfo=timezone.utc)
 
 
-def entry(line: str, path: Path, number: int, problems: list[Problem], keys: tuple[str, ...]) -> dict[str, Any] | None:
-    """One line of a journal, when it has these keys and its numbers and time are such."""
+def parse_entry(
+    line: str, path: Path, number: int, problems: list[Problem], keys: tuple[str, ...]
+) -> dict[str, Any] | None:
+    """Return these keys of one JSON line. If one is missing or not valid, add to `problems` and return None."""
     try:
         data = json.loads(line)
-        numbers = all(type(data[k]) is int and 0 <= data[k] <= LARGEST for k in keys if k in ("line", "exit"))
-        texts = all(isinstance(data[k], str) for k in keys if k not in ("line", "exit"))
-        if numbers and texts and is_time(data["at"]):
-            return {k: data[k] for k in keys}
+        has_valid_numbers = all(
+            type(data[key]) is int and 0 <= data[key] <= MAX_NUMBER for key in keys if key in NUMBER_KEYS
+        )
+        has_valid_texts = all(isinstance(data[key], str) for key in keys if key not in NUMBER_KEYS)
+        if has_valid_numbers and has_valid_texts and is_time(data["at"]):
+            return {key: data[key] for key in keys}
     except (ValueError, KeyError, TypeError, RecursionError):
         pass
-    fact, hint = "the line is not a valid journal entry", "a power failure on the host can leave an incomplete line"
+    fact = "the line is not a valid journal entry"
+    hint = "a power failure on the host can leave an incomplete line"
     problems.append(Problem(fact, f"{path}:{number}", hint=hint, code="invalid-journal-entry"))
     return None
 
 
-def when(text: str) -> str:
-    """The time, or "" when it is none."""
+def valid_time(text: str) -> str:
+    """Return the text if it is a journal time, or else ""."""
     return text if is_time(text) else ""
 
 
-def plain_text(path: Path) -> str:
-    """A plain file's text; "" where there is none, or none that can be read: an archive says with which mode it is written."""
+def read_untrusted_text(path: Path) -> str:
+    """Return the text of a regular file, or "" if it is missing or unreadable.
+
+    A file can be unreadable because the archive that it came from determines its permissions.
+    """
     try:
         return "" if path.is_symlink() or not path.is_file() else path.read_bytes().decode(errors="replace")
     except OSError:
