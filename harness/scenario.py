@@ -13,7 +13,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
 
 EXAMPLE = ROOT / "examples" / "three-masters" / "facts" / "master1" / "manifests"
@@ -115,7 +115,7 @@ def rendered(
     path = tmp / "mapping.yaml"
     path.write_text(yaml.safe_dump(data, sort_keys=False), encoding="utf-8")
     cluster = load(path)
-    errors = [p for p in check(cluster) if p.severity == "error"]
+    errors = [p for p in validate_cluster(cluster) if p.severity == "error"]
     assert not errors, errors
     change = plan(cluster)
     folder = tmp / "out" / "test"

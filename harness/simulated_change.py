@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from types import TracebackType
 
-from etcd_renumber.manifests.unit import is_unit_file
+from etcd_renumber.manifests.systemd_service import is_unit_file
 from etcd_renumber.model.change import Line
 from etcd_renumber.rehearsal import subnets
 from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands

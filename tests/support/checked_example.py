@@ -8,7 +8,7 @@ from pathlib import Path
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 
 EXAMPLE = folder("examples") / "three-masters"
 MAPPING = "mapping.yaml"
@@ -23,7 +23,7 @@ def found(tmp: Path, *changes: tuple[str, str, str]) -> list[Problem]:
         path = tmp / "e" / file
         assert old in path.read_text(), (file, old)
         path.write_text(path.read_text().replace(old, new))
-    return check(load(tmp / "e" / "mapping.yaml"))
+    return validate_cluster(load(tmp / "e" / "mapping.yaml"))
 
 
 def pod(name: str, command: str, more: str = "") -> str:

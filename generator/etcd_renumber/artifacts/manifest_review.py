@@ -11,11 +11,11 @@ import yaml
 from etcd_renumber.artifacts.files import CHANGE_JSON
 from etcd_renumber.artifacts.integrity import folder_error
 from etcd_renumber.manifests.apiserver import address_of, servers_of
-from etcd_renumber.manifests.apiserver import prove as check_api_server_rewrite
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.renumber import prove, with_new_addresses
-from etcd_renumber.manifests.unit import joins_unit, prove_unit
-from etcd_renumber.manifests.unit_exchange import with_new_addresses_in_unit
+from etcd_renumber.manifests.apiserver import verify_etcd_servers as check_api_server_rewrite
+from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_unit_file
+from etcd_renumber.manifests.static_pod import process_of_pod
+from etcd_renumber.manifests.systemd_service import joins_existing_cluster as joins_unit
+from etcd_renumber.manifests.verify import verify_manifest, verify_unit_file
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
@@ -46,11 +46,11 @@ def check_member_manifests(files: dict[str, str], change: dict[str, Any]) -> Ite
                 fact = "the checksum of this manifest differs from new_sha256 in change.json"
                 yield folder_error("manifest-checksum-mismatch", fact, path)
             if _is_service_file(entry):
-                yield from prove_unit(old, new, moves, path)
-                expected = with_new_addresses_in_unit(old, moves)
+                yield from verify_unit_file(old, new, moves, path)
+                expected = rewrite_unit_file(old, moves)
             else:
-                yield from prove(old, new, moves, path)
-                expected = with_new_addresses(old, moves)
+                yield from verify_manifest(old, new, moves, path)
+                expected = rewrite_manifest(old, moves)
             expected_addresses = addresses_in(expected)
             for address, line in addresses_in(new):
                 if address in moves and (address, line) not in expected_addresses:
@@ -107,13 +107,13 @@ def note_bootstrap_members(files: dict[str, str], change: dict[str, Any]) -> Ite
 
 def joins_existing_cluster(manifest: str) -> bool:
     """Return whether a static pod manifest sets the initial cluster state to `existing`, by flag or by variable."""
-    command_line = " ".join(process(manifest).argv).replace("=", " ")
+    command_line = " ".join(process_of_pod(manifest).argv).replace("=", " ")
     return "-initial-cluster-state existing" in command_line or bool(EXISTING_CLUSTER_VARIABLE.search(manifest))
 
 
 def _is_etcd_manifest(manifest: str) -> bool:
     try:
-        return process(manifest).name == "etcd"
+        return process_of_pod(manifest).name == "etcd"
     except yaml.YAMLError:
         # check_member_manifests reports invalid YAML.
         return False

@@ -16,7 +16,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check, check_mapping
+from etcd_renumber.validation.validator import validate_cluster, validate_mapping
 
 CLEAN: set[str] = set()  # scripts that this process need not lint again
 
@@ -25,9 +25,9 @@ def planned(path: Path, method: str | None) -> tuple[Change, list[Problem]]:
     """The change and its warnings. Raises Refused when there is an error, with every problem of the mapping and of the facts."""
     cluster, problems = read(path, method)
     if not problems:
-        problems = [*cut_texts(cluster.mapping.places), *stray_files(cluster), *check(cluster)]
+        problems = [*cut_texts(cluster.mapping.places), *stray_files(cluster), *validate_cluster(cluster)]
     elif cluster.mapping.members:
-        problems += check_mapping(cluster)
+        problems += validate_mapping(cluster)
     if any(p.severity == "error" for p in problems):
         raise Refused(*problems)
     return plan(cluster), problems

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcd_renumber.inputs import located_yaml
 from etcd_renumber.manifests.apiserver import FILE
-from etcd_renumber.manifests.pod_form import not_a_pod
+from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.model.change import Mapping
 from etcd_renumber.model.problem import Problem
 
@@ -17,7 +17,7 @@ def manifests_of(mapping: Mapping) -> tuple[dict[str, str], list[Problem]]:
         path = mapping.facts / one.name / "manifests" / FILE
         if path.is_file():
             found[one.name] = located_yaml.read_text(path)
-            problems += not_a_pod(found[one.name], str(path))
+            problems += check_pod_schema(found[one.name], str(path))
         else:
             hint = f"run `etcd-renumber collect {mapping.facts.parent}`"
             problems.append(

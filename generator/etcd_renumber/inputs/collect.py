@@ -19,16 +19,10 @@ from etcd_renumber.inputs.facts import ABOUT, has_key
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
 from etcd_renumber.inputs.located_yaml import LARGEST
 from etcd_renumber.inputs.mapping import raw
-from etcd_renumber.manifests.etcd import (
-    container_of,
-    flags_in,
-    flags_of_variables,
-    in_the_environment,
-    is_etcd,
-    program_flags,
-)
+from etcd_renumber.manifests.etcd import environment_flags_of, flags_of_variables, is_etcd, parse_flags, program_flags
 from etcd_renumber.manifests.secrets import secret_names
-from etcd_renumber.manifests.unit import unit_of
+from etcd_renumber.manifests.static_pod import container_of
+from etcd_renumber.manifests.systemd_service import unit_of
 from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import fingerprint
@@ -309,9 +303,9 @@ def flags_of_etcd(files: Files) -> Mapping[str, str]:
     texts = _texts(files)
     of_unit = {path: text for path, text in texts.items() if path.startswith("etcd.")}
     if of_unit and (unit := unit_of(of_unit, "")[0]):
-        return flags_of_variables(unit.variables) | flags_in(unit.arguments)
+        return flags_of_variables(unit.variables) | parse_flags(unit.arguments)
     pods = [text for path, text in sorted(texts.items()) if path.startswith("manifests/") and is_etcd(text)]
-    return in_the_environment(container_of(pods[0])) | dict(program_flags(pods[0])) if pods else {}
+    return environment_flags_of(container_of(pods[0])) | dict(program_flags(pods[0])) if pods else {}
 
 
 def write(folder: Path, files: Files) -> int:

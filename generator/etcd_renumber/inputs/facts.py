@@ -13,10 +13,10 @@ import yaml
 from etcd_renumber.inputs import located_yaml
 from etcd_renumber.inputs.which_etcd import owned, the_etcd
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
-from etcd_renumber.manifests.nodes import documents
-from etcd_renumber.manifests.pod import PROGRAMS, main_of
-from etcd_renumber.manifests.pod_form import not_a_pod
-from etcd_renumber.manifests.unit import etcd_of_unit, files_of_etcd, is_unit_file
+from etcd_renumber.manifests.pod_schema import check_pod_schema
+from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
+from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file, select_etcd_files
+from etcd_renumber.manifests.yaml_nodes import parse_documents
 from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.change import Cluster, Facts, Mapping
 from etcd_renumber.model.etcd_on_host import Etcd
@@ -105,7 +105,7 @@ def stray_files(cluster: Cluster) -> list[Problem]:
         replace(problems[-1], hint=hint, severity="warning")
         for facts in cluster.facts.values()
         for file, text in facts.manifests.items()
-        if (problems := not_a_pod(text, str(facts.folder / "manifests" / file)))
+        if (problems := check_pod_schema(text, str(facts.folder / "manifests" / file)))
     ]
 
 
@@ -117,10 +117,10 @@ def _is_stray(file: str, text: str) -> bool:
     if Path(file).stem in PROGRAMS and Path(file).suffix in MANIFEST_SUFFIXES:
         return False
     try:
-        documents(text)
+        parse_documents(text)
     except (yaml.YAMLError, ValueError, RecursionError):
         return False
-    return main_of(text).program not in PROGRAMS
+    return main_command_of(text).program not in PROGRAMS
 
 
 def _is_of_worker(folder: Path) -> bool:
@@ -181,7 +181,7 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
             texts[path.name] = located_yaml.read_text(path)
     if problem := owned(beside, folder, name) or owned(texts, manifests, name):
         raise Refused(*problem)
-    unit_files = files_of_etcd(beside)
+    unit_files = select_etcd_files(beside)
     if not manifests.is_dir() and not unit_files:
         hint = f"run `etcd-renumber collect {folder.parents[1]}`"
         raise Refused(
@@ -189,7 +189,7 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
         )
     ca = folder / "pki" / "etcd" / "ca.crt"
     ca_pem = located_yaml.read_text(ca) if ca.is_file() else None
-    no_pods = {file: wrong for file, text in texts.items() if (wrong := not_a_pod(text, str(manifests / file)))}
+    no_pods = {file: wrong for file, text in texts.items() if (wrong := check_pod_schema(text, str(manifests / file)))}
     damaged = [p for file, wrong in no_pods.items() if not _is_stray(file, texts[file]) for p in wrong]
     problems += damaged
     pods = {file: text for file, text in texts.items() if file not in no_pods}

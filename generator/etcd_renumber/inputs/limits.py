@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.manifests.nodes import SAFE
+from etcd_renumber.manifests.yaml_nodes import SAFE_LOADER
 from etcd_renumber.model.problem import Problem, Refused
 
 FILE_BYTES = 5_000_000  # of a mapping, or of one file of the facts
@@ -65,14 +65,14 @@ def check_yaml(text: str, place: str) -> None:
     if is_short and text.count("[") + text.count("{") < DEPTH // 4 and not FAR_INDENTED.search(text):
         return
     # libyaml is faster, but it rejects some text that PyYAML's own parser reads, such as very deep nesting.
-    for loader in (SAFE, yaml.SafeLoader):
+    for loader in (SAFE_LOADER, yaml.SafeLoader):
         with suppress(yaml.YAMLError, ValueError, OverflowError):
             for _ in yaml_events(text, place, FILE_VALUES, loader):
                 pass
             return
 
 
-def yaml_events(text: str, place: str, most_values: int, loader: Any = SAFE) -> Iterator[Any]:
+def yaml_events(text: str, place: str, most_values: int, loader: Any = SAFE_LOADER) -> Iterator[Any]:
     """Yield the parser's events. Raises Refused as soon as a limit is exceeded, and YAMLError for a syntax error."""
     room = [most_values]  # how many more keys and values each open list or mapping may have
     values = 0

@@ -12,7 +12,7 @@ from typing import Any
 import yaml
 
 from etcd_renumber.inputs import limits
-from etcd_renumber.manifests.nodes import SAFE, UNFIT
+from etcd_renumber.manifests.yaml_nodes import CONSTRUCTOR_ERRORS, SAFE_LOADER
 from etcd_renumber.model import decoding
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -33,7 +33,7 @@ class _Loader(yaml.SafeLoader):
     yaml_implicit_resolvers: Any = {None: [(YAML_TAG + tag, pattern) for tag, pattern in NOT_TEXT]}  # noqa: RUF012
 
 
-class _FastLoader(SAFE):  # type: ignore[misc]
+class _FastLoader(SAFE_LOADER):  # type: ignore[misc]
     yaml_implicit_resolvers = _Loader.yaml_implicit_resolvers
 
 
@@ -70,7 +70,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         raise limits.too_deep(str(path)) from None
     except yaml.YAMLError as error:
         raise Refused(Problem(f"invalid YAML: {error}", str(path), code="invalid-yaml")) from None
-    except UNFIT as error:
+    except CONSTRUCTOR_ERRORS as error:
         hint = "remove YAML tags, such as !!int before a value"
         raise Refused(
             Problem(

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from etcd_renumber.manifests.etcd import is_etcd, program_flags
-from etcd_renumber.manifests.pod import main_of
+from etcd_renumber.manifests.static_pod import main_command_of
 from etcd_renumber.model.problem import Problem
 
 RUNS_EVERY_FILE = (
@@ -53,8 +53,8 @@ def the_etcd(texts: Mapping[str, str], folder: Path, name: str) -> tuple[str | N
             return None, [Problem(fact, str(folder), name, RUNS_EVERY_FILE, code="etcd-manifest-copy")]
         return None, [Problem(fact, str(folder), name, ANOTHER, code="second-etcd-on-host")]
     for file, text in texts.items():
-        if re.search(r"\betcd\b", f"{file} {main_of(text).container.get('image', '')}"):
-            by = main_of(text).by or "its image"
+        if re.search(r"\betcd\b", f"{file} {main_command_of(text).container.get('image', '')}"):
+            by = main_command_of(text).started_by or "its image"
             hint = (
                 "make etcd the container's command, with each flag as a separate argument. Starting etcd through "
                 "another program is not supported"

@@ -1,6 +1,6 @@
-"""kube-apiserver.yaml of a host without a member: the same pod with other addresses of etcd, and the proof of that.
+"""Rewrites and verifies --etcd-servers in the kube-apiserver.yaml of a cluster with external etcd.
 
-The text is never parsed and written again: one word is exchanged where it stands.
+The flag's value is replaced in the text, so all other bytes stay the same.
 """
 
 from __future__ import annotations
@@ -8,64 +8,81 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from etcd_renumber.manifests.container import process
+from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.model.addresses import addresses_in, url_of
 from etcd_renumber.model.change import ApiManifests
 from etcd_renumber.model.etcd_on_host import Address
 from etcd_renumber.model.problem import Problem
 
 FILE = "kube-apiserver.yaml"
-FLAG = "--etcd-servers="
-OVERRIDES = "--etcd-servers-overrides="
-WORD = re.compile(r"(?m)(?<![\w-])--etcd-servers=([^\s\"']+)")
+SERVERS_FLAG = "--etcd-servers="
+OVERRIDES_FLAG = "--etcd-servers-overrides="
+# Example: --etcd-servers=https://192.0.2.1:2379,https://192.0.2.2:2379
+SERVERS_ARGUMENT = re.compile(r"(?m)(?<![\w-])--etcd-servers=([^\s\"']+)")
 
 
 def servers_of(text: str) -> list[str]:
-    """The URLs of etcd that this kube-apiserver calls, in order; none where the flag is not among its words."""
-    words = [w.removeprefix(FLAG) for w in process(text).argv if w.startswith(FLAG)]
-    return [u for u in words[-1].split(",") if u] if words else []
+    """Return the URLs in --etcd-servers, in order. The list is empty if the flag is missing."""
+    values = [
+        argument.removeprefix(SERVERS_FLAG)
+        for argument in process_of_pod(text).argv
+        if argument.startswith(SERVERS_FLAG)
+    ]
+    return [server for server in values[-1].split(",") if server] if values else []
 
 
 def address_of(server: str) -> Address | None:
-    """The address in a URL; None for a name."""
+    """Return the IP address in a URL, or None if it has a host name."""
     return url_of(server).address
 
 
 def flags_of(text: str) -> dict[str, str]:
-    """Flag name without dashes to value, of the words that have one."""
-    return dict(w.removeprefix("--").split("=", 1) for w in process(text).argv if w.startswith("--") and "=" in w)
+    """Return the flags of the form --name=value, by their names without dashes."""
+    return dict(
+        argument.removeprefix("--").split("=", 1)
+        for argument in process_of_pod(text).argv
+        if argument.startswith("--") and "=" in argument
+    )
 
 
-def manifests(text: str, moves: Mapping[Address, Address]) -> ApiManifests:
-    """The three texts. `moves` is old address to new one, of the members that move."""
+def rewrite_etcd_servers(text: str, moves: Mapping[Address, Address]) -> ApiManifests:
+    """Return the manifest as it is, with the old and the new URLs, and with only the new URLs."""
     servers = servers_of(text)
-    pairs = [(server, moved(server, moves)) for server in servers]
-    widened = with_servers(text, [*servers, *(new for old, new in pairs if new != old)])
-    switched = with_servers(text, [new for _, new in pairs])
+    pairs = [(server, _rewrite_url(server, moves)) for server in servers]
+    widened = _set_servers(text, [*servers, *(new for old, new in pairs if new != old)])
+    switched = _set_servers(text, [new for _, new in pairs])
     return ApiManifests(text, widened, switched)
 
 
-def moved(server: str, moves: Mapping[Address, Address]) -> str:
-    """The URL with the new address of the member that it names; the same where it names none that moves."""
+def _rewrite_url(server: str, moves: Mapping[Address, Address]) -> str:
+    """Return the URL with the new address of its member. It stays the same if that address does not move."""
     address = address_of(server)
     new = moves.get(address) if address else None
     if new is None:
         return server
     port = url_of(server).port
-    return f"https://{f'[{new}]' if new.version == 6 else new}{f':{port}' if port else ''}"
+    host = f"[{new}]" if new.version == 6 else str(new)
+    return f"https://{host}:{port}" if port else f"https://{host}"
 
 
-def with_servers(text: str, servers: list[str]) -> str:
-    """The text with these URLs, each once, in the word that names them."""
+def _set_servers(text: str, servers: list[str]) -> str:
+    """Return the manifest with these URLs in --etcd-servers, without duplicates."""
     value = ",".join(dict.fromkeys(servers))
-    return WORD.sub(lambda match: match[0].replace(match[1], value), text, count=1)
+    return SERVERS_ARGUMENT.sub(lambda match: match[0].replace(match[1], value), text, count=1)
 
 
-def prove(old: str, new: str, place: str) -> list[Problem]:
-    """Nothing when the new text is the old one but for the value of --etcd-servers, by bytes and as a process."""
-    before, after = WORD.sub(FLAG, old), WORD.sub(FLAG, new)
-    if before != after or len(WORD.findall(old)) != 1 or servers_of(new) != WORD.findall(new)[0].split(","):
-        hint = f"write {FLAG}URL,URL as a single argument of the kube-apiserver command, and only once in the file"
+def verify_etcd_servers(old: str, new: str, place: str) -> list[Problem]:
+    """Check that only the value of --etcd-servers differs, and that the process gets the new value."""
+    before = SERVERS_ARGUMENT.sub(SERVERS_FLAG, old)
+    after = SERVERS_ARGUMENT.sub(SERVERS_FLAG, new)
+    if (
+        before != after
+        or len(SERVERS_ARGUMENT.findall(old)) != 1
+        or servers_of(new) != SERVERS_ARGUMENT.findall(new)[0].split(",")
+    ):
+        hint = (
+            f"write {SERVERS_FLAG}URL,URL as a single argument of the kube-apiserver command, and only once in the file"
+        )
         return [
             Problem(
                 "the value of --etcd-servers cannot be rewritten without changing something else in the manifest",
@@ -78,6 +95,6 @@ def prove(old: str, new: str, place: str) -> list[Problem]:
     return []
 
 
-def elsewhere(text: str, addresses: set[Address]) -> list[tuple[Address, int]]:
-    """Where else the manifest holds one of these addresses: address and line."""
-    return [(address, line) for address, line in addresses_in(WORD.sub("", text)) if address in addresses]
+def find_addresses_outside_servers(text: str, addresses: set[Address]) -> list[tuple[Address, int]]:
+    """Return (address, line) for each of these addresses that appears outside --etcd-servers."""
+    return [(address, line) for address, line in addresses_in(SERVERS_ARGUMENT.sub("", text)) if address in addresses]

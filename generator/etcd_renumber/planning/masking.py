@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from etcd_renumber.manifests.secrets import masked, secrets_in
+from etcd_renumber.manifests.secrets import mask_secrets, secrets_in
 from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.nodes import ConfigFile
@@ -16,7 +16,9 @@ def without_secrets(cluster: Cluster) -> Cluster:
     all_facts, nodes = dict(cluster.facts), dict(cluster.nodes)
     for name, facts in cluster.facts.items():
         if any(map(secrets_in, facts.manifests.values())):
-            all_facts[name] = replace(facts, manifests={file: masked(text) for file, text in facts.manifests.items()})
+            all_facts[name] = replace(
+                facts, manifests={file: mask_secrets(text) for file, text in facts.manifests.items()}
+            )
             files = tuple(_with_masked_checksum(file, facts) for file in nodes[name].files)
             nodes[name] = replace(nodes[name], files=files)
     return replace(cluster, facts=all_facts, nodes=nodes)
@@ -28,5 +30,5 @@ def _with_masked_checksum(file: ConfigFile, facts: Facts) -> ConfigFile:
         # If the manifest is a symbolic link, the path is that of its target.
         is_same = name == PurePosixPath(file.path).name or sha256(text) == file.sha256
         if file.kind == "kube-vip" and is_same and secrets_in(text):
-            return replace(file, sha256=sha256(masked(text)))
+            return replace(file, sha256=sha256(mask_secrets(text)))
     return file

@@ -11,9 +11,9 @@ from pydantic import TypeAdapter
 
 from etcd_renumber import __version__
 from etcd_renumber.assets import templates_sha256
-from etcd_renumber.manifests import apiserver, renumber
+from etcd_renumber.manifests import apiserver, host_files
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
-from etcd_renumber.manifests.unit import etcd_of_unit, is_unit_file
+from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file
 from etcd_renumber.methods import METHODS
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.about_host import INTERFACE_NAME, Link
@@ -47,10 +47,10 @@ def plan(cluster: Cluster) -> Change:
         cluster = replace(cluster, networks=networks)
     if mapping.moves_cluster and not cluster.nodes:
         cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
-    manifests = {m.name: renumber.manifests_of(cluster.facts[m.name], m, moves) for m in mapping.members}
+    manifests = {m.name: host_files.rewrite_host_files(cluster.facts[m.name], m, moves) for m in mapping.members}
     method = WHOLE_CLUSTER if mapping.moves_cluster and not mapping.recovers else METHODS[mapping.method]
     topology = topology_of(cluster)
-    apis = {name: apiserver.manifests(text, moves) for name, text in cluster.apiservers.items()}
+    apis = {name: apiserver.rewrite_etcd_servers(text, moves) for name, text in cluster.apiservers.items()}
     order = order_of(cluster, method, topology)
     data = {
         "format": FORMAT,

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from pathlib import PurePosixPath
 
-from etcd_renumber.manifests.container import process
 from etcd_renumber.manifests.etcd import program_flags
+from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.model.addresses import url_of
 from etcd_renumber.model.change import Facts
 from etcd_renumber.model.etcd_on_host import Etcd
@@ -89,7 +89,7 @@ def shape_of(facts: Facts) -> Shape:
 
 def api_flags(facts: Facts) -> Mapping[str, str]:
     """Of the kube-apiserver on this host; empty where it has none."""
-    return next((program_flags(t) for t in facts.manifests.values() if process(t).name == "kube-apiserver"), {})
+    return next((program_flags(t) for t in facts.manifests.values() if process_of_pod(t).name == "kube-apiserver"), {})
 
 
 def port_of(api: Mapping[str, str]) -> int:

@@ -13,8 +13,8 @@ from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import Host, Survey
 from etcd_renumber.recovery.references import hosts_file_references
 from etcd_renumber.recovery.survey import hosts_at
-from etcd_renumber.validation.entries import listed
-from etcd_renumber.validation.node_state import node_state_rules
+from etcd_renumber.validation.entries import format_list
+from etcd_renumber.validation.hosts import check_node_state
 
 # The codes of faults that pass by themselves after a restart.
 TRANSIENT = ("api-not-ready", "node-not-ready")
@@ -22,14 +22,14 @@ TRANSIENT = ("api-not-ready", "node-not-ready")
 
 def of_host(host: Host) -> Iterator[Problem]:
     """Yield the causes that no address change explains. A cluster can be down for these alone."""
-    yield from node_state_rules(host.name, host.about, host.place)
+    yield from check_node_state(host.name, host.about, host.place)
 
 
 def before_recovery(survey: Survey, diagnosis: Diagnosis, gone: Collection[str]) -> Iterator[Problem]:
     """Yield what would keep the cluster down after this recovery. `gone` are the members of --without."""
     missing = [one.name for one in survey.missing if one.is_member and one.name not in gone]
     if missing and len(survey.members) <= len(missing):
-        fact = f"etcd needs more than half of its members, and these were not reached: {listed(missing)}"
+        fact = f"etcd needs more than half of its members, and these were not reached: {format_list(missing)}"
         hint = (
             "add --host USER@NEW-ADDRESS for each. If etcd no longer has such a member, add --without NAME. If their "
             "data is lost, only `method: restore` can help"
@@ -65,7 +65,7 @@ def _running_originals(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem
         if clone and not original.about.interface_of(clone.address):
             fact = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
             hint = (
-                f"a recovery would take {listed(unmoved)} away from the original's cluster. Switch the original off, "
+                f"a recovery would take {format_list(unmoved)} away from the original's cluster. Switch the original off, "
                 "or give the copy a network from which it cannot reach that cluster"
             )
             yield Problem(fact, hint=hint, code="node-on-two-hosts")
@@ -98,7 +98,7 @@ def _names_in_dns(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
 def other_faults(survey: Survey) -> Iterator[Problem]:
     """Yield why a cluster is not healthy although none of its hosts uses a former address."""
     if names := [host.name for host in survey.hosts if host.about.state.is_reconnected]:
-        fact = f"reconnect.sh is still on, but no changed address was found: {listed(names)}"
+        fact = f"reconnect.sh is still on, but no changed address was found: {format_list(names)}"
         hint = "run `sudo bash reconnect.sh off` there, then run this command again"
         yield Problem(fact, hint=hint, code="reconnect-is-on")
     if survey.api.nodes is None:
@@ -114,7 +114,7 @@ def other_faults(survey: Survey) -> Iterator[Problem]:
     connected = (node.name for node in survey.api.nodes if survey.is_connected(node.name))
     expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts), *connected))
     if names := [name for name in expected if name not in ready]:
-        fact = f"no changed address was found, but these Nodes are not Ready: {listed(names)}"
+        fact = f"no changed address was found, but these Nodes are not Ready: {format_list(names)}"
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
         yield Problem(fact, hint=hint, code="node-not-ready")
     yield from _node_ports(survey)
@@ -130,9 +130,7 @@ def _node_ports(survey: Survey) -> Iterator[Problem]:
     if subnets and not any(one in subnet for one in addresses for subnet in subnets):
         if all(subnet.is_loopback for subnet in subnets):
             return
-        fact = (
-            f"no NodePort answers, because no node has an address in kube-proxy's nodePortAddresses: {listed(ranges)}"
-        )
+        fact = f"no NodePort answers, because no node has an address in kube-proxy's nodePortAddresses: {format_list(ranges)}"
         hint = (
             "put the new subnet there with `kubectl -n kube-system edit configmap kube-proxy`, then run "
             "`kubectl -n kube-system rollout restart daemonset/kube-proxy`"

@@ -9,7 +9,7 @@ from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
 
-from etcd_renumber.manifests.etcd import is_etcd, names_in, on_the_command_line
+from etcd_renumber.manifests.etcd import command_line_flag_names, flag_names_of, is_etcd
 from etcd_renumber.model.change import Change, Facts
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import FILE, Run, to_json
@@ -29,7 +29,7 @@ from etcd_renumber.rehearsal.run_record import build_run
 from etcd_renumber.rehearsal.runner import WRITES_PER_SECOND, run_plan
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from etcd_renumber.reports.run_report import render_rehearsal_pages
-from etcd_renumber.validation.etcd_flags import out_of_place
+from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 
 def rehearse_on_fakes(
@@ -129,7 +129,7 @@ def _validate_etcd_flags(change: Change, etcd: EtcdChoice) -> list[Problem]:
     problems: dict[str, Problem] = {}
     for host, facts in change.cluster.facts.items():
         for flag in sorted(_command_line_flags(facts)):
-            if reason := out_of_place(flag, etcd.minor):
+            if reason := explain_missing_flag(flag, etcd.minor):
                 fact = f"--{flag} on {host}: {reason}, but the rehearsal uses etcd {etcd.version} ({etcd.reason})"
                 problems.setdefault(flag, Problem(fact, hint=hint, code="flag-unsupported-in-rehearsal"))
     return list(problems.values())
@@ -140,7 +140,7 @@ def _command_line_flags(facts: Facts) -> set[str]:
     names: set[str] = set()
     for manifest in facts.manifests.values():
         if is_etcd(manifest):
-            names.update(on_the_command_line(manifest))
+            names.update(command_line_flag_names(manifest))
     if facts.etcd and facts.etcd.unit:
-        names.update(names_in(facts.etcd.unit.arguments))
+        names.update(flag_names_of(facts.etcd.unit.arguments))
     return names

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from ipaddress import ip_network
 
-from etcd_renumber.manifests.kept import kept_texts, where
+from etcd_renumber.manifests.kept_values import describe_positions, explain_kept_values
 from etcd_renumber.manifests.secrets import PLACEHOLDER
 from etcd_renumber.methods.rolling import RESTART
 from etcd_renumber.model.addresses import url_of
@@ -85,8 +85,12 @@ def page(change: Change, files: dict[str, str]) -> str:
             listings=_listings(change, files),
             bootstrap_members=_bootstrap_members(change),
             kept=cells(
-                (literal(f"{name} {value}"), literal(where(places)), literal(f"{reason[0].upper()}{reason[1:]}"))
-                for (name, value, reason), places in kept_texts(change.cluster).items()
+                (
+                    literal(f"{name} {value}"),
+                    literal(describe_positions(places)),
+                    literal(f"{reason[0].upper()}{reason[1:]}"),
+                )
+                for (name, value, reason), places in explain_kept_values(change.cluster).items()
             ),
             library_sha256=release_checksum(),
             checksums=_checksums(files),

@@ -11,7 +11,7 @@ from etcd_renumber.model.change import Cluster, Mapping
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber.render.environment import environment
-from etcd_renumber.validation.reconnect import reconnect_rules
+from etcd_renumber.validation.change_methods import check_reconnect
 
 PORTS = (2379, 2380)
 # The files of templates/reconnect/, in the order in which they appear in the script.
@@ -36,7 +36,7 @@ def reconnect_of(cluster: Cluster) -> dict[str, str]:
     """Return the script keyed by its file name, or an empty dict if the cluster cannot be reconnected."""
     mapping = cluster.mapping
     etcd = cluster.facts[mapping.members[0].name].etcd
-    if etcd is None or [*reconnect_rules(mapping)]:
+    if etcd is None or [*check_reconnect(mapping)]:
         return {}
     services, files = _etcd_configuration(cluster)
     return {"reconnect.sh": reconnect_script(mapping, etcd.client_port, etcd.peer_port, services, files)}
@@ -66,7 +66,7 @@ def reconnect_script(
 
     `services` and `files` are those of etcd. Without them, the script looks in the usual places.
     """
-    problems = [*reconnect_rules(mapping)]
+    problems = [*check_reconnect(mapping)]
     if problems:
         raise Refused(*problems)
     return (

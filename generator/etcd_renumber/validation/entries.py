@@ -1,19 +1,20 @@
-"""The entries of a mapping that have an old and a new address, and how a message names many of them."""
+"""Helpers for all checks: the mapping's address entries, the locations of problems, and lists in messages."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
-from etcd_renumber.model.change import Address, Mapping, Member, Worker
+from etcd_renumber.model.change import Address, Facts, Mapping, Member, Worker
 
 API_KEY = "api_address"
-MOST_NAMES = 5
+MAX_LISTED_ITEMS = 5
 RECOVER = "`etcd-renumber recover`"
 
 
 @dataclass(frozen=True)
-class Entry:
+class AddressEntry:
     """A member, a worker or the API's address. `key` is its dotted key in the mapping, such as `workers.2`."""
 
     key: str
@@ -28,32 +29,37 @@ class Entry:
         return self.key == API_KEY
 
 
-def entries_of(mapping: Mapping) -> list[Entry]:
+def entries_of(mapping: Mapping) -> list[AddressEntry]:
     """Return the members, the workers that have addresses, and the API's address."""
     lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
     entries = [
-        Entry(f"{kind}.{number}", host.name, host.old, host.new, host.stays)
+        AddressEntry(f"{kind}.{number}", host.name, host.old, host.new, host.stays)
         for kind, hosts in lists.items()
         for number, host in enumerate(hosts)
         if host.old and host.new
     ]
     if api := mapping.api_address:
-        entries.append(Entry(API_KEY, "the API", api.old, api.new))
+        entries.append(AddressEntry(API_KEY, "the API", api.old, api.new))
     return entries
 
 
-def location(mapping: Mapping, key: str) -> tuple[str, str]:
+def location_of(mapping: Mapping, key: str) -> tuple[str, str]:
     """Return the place and the key of a problem with this key of the mapping. A key that is absent has no line."""
     return mapping.places.get(key) or mapping.places.get("", ""), key
 
 
-def host_file(mapping: Mapping, host: str) -> str:
+def host_facts_path(mapping: Mapping, host: str) -> str:
     """Return the path of this host's host.txt."""
     return str(mapping.facts / host / "host.txt")
 
 
-def listed(items: Iterable[object]) -> str:
+def format_list(items: Iterable[object]) -> str:
     """Return the first few items and the number of the others, such as "a, b, c, d, e and 95 more"."""
     names = list(dict.fromkeys(map(str, items)))
-    others = len(names) - MOST_NAMES
-    return ", ".join(names[:MOST_NAMES]) + (f" and {others} more" if others > 0 else "")
+    others = len(names) - MAX_LISTED_ITEMS
+    return ", ".join(names[:MAX_LISTED_ITEMS]) + (f" and {others} more" if others > 0 else "")
+
+
+def path_in_facts(facts: Facts, file: str) -> Path:
+    """Return the path of a manifest or a service file in a member's facts."""
+    return facts.folder / file if file in facts.unit_files else facts.folder / "manifests" / file

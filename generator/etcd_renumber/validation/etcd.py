@@ -1,4 +1,4 @@
-"""Rules over what the members' manifests say: flags by class, listeners, and what must be equal on all hosts."""
+"""Checks each member's etcd configuration: its flags, its version, and the settings that all hosts must share."""
 
 from __future__ import annotations
 
@@ -6,44 +6,45 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import (
-    container_of,
+    command_line_flag_names,
+    environment_flags_of,
+    flag_names_of,
     flags_of_variables,
-    in_the_environment,
     is_etcd,
     minor_of_image,
-    names_in,
-    on_the_command_line,
 )
-from etcd_renumber.manifests.pod import words_of
+from etcd_renumber.manifests.static_pod import command_line_of, container_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Cluster, Facts
+from etcd_renumber.model.change import Cluster, Facts, Member
 from etcd_renumber.model.etcd_on_host import Etcd
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.validation.etcd_flags import classify, instead_of, out_of_place
-from etcd_renumber.validation.etcd_urls import url_rules
-from etcd_renumber.validation.unit import place_of, unit_rules
+from etcd_renumber.validation.entries import path_in_facts
+from etcd_renumber.validation.etcd_flags import explain_missing_flag, look_up_flag, replacement_of
+from etcd_renumber.validation.etcd_urls import check_etcd_urls
 
-EQUAL = ("peer-client-cert-auth", "client-cert-auth", "peer-cert-allowed-cn")
+SHARED_FLAGS = ("peer-client-cert-auth", "client-cert-auth", "peer-cert-allowed-cn")
+NOT_STATIC_PODS = "kube-apiserver as a systemd service, kubeconfigs outside /etc/kubernetes"
 
 
-def etcd_rules(cluster: Cluster) -> Iterator[Problem]:
-    """All of them, host after host."""
+def check_etcd(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems of each member's etcd, in the order of the mapping."""
     first: Etcd | None = None
     for member in cluster.mapping.members:
         facts = cluster.facts[member.name]
         etcd = facts.etcd
         if etcd is None:
-            continue  # load() has said why
-        place, in_words, in_variables = _where(facts, etcd)
-        yield from _flags(cluster, etcd, place)
-        yield from _minor(etcd, in_words, place)
-        yield from _no_minor(cluster, etcd, place)
-        yield from _forgets(cluster, etcd, place)
-        yield from _allowed_names(cluster, etcd, place)
-        yield from _twice(etcd, in_words & in_variables, place)
-        yield from unit_rules(cluster, member, etcd, place)
-        yield from url_rules(cluster, member, etcd, place)
+            # Loading the facts has already reported the problem.
+            continue
+        place, in_arguments, in_variables = _sources_of(facts, etcd)
+        yield from _check_flags(cluster, etcd, place)
+        yield from _check_flag_versions(etcd, in_arguments, place)
+        yield from _check_image_version(cluster, etcd, place)
+        yield from _check_upgrade_to_3_6(cluster, etcd, place)
+        yield from _check_allowed_names(cluster, etcd, place)
+        yield from _check_flag_and_variable(etcd, in_arguments & in_variables, place)
+        yield from _check_systemd_service(cluster, member, etcd, place)
+        yield from check_etcd_urls(cluster, member, etcd, place)
         if etcd.name != member.name:
             hint = "use the value of --name in the mapping, or check whether these facts come from another host"
             yield Problem(
@@ -54,22 +55,29 @@ def etcd_rules(cluster: Cluster) -> Iterator[Problem]:
                 code="member-name-mismatch",
             )
         first = first or etcd
-        yield from _equal(first, etcd, place)
+        yield from _check_shared_settings(first, etcd, place)
         if member.stays:
-            yield from _stays(cluster, facts)
+            yield from _check_staying_manifests(cluster, facts)
 
 
-def _where(facts: Facts, etcd: Etcd) -> tuple[str, set[str], set[str]]:
-    """The file that says how etcd is started; the flags of its command line, and those of its environment."""
+def _sources_of(facts: Facts, etcd: Etcd) -> tuple[str, set[str], set[str]]:
+    """Return the file that configures etcd, the flags on its command line, and the flags in its environment."""
     if etcd.unit:
         variables = flags_of_variables(etcd.unit.variables)
-        return str(place_of(facts, next(iter(etcd.unit.paths)))), names_in(etcd.unit.arguments), set(variables)
-    file, text = next((f, t) for f, t in facts.manifests.items() if is_etcd(t))
-    return str(place_of(facts, file)), on_the_command_line(text), set(in_the_environment(container_of(text)))
+        return (
+            str(path_in_facts(facts, next(iter(etcd.unit.paths)))),
+            flag_names_of(etcd.unit.arguments),
+            set(variables),
+        )
+    file, text = next((name, manifest) for name, manifest in facts.manifests.items() if is_etcd(manifest))
+    return str(path_in_facts(facts, file)), command_line_flag_names(text), set(environment_flags_of(container_of(text)))
 
 
-def _forgets(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
-    """`member update` of 3.5.1 to 3.5.19 does not reach what 3.6 reads. A restore makes all members anew."""
+def _check_upgrade_to_3_6(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
+    """Report etcd 3.5.1 to 3.5.19, whose `member update` does not change the data that etcd 3.6 reads.
+
+    A restore is not affected, because it creates all members again.
+    """
     tag = re.search(r":v?(3\.5\.([1-9]|1[0-9]))\b", etcd.image.partition("@")[0])
     if tag and METHODS[cluster.mapping.method].same_cluster:
         fact = f"etcd {tag[1]} keeps the old addresses in the part of its data that etcd 3.6 reads"
@@ -83,16 +91,18 @@ def _forgets(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
         )
 
 
-def _flags(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
-    """By class; an unknown flag is let through only while nothing in it can be an address or a host of the plan."""
-    known = {a for m in cluster.mapping.members for a in (m.old, m.new)}
-    names = {m.name for m in cluster.mapping.members}
+def _check_flags(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
+    """Check each flag by its kind. An unknown flag is accepted only if it contains no member's address or name."""
+    known = {address for member in cluster.mapping.members for address in (member.old, member.new)}
+    names = {member.name for member in cluster.mapping.members}
     for name, value in etcd.flags.items():
-        flag = classify(name)
+        flag = look_up_flag(name)
         if flag is None:
-            holds = [str(a) for a, _ in addresses_in(value) if a in known] + [n for n in names if n in value]
-            if holds:
-                fact = f"the unknown flag --{name}={value} contains {holds[0]}"
+            references = [str(address) for address, _ in addresses_in(value) if address in known] + [
+                member_name for member_name in names if member_name in value
+            ]
+            if references:
+                fact = f"the unknown flag --{name}={value} contains {references[0]}"
                 yield Problem(
                     fact,
                     place,
@@ -122,23 +132,27 @@ def _flags(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
             )
 
 
-def _minor(etcd: Etcd, in_words: set[str], place: str) -> Iterator[Problem]:
-    """Flags that etcd of the image's minor does not know: it does not start with one, and ignores one of the environment."""
+def _check_flag_versions(etcd: Etcd, in_arguments: set[str], place: str) -> Iterator[Problem]:
+    """Report flags that the image's etcd version does not have.
+
+    etcd does not start with such a flag on the command line, and ignores it in the environment.
+    """
     minor = minor_of_image(etcd.image)
     for name in etcd.flags:
-        why = out_of_place(name, minor)
-        if why and name in in_words:
-            other = instead_of(name, minor)
-            hint = f"{f'use {other} instead' if other else 'remove the flag'}, or correct the tag of the image {etcd.image}"
+        reason = explain_missing_flag(name, minor)
+        if reason and name in in_arguments:
+            replacement = replacement_of(name, minor)
+            remedy = f"use {replacement} instead" if replacement else "remove the flag"
+            hint = f"{remedy}, or correct the tag of the image {etcd.image}"
             yield Problem(
-                f"etcd {minor} (the image's version) does not start with --{name}: {why}",
+                f"etcd {minor} (the image's version) does not start with --{name}: {reason}",
                 place,
                 name,
                 hint,
                 code="etcd-flag-wrong-version",
             )
-        elif why:
-            fact = f"etcd {minor} (the image's version) does not use ETCD_{name.upper().replace('-', '_')}: {why}"
+        elif reason:
+            fact = f"etcd {minor} (the image's version) does not use ETCD_{name.upper().replace('-', '_')}: {reason}"
             yield Problem(
                 fact,
                 place,
@@ -149,8 +163,11 @@ def _minor(etcd: Etcd, in_words: set[str], place: str) -> Iterator[Problem]:
             )
 
 
-def _no_minor(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
-    """With etcd down the tag alone says which tools are right; a method that keeps the quorum asks the etcd that runs."""
+def _check_image_version(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
+    """Warn if the image's tag has no version, which is needed to choose the tools while etcd is stopped.
+
+    A method that keeps the quorum queries the running etcd instead.
+    """
     if etcd.unit or minor_of_image(etcd.image) or METHODS[cluster.mapping.method].keeps_quorum:
         return
     fact = (
@@ -163,20 +180,23 @@ def _no_minor(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
     yield Problem(fact, place, "image", hint, "warning", code="image-version-unknown")
 
 
-def _allowed_names(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
-    """Lists of names and addresses: etcd takes no certificate that has none of them, not its own either."""
-    going = cluster.mapping.moves()
+def _check_allowed_names(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem]:
+    """Check the flags that list allowed names and addresses.
+
+    etcd rejects every certificate that has none of them, including its own.
+    """
+    moves = cluster.mapping.moves()
     for flag in ("peer-cert-allowed-hostname", "client-cert-allowed-hostname"):
         value = etcd.flags.get(flag, "")
-        listed = [a for a, _ in addresses_in(value)]
-        held = [a for a in listed if a in going and going[a] not in listed]
-        if held and cluster.mapping.certificates == "narrow":
+        allowed = [address for address, _ in addresses_in(value)]
+        removed = [address for address in allowed if address in moves and moves[address] not in allowed]
+        if removed and cluster.mapping.certificates == "narrow":
             fact = (
-                f"`certificates: narrow` removes {held[0]} from the certificates, and etcd would then reject them "
+                f"`certificates: narrow` removes {removed[0]} from the certificates, and etcd would then reject them "
                 f"because of --{flag}={value}"
             )
             hint = (
-                f"add {going[held[0]]} to the flag on every host and collect the facts again, or remove "
+                f"add {moves[removed[0]]} to the flag on every host and collect the facts again, or remove "
                 "`certificates: narrow`"
             )
             yield Problem(fact, place, flag, hint, code="narrow-removes-allowed-name")
@@ -194,8 +214,11 @@ def _allowed_names(cluster: Cluster, etcd: Etcd, place: str) -> Iterator[Problem
             yield Problem(fact, place, flag, hint, "warning", code="client-name-restricted")
 
 
-def _twice(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
-    """Flags that are in the environment too: 3.3 takes the flag and warns, later ones end ("conflicting environment variable")."""
+def _check_flag_and_variable(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
+    """Report flags that are also set in the environment.
+
+    etcd 3.3 uses the flag and logs a warning. Later versions exit with "conflicting environment variable".
+    """
     minor = minor_of_image(etcd.image)
     for name in sorted(names):
         variable = f"ETCD_{name.upper().replace('-', '_')}"
@@ -209,62 +232,134 @@ def _twice(etcd: Etcd, names: set[str], place: str) -> Iterator[Problem]:
         )
 
 
-def _setting(etcd: Etcd, flag: str) -> str:
+def _normalized_value(etcd: Etcd, flag: str) -> str:
     """Return the value of a flag. etcd accepts several spellings of true, and Kubespray writes `True`."""
     value = etcd.flags.get(flag, "")
     return "true" if flag.endswith("-auth") and value in ("1", "t", "T", "TRUE", "True") else value
 
 
-def _equal(first: Etcd, etcd: Etcd, place: str) -> Iterator[Problem]:
+def _check_shared_settings(first: Etcd, etcd: Etcd, place: str) -> Iterator[Problem]:
     hint = "use the same value on all hosts of the cluster"
-    for what, one, other in (
+    for setting, expected, actual in (
         ("peer port", first.peer_port, etcd.peer_port),
         ("client port", first.client_port, etcd.client_port),
-        *((f"--{f}", _setting(first, f), _setting(etcd, f)) for f in EQUAL),
+        *((f"--{flag}", _normalized_value(first, flag), _normalized_value(etcd, flag)) for flag in SHARED_FLAGS),
     ):
-        if one != other:
+        if expected != actual:
             yield Problem(
-                f"{_has(etcd, what, other)}, but {_has(first, what, one)}",
+                f"{_describe_setting(etcd, setting, actual)}, but {_describe_setting(first, setting, expected)}",
                 place,
-                what.lstrip("-"),
+                setting.lstrip("-"),
                 hint,
                 code="etcd-setting-differs",
             )
-    what = "--initial-cluster-token"
-    mine, theirs = etcd.flags.get("initial-cluster-token", ""), first.flags.get("initial-cluster-token", "")
-    if mine != theirs:
+    setting = "--initial-cluster-token"
+    token = etcd.flags.get("initial-cluster-token", "")
+    first_token = first.flags.get("initial-cluster-token", "")
+    if token != first_token:
         hint = (
             "etcd ignores this flag once it has data. Make it the same on all hosts the next time you edit the "
             "manifests"
         )
         yield Problem(
-            f"{_has(etcd, what, mine)}, but {_has(first, what, theirs)}",
+            f"{_describe_setting(etcd, setting, token)}, but {_describe_setting(first, setting, first_token)}",
             place,
-            what.lstrip("-"),
+            setting.lstrip("-"),
             hint,
             "note",
             code="cluster-token-differs",
         )
 
 
-def _has(etcd: Etcd, what: str, value: object) -> str:
-    return f"{etcd.name} has no {what}" if value == "" else f"{etcd.name} has {what} {value}"
+def _describe_setting(etcd: Etcd, setting: str, value: object) -> str:
+    return f"{etcd.name} has no {setting}" if value == "" else f"{etcd.name} has {setting} {value}"
 
 
-def _stays(cluster: Cluster, facts: Facts) -> Iterator[Problem]:
-    """No phase touches the manifests of a member that stays; old addresses of other members in them are left to the operator."""
-    going = cluster.mapping.moves()
+def _check_staying_manifests(cluster: Cluster, facts: Facts) -> Iterator[Problem]:
+    """Warn about old addresses in the manifests of a member that keeps its address. No phase rewrites those."""
+    moves = cluster.mapping.moves()
     for file, text in facts.manifests.items():
-        for word in words_of(container_of(text)):
-            held = [str(a) for a, _ in addresses_in(word) if a in going]
-            if held and not word.startswith("--initial-cluster="):
+        for argument in command_line_of(container_of(text)):
+            stale = [str(address) for address, _ in addresses_in(argument) if address in moves]
+            if stale and not argument.startswith("--initial-cluster="):
                 fact = (
-                    f"{facts.member} keeps its address, but its {file} contains the old address {held[0]} in "
-                    f"{word.split('=')[0]}"
+                    f"{facts.member} keeps its address, but its {file} contains the old address {stale[0]} in "
+                    f"{argument.split('=')[0]}"
                 )
                 yield Problem(
                     fact,
                     str(facts.folder / "manifests" / file),
+                    file,
+                    "update it manually after this change",
+                    "warning",
+                    code="staying-member-has-old-address",
+                )
+
+
+def _check_systemd_service(cluster: Cluster, member: Member, etcd: Etcd, place: str) -> Iterator[Problem]:
+    """Report what is not supported if etcd is a systemd service, and what must then be updated manually."""
+    mapping = cluster.mapping
+    unit = etcd.unit
+    if unit is None:
+        return
+    if not METHODS[mapping.method].same_cluster:
+        hint = "if a majority of the members still has its data, use `method: bridge`, which loses no data"
+        yield Problem(
+            f"etcd on {member.name} is a systemd service ({unit.name}), but `method: {mapping.method}` requires a "
+            "static pod",
+            place,
+            "method",
+            hint,
+            code="restore-needs-static-pod",
+        )
+    if mapping.addresses == "replace":
+        hint = "use `addresses: both`, and give each host its new address in addition to the old one"
+        fact = (
+            f"etcd on {member.name} is a systemd service ({unit.name}), but `addresses: replace` requires a static pod"
+        )
+        yield Problem(fact, place, "addresses", hint, code="replace-needs-static-pod")
+    if not cluster.facts[member.name].manifests:
+        fact = (
+            f"the facts of {member.name} contain no static pod, so Kubernetes is neither changed nor checked on this "
+            "host"
+        )
+        hint = (
+            f"manually update everything that is not a static pod ({NOT_STATIC_PODS}). `finish` lists the files "
+            "that still contain an old address"
+        )
+        yield Problem(fact, place, member.name, hint, "warning", code="no-static-pods")
+        if mapping.objects == "kubeadm" and member is mapping.members[0] and not mapping.apiservers:
+            fact = (
+                f"`objects: kubeadm` requires kubeadm's files on the first member, but the facts of {member.name} "
+                "contain no static pod"
+            )
+            yield Problem(
+                fact,
+                place,
+                "objects",
+                "list a member with static pods first, or set `objects: list`",
+                code="objects-need-static-pods",
+            )
+    if member.stays:
+        yield from _check_staying_service(cluster, member, place)
+
+
+def _check_staying_service(cluster: Cluster, member: Member, place: str) -> Iterator[Problem]:
+    """Warn about old addresses in the service files of a member that keeps its address. No phase rewrites those."""
+    moves = cluster.mapping.moves()
+    for file, text in cluster.facts[member.name].unit_files.items():
+        lines = text.splitlines()
+        for address, number in addresses_in(text):
+            line = lines[number - 1].strip()
+            if (
+                address in moves
+                and not line.startswith(("#", ";"))
+                and "initial-cluster" not in line.lower().replace("_", "-")
+            ):
+                fact = f"{member.name} keeps its address, but its {file} contains the old address {address}"
+                yield Problem(
+                    fact,
+                    f"{place}:{number}",
                     file,
                     "update it manually after this change",
                     "warning",

@@ -1,7 +1,7 @@
-"""Every flag of etcd 3.3 to 3.7, what it means for a change of addresses, and the minors that have it. etcd.py reads it.
+"""A table of all flags of etcd 3.3 to 3.7: how each affects a change of addresses, and which versions have it.
 
-Names, without dashes, are those of every tag from v3.3.0 to v3.7.3: etcdmain/config.go, from 3.6 on AddFlags in
-embed/config.go as well. A minor has a flag when one of its patches has it.
+The names come from every tag from v3.3.0 to v3.7.3: from etcdmain/config.go, and since 3.6 also from AddFlags in
+embed/config.go. A minor version has a flag if one of its patch releases has it.
 """
 
 from __future__ import annotations
@@ -9,25 +9,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-Kind = Literal["ours", "honoured", "harmless", "noted", "refused"]
-MINORS = (3, 4, 5, 6, 7)  # of etcd 3
+# rewritten  the flag contains addresses that the change replaces
+# honoured   the tool reads the flag and follows it
+# harmless   the flag does not affect the change
+# noted      the flag causes a note
+# refused    the flag causes an error
+FlagKind = Literal["rewritten", "honoured", "harmless", "noted", "refused"]
 
-
-@dataclass(frozen=True)
-class Flag:
-    """`ours` holds addresses that the change rewrites; `honoured` is read and kept to; `refused` has a reason in `why`.
-
-    `first` and `last` are the minors of etcd 3 between which it is there.
-    """
-
-    name: str
-    kind: Kind
-    why: str = ""
-    first: int = MINORS[0]
-    last: int = MINORS[-1]
-
-
-OURS = (
+# The minor versions of etcd 3 that the table covers.
+MINORS = (3, 4, 5, 6, 7)
+REWRITTEN = (
     "name listen-peer-urls listen-client-urls listen-metrics-urls initial-advertise-peer-urls advertise-client-urls"
     " initial-cluster listen-client-http-urls"
 )
@@ -48,12 +39,13 @@ HARMLESS = (
     " v2-deprecation self-signed-cert-validity feature-gates max-learners version help unsafe-no-fsync"
     " next-cluster-version-compatible"
 )
-# Of etcd 0.x: taken, and without any effect.
+
+# Flags of etcd 0.x, which are accepted and have no effect.
 IGNORED = (
     "cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer max-retry-attempts"
     " peer-election-timeout peer-heartbeat-interval retry-interval snapshot test.coverprofile test.outputdir v vv"
 )
-# From 3.6 on without the prefix `experimental-`, which 3.7 knows no more.
+# etcd 3.6 has these flags without the prefix `experimental-`. etcd 3.7 no longer accepts the prefix.
 ONCE_EXPERIMENTAL = (
     "corrupt-check-time compact-hash-check-time compaction-batch-limit compaction-sleep-interval"
     " watch-progress-notify-interval warning-apply-duration warning-unary-request-duration"
@@ -61,8 +53,9 @@ ONCE_EXPERIMENTAL = (
     " enable-distributed-tracing distributed-tracing-address distributed-tracing-service-name"
     " distributed-tracing-instance-id distributed-tracing-sampling-rate peer-skip-client-san-verification"
 )
-# Experimental switches that 3.6 made gates of `feature-gates`.
-GATES = {
+
+# Experimental flags that etcd 3.6 turned into values of --feature-gates.
+FEATURE_GATES = {
     "experimental-initial-corrupt-check": "InitialCorruptCheck",
     "experimental-compact-hash-check-enabled": "CompactHashCheck",
     "experimental-enable-lease-checkpoint": "LeaseCheckpoint",
@@ -70,26 +63,28 @@ GATES = {
     "experimental-stop-grpc-service-on-defrag": "StopGRPCServiceOnDefrag",
     "experimental-txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
 }
+
 OTHER_EXPERIMENTAL = "experimental-enable-v2v3 experimental-backend-bbolt-freelist-type"
-DISCOVERY = "discovery finds the members at the first start, but the plan needs an explicit list"
-OF_DISCOVERY = (
+DISCOVERY_REASON = "discovery finds the members at the first start, but the plan needs an explicit list"
+DISCOVERY_OPTIONS = (
     "discovery-cacert discovery-cert discovery-dial-timeout discovery-insecure-skip-tls-verify"
     " discovery-insecure-transport discovery-keepalive-time discovery-keepalive-timeout discovery-key"
     " discovery-password discovery-request-timeout discovery-user"
 )
+AUTO_TLS_REASON = "etcd generates its own certificates, so no address can be added to them and no CA can verify them"
 REFUSED = {
     "force-new-cluster": "it removes all other members each time etcd starts",
     "config-file": "it makes etcd ignore all other flags, so the manifest does not show its configuration",
-    "discovery": DISCOVERY,
+    "discovery": DISCOVERY_REASON,
     "discovery-srv": "the members are listed in DNS, so their addresses must be changed there",
     "discovery-srv-name": "the members are listed in DNS, so their addresses must be changed there",
-    "discovery-fallback": DISCOVERY,
-    "discovery-proxy": DISCOVERY,
-    "discovery-token": DISCOVERY,
-    "discovery-endpoints": DISCOVERY,
-    **dict.fromkeys(OF_DISCOVERY.split(), "it is used with --discovery-endpoints, which is not supported"),
-    "auto-tls": "etcd generates its own certificates, so no address can be added to them and no CA can verify them",
-    "peer-auto-tls": "etcd generates its own certificates, so no address can be added to them and no CA can verify them",
+    "discovery-fallback": DISCOVERY_REASON,
+    "discovery-proxy": DISCOVERY_REASON,
+    "discovery-token": DISCOVERY_REASON,
+    "discovery-endpoints": DISCOVERY_REASON,
+    **dict.fromkeys(DISCOVERY_OPTIONS.split(), "it is used with --discovery-endpoints, which is not supported"),
+    "auto-tls": AUTO_TLS_REASON,
+    "peer-auto-tls": AUTO_TLS_REASON,
     "peer-client-cert-file": "peers of etcd 3.5 and later authenticate with it, but the runbook uses --peer-cert-file",
     "peer-client-key-file": "it is used with --peer-client-cert-file, which is not supported",
     "client-cert-file": "the runbook uses the server certificate (--cert-file) instead",
@@ -97,10 +92,12 @@ REFUSED = {
     "ca-file": "it is the old name of --trusted-ca-file, and the runbook reads only the new name",
     "peer-ca-file": "it is the old name of --peer-trusted-ca-file, and the runbook reads only the new name",
 }
-SKIP = "etcd does not compare a peer's address with its certificate, so it does not detect a wrong source address"
 
-# First and last minor of those that are not in all of them.
-LIFE = {
+SKIPPED_SAN_REASON = (
+    "etcd does not compare a peer's address with its certificate, so it does not detect a wrong source address"
+)
+# The first and last minor version of the flags that not every version has.
+VERSION_RANGES = {
     (3, 3): "ca-file peer-ca-file",
     (3, 4): "debug log-output log-package-levels",
     (3, 5): (
@@ -119,7 +116,8 @@ LIFE = {
     ),
     (4, 7): (
         "backend-batch-interval backend-batch-limit bcrypt-cost client-cert-allowed-hostname discovery-srv-name"
-        " enable-grpc-gateway host-whitelist listen-client-http-urls log-level log-outputs logger max-concurrent-streams"
+        " enable-grpc-gateway host-whitelist listen-client-http-urls log-level log-outputs logger"
+        " max-concurrent-streams"
         " peer-cert-allowed-hostname pre-vote tls-max-version tls-min-version unsafe-no-fsync"
     ),
     (5, 6): (
@@ -137,39 +135,62 @@ LIFE = {
         " socket-reuse-address socket-reuse-port v2-deprecation"
     ),
     (6, 6): "experimental-warning-unary-request-duration",
-    (
-        6,
-        7,
-    ): f"discovery-endpoints discovery-token feature-gates log-format max-learners {OF_DISCOVERY} {ONCE_EXPERIMENTAL}",
+    (6, 7): (
+        "discovery-endpoints discovery-token feature-gates log-format max-learners"
+        f" {DISCOVERY_OPTIONS} {ONCE_EXPERIMENTAL}"
+    ),
 }
 
 
-def _table() -> dict[str, Flag]:
-    once = ONCE_EXPERIMENTAL.split()
-    kinds: dict[str, tuple[Kind, str]] = {n: ("ours", "") for n in OURS.split()}
-    kinds |= {n: ("honoured", "") for n in HONOURED.split()}
-    kinds |= {n: ("harmless", "") for n in (*HARMLESS.split(), *IGNORED.split(), *OTHER_EXPERIMENTAL.split(), *GATES)}
-    kinds |= {f"{prefix}{n}": ("harmless", "") for n in once for prefix in ("", "experimental-")}
-    kinds |= {f"{prefix}peer-skip-client-san-verification": ("noted", SKIP) for prefix in ("", "experimental-")}
-    kinds |= {n: ("refused", why) for n, why in REFUSED.items()}
-    life = {n: minors for minors, names in LIFE.items() for n in names.split()}
-    return {n: Flag(n, kind, why, *life.get(n, (MINORS[0], MINORS[-1]))) for n, (kind, why) in kinds.items()}
+@dataclass(frozen=True)
+class EtcdFlag:
+    """One flag, named without dashes.
+
+    `why` explains a refused or noted flag. `first` and `last` are the first and last minor version that have it.
+    """
+
+    name: str
+    kind: FlagKind
+    why: str = ""
+    first: int = MINORS[0]
+    last: int = MINORS[-1]
 
 
-TABLE = _table()
+def _build_table() -> dict[str, EtcdFlag]:
+    formerly_experimental = ONCE_EXPERIMENTAL.split()
+    kinds: dict[str, tuple[FlagKind, str]] = {name: ("rewritten", "") for name in REWRITTEN.split()}
+    kinds |= {name: ("honoured", "") for name in HONOURED.split()}
+    kinds |= {
+        name: ("harmless", "")
+        for name in (*HARMLESS.split(), *IGNORED.split(), *OTHER_EXPERIMENTAL.split(), *FEATURE_GATES)
+    }
+    kinds |= {f"{prefix}{name}": ("harmless", "") for name in formerly_experimental for prefix in ("", "experimental-")}
+    kinds |= {
+        f"{prefix}peer-skip-client-san-verification": ("noted", SKIPPED_SAN_REASON) for prefix in ("", "experimental-")
+    }
+    kinds |= {name: ("refused", why) for name, why in REFUSED.items()}
+    versions = {name: minors for minors, names in VERSION_RANGES.items() for name in names.split()}
+    return {
+        name: EtcdFlag(name, kind, why, *versions.get(name, (MINORS[0], MINORS[-1])))
+        for name, (kind, why) in kinds.items()
+    }
 
 
-def classify(name: str) -> Flag | None:
-    """The flag of this name (without dashes), or None for one that no etcd from 3.3 to 3.7 has."""
+TABLE = _build_table()
+
+
+def look_up_flag(name: str) -> EtcdFlag | None:
+    """Return the flag with this name (without dashes), or None if no etcd from 3.3 to 3.7 has it."""
     return TABLE.get(name)
 
 
-def out_of_place(name: str, minor: str) -> str:
-    """Why etcd `minor` ("3.7") does not know a flag of the table, in words that follow the flag; "" where it does.
+def explain_missing_flag(name: str, minor: str) -> str:
+    """Return why an etcd version such as "3.7" does not have this flag, or an empty string if it does.
 
-    Also "" for a flag that is not in the table, and for a minor that the table does not cover.
+    The result is also empty for a flag or a version that the table does not cover.
     """
-    flag, number = TABLE.get(name), int(minor.removeprefix("3.") or 0) if minor.startswith("3.") else 0
+    flag = TABLE.get(name)
+    number = int(minor.removeprefix("3.") or 0) if minor.startswith("3.") else 0
     if not flag or number not in MINORS or flag.first <= number <= flag.last:
         return ""
     if number < flag.first:
@@ -177,9 +198,13 @@ def out_of_place(name: str, minor: str) -> str:
     return f"the flag was removed after etcd 3.{flag.last}"
 
 
-def instead_of(name: str, minor: str) -> str:
-    """What etcd `minor` has in place of an `experimental-` flag that it does not know; "" where that is nothing."""
-    plain = name.removeprefix("experimental-")
-    if name in GATES and not out_of_place("feature-gates", minor):
-        return f"--feature-gates={GATES[name]}=true"
-    return f"--{plain}" if plain != name and plain in TABLE and not out_of_place(plain, minor) else ""
+def replacement_of(name: str, minor: str) -> str:
+    """Return what this etcd version has instead of a removed `experimental-` flag, or an empty string."""
+    stable_name = name.removeprefix("experimental-")
+    if name in FEATURE_GATES and not explain_missing_flag("feature-gates", minor):
+        return f"--feature-gates={FEATURE_GATES[name]}=true"
+    return (
+        f"--{stable_name}"
+        if stable_name != name and stable_name in TABLE and not explain_missing_flag(stable_name, minor)
+        else ""
+    )

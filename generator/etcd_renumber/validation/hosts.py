@@ -1,43 +1,48 @@
-"""What the hosts said of themselves, where `etcd-renumber collect` has asked them: what the manifests cannot show."""
+"""Checks what `etcd-renumber collect` has recorded in each member's host.txt, and the manifests cannot show."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta, timezone
+from functools import lru_cache
 
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
-from etcd_renumber.model.change import Cluster, Member
+from etcd_renumber.model.change import Address, Cluster, Member
+from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.nodes import cluster_facts
-from etcd_renumber.validation.entries import RECOVER, host_file, listed, location
-from etcd_renumber.validation.hosts_file import api_names_for, hosts_entries
-from etcd_renumber.validation.node_state import node_state_rules
+from etcd_renumber.validation.entries import RECOVER, format_list, host_facts_path, location_of
 
-LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")  # of KubeKey and Sealos, in /etc/hosts
-FRESH = timedelta(days=1)
-SPARE = 200 * 1024  # KiB beside the copies of the database
+# KubeKey and Sealos write these names for the API into /etc/hosts.
+LOCAL_NAMES = ("lb.kubesphere.local", "apiserver.cluster.local")
+MAX_FACTS_AGE = timedelta(days=1)
+# The disk space that is needed in addition to the copies of the database.
+SPARE_DISK_KIB = 200 * 1024
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 
 
-def host_rules(cluster: Cluster) -> Iterator[Problem]:
-    """Nothing for a host that was not asked."""
-    asked = [(m, cluster.facts[m.name].about) for m in cluster.mapping.members]
-    hosts = [(member, about) for member, about in asked if about]
+def check_hosts(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems of the members' hosts. A member without a host.txt is skipped."""
+    collected = [(member, cluster.facts[member.name].about) for member in cluster.mapping.members]
+    hosts = [(member, about) for member, about in collected if about]
     # A move of the whole cluster has the facts of every node, and its own rules for these.
     if not cluster.mapping.moves_cluster:
-        yield from _who_has_moved(cluster, hosts)
-        yield from _local_balancers(cluster, hosts)
-        yield from _api_name_in_hosts_file(cluster, hosts)
-        yield from _hosts_with_both_addresses(cluster, hosts)
+        yield from _check_configured_addresses(cluster, hosts)
+        yield from _check_local_load_balancers(cluster, hosts)
+        yield from _check_api_name_in_hosts_file(cluster, hosts)
+        yield from _check_hosts_with_both_addresses(cluster, hosts)
     for member, about in hosts:
         place = str(cluster.facts[member.name].folder / "host.txt")
-        yield from _of_host(cluster, member, about, place)
-        yield from _of_calls(cluster, member, about, place)
-        yield from (replace(one, severity="warning") for one in node_state_rules(member.name, about, place))
+        yield from _check_host(cluster, member, about, place)
+        yield from _check_clients_of_old_address(cluster, member, about, place)
+        yield from (replace(problem, severity="warning") for problem in check_node_state(member.name, about, place))
     for key in ("kubelet", "etcd"):
-        minors = {".".join(said.split(".")[:2]): m.name for m, about in hosts if (said := getattr(about, key))}
+        minors = {
+            ".".join(version.split(".")[:2]): member.name for member, about in hosts if (version := getattr(about, key))
+        }
         if len(minors) > 1:
             fact = (
                 f"the hosts run different versions of {key}: "
@@ -51,8 +56,8 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
                 "warning",
                 code="versions-differ",
             )
-    if strangers := {name for _, about in hosts for name, _ in about.members} - cluster.facts.keys():
-        fact = f"etcd has members that are not in the mapping: {', '.join(sorted(strangers))}"
+    if unlisted := {name for _, about in hosts for name, _ in about.members} - cluster.facts.keys():
+        fact = f"etcd has members that are not in the mapping: {', '.join(sorted(unlisted))}"
         hint = (
             "add them to the mapping, with `stays: true` if they keep their address. If a member is permanently "
             "gone, remove it from etcd"
@@ -62,10 +67,19 @@ def host_rules(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
-    """Where kubelet calls its own host, workers do so, too: each has a balancer with the addresses of the control plane."""
-    calls = [(m, server) for m, about in hosts for file, server in about.servers if file.endswith("/kubelet.conf")]
-    local = [(m, server) for m, server in calls if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES]
+def _check_local_load_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Warn if kubelet connects to its own host.
+
+    The workers then probably do the same, each through a local load balancer that lists the control plane's addresses.
+    """
+    servers = [
+        (member, server) for member, about in hosts for file, server in about.servers if file.endswith("/kubelet.conf")
+    ]
+    local = [
+        (member, server)
+        for member, server in servers
+        if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES
+    ]
     nodes = cluster_facts(cluster).nodes
     may_have_workers = nodes is None or any(not node.is_control_plane for node in nodes)
     if local and may_have_workers and not cluster.mapping.workers:
@@ -88,19 +102,19 @@ def _local_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) ->
         )
 
 
-def _api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+def _check_api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
     mapping = cluster.mapping
-    found = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
-    if not found:
+    api_names = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
+    if not api_names:
         return
-    names = listed(host for host, _ in found)
-    fact = f"/etc/hosts on {names} seems to lead the API's name {found[0][1]} to the old address"
+    names = format_list(host for host, _ in api_names)
+    fact = f"/etc/hosts on {names} seems to lead the API's name {api_names[0][1]} to the old address"
     restart = "restart kube-proxy before `check-references`, because a pod keeps its own copy of that file"
     if mapping.hosts_file:
-        yield Problem(fact, *location(mapping, "hosts_file"), restart, "note", code="kube-proxy-needs-restart")
+        yield Problem(fact, *location_of(mapping, "hosts_file"), restart, "note", code="kube-proxy-needs-restart")
     else:
         hint = f"set `hosts_file: true`, or `move` fails because kubelet keeps the old address. Also {restart}"
-        yield Problem(fact, *location(mapping, "hosts_file"), hint, "warning", code="api-name-in-hosts-file")
+        yield Problem(fact, *location_of(mapping, "hosts_file"), hint, "warning", code="api-name-in-hosts-file")
 
 
 def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
@@ -113,8 +127,8 @@ def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
     return api_names_for(about, member.old)
 
 
-def _hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
-    """A program that chooses its own address keeps the old one, if that stays on the host."""
+def _check_hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Report programs that choose their own address. They keep the old one if it stays on the host."""
     mapping = cluster.mapping
     nodes = [
         (member.name, about)
@@ -122,25 +136,32 @@ def _hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, About
         if member.old_stays and any(file.endswith("/kubelet.conf") for file, _ in about.servers)
     ]
     if names := [name for name, about in nodes if about.lacks_node_ip]:
-        fact = f"kubelet on {listed(names)} has no --node-ip, so its Node would keep the old address, which stays"
+        fact = f"kubelet on {format_list(names)} has no --node-ip, so its Node would keep the old address, which stays"
         hint = (
             "`preflight` fails without it. Add --node-ip with the old address to /var/lib/kubelet/kubeadm-flags.env, "
             "and restart kubelet. If workers change their interface too, write `old:` and `new:` for them instead"
         )
-        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "warning", code="node-ip-missing")
+        yield Problem(fact, host_facts_path(mapping, names[0]), names[0], hint, "warning", code="node-ip-missing")
     if names := [name for name, _ in nodes]:
-        fact = f"the network plugin may keep using the old address of {listed(names)}, which stays"
+        fact = f"the network plugin may keep using the old address of {format_list(names)}, which stays"
         hint = (
             "flannel and Calico choose an interface themselves. To move the pods' traffic too, set flannel's --iface "
             "or Calico's IP_AUTODETECTION_METHOD"
         )
-        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, "note", code="plugin-may-keep-old-address")
+        yield Problem(
+            fact, host_facts_path(mapping, names[0]), names[0], hint, "note", code="plugin-may-keep-old-address"
+        )
 
 
-def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
-    """Who goes by an old address, and is not in the plan."""
-    mapping, name = cluster.mapping, member.name
-    others = {m.old: m.name for m in mapping.members if not m.stays and m.name not in (name, mapping.endpoint)}
+def _check_clients_of_old_address(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+    """Warn about kubeconfigs, etcd clients and SSH targets that use an old address, and that no step updates."""
+    mapping = cluster.mapping
+    name = member.name
+    others = {
+        other.old: other.name
+        for other in mapping.members
+        if not other.stays and other.name not in (name, mapping.endpoint)
+    }
     for file, server in about.servers:
         if (address := url_of(server).address) in others and not mapping.moves_cluster:
             hint = f"if this address is the controlPlaneEndpoint, add `endpoint: {others[address]}` to the mapping"
@@ -154,11 +175,11 @@ def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) ->
             )
     if member.stays:
         return
-    known = {a for m in mapping.members for a in (m.old, m.new)}
-    known |= {a for api in mapping.apiservers or () for a in (api.address, *api.calls_from)}
-    known |= {interface.ip for f in cluster.facts.values() if f.about for interface, _ in f.about.addresses}
-    if callers := [str(a) for a in about.callers if a not in known and not a.is_loopback]:
-        fact = f"etcd on {name} has clients that are not in the mapping: {', '.join(callers[:10])}"
+    known = {address for other in mapping.members for address in (other.old, other.new)}
+    known |= {address for api in mapping.apiservers or () for address in (api.address, *api.calls_from)}
+    known |= {interface.ip for facts in cluster.facts.values() if facts.about for interface, _ in facts.about.addresses}
+    if clients := [str(address) for address in about.callers if address not in known and not address.is_loopback]:
+        fact = f"etcd on {name} has clients that are not in the mapping: {', '.join(clients[:10])}"
         yield Problem(
             fact,
             place,
@@ -184,24 +205,29 @@ def _of_calls(cluster: Cluster, member: Member, about: AboutHost, place: str) ->
         )
 
 
-def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
-    """Whose old address is gone while its etcd still has it: that one cannot start."""
-    down, method = [], METHODS[cluster.mapping.method]
+def _check_configured_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+    """Compare each host's addresses with the mapping and the method.
+
+    An etcd cannot start if it still uses an old address that its host no longer has.
+    """
+    down = []
+    method = METHODS[cluster.mapping.method]
     for member, about in hosts:
-        etcd, there = cluster.facts[member.name].etcd, {interface.ip for interface, _ in about.addresses}
-        if member.stays or not etcd or not there:
+        etcd = cluster.facts[member.name].etcd
+        configured = {interface.ip for interface, _ in about.addresses}
+        if member.stays or not etcd or not configured:
             continue
-        recorded = {address for address, _ in addresses_in(etcd.flags.get("initial-advertise-peer-urls", ""))}
-        if not there & {member.old, member.new}:
+        in_peer_url = {address for address, _ in addresses_in(etcd.flags.get("initial-advertise-peer-urls", ""))}
+        if not configured & {member.old, member.new}:
             fact = (
                 f"{member.name} has neither {member.old} nor {member.new}. Its addresses are "
-                f"{', '.join(sorted(map(str, there)))}"
+                f"{', '.join(sorted(map(str, configured)))}"
             )
             hint = "correct its addresses in the mapping, or correct `ssh:` if the facts came from the wrong host"
             yield Problem(
                 fact, cluster.mapping.places.get("members", ""), member.name, hint, code="host-address-mismatch"
             )
-        elif member.old not in there and member.old in recorded:
+        elif member.old not in configured and member.old in in_peer_url:
             down.append(member.name)
     unchanged = [member for member, about in hosts if any(own.ip == member.old for own, _ in about.addresses)]
     if down and method.needs_quorum:
@@ -228,10 +254,10 @@ def _who_has_moved(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> I
 
 def is_outdated(about: AboutHost) -> bool:
     """Return whether these facts are more than a day old."""
-    return about.collected is not None and datetime.now(timezone.utc) - about.collected > FRESH
+    return about.collected is not None and datetime.now(timezone.utc) - about.collected > MAX_FACTS_AGE
 
 
-def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+def _check_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
     name = member.name
     if is_outdated(about):
         fact = (
@@ -256,7 +282,7 @@ def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> 
                 "warning",
                 code="address-from-dhcp",
             )
-    if about.free and about.free < 2 * about.data + SPARE:
+    if about.free and about.free < 2 * about.data + SPARE_DISK_KIB:
         fact = (
             f"{name} has only {about.free // 1024} MiB free in /var/lib, and its database uses {about.data // 1024} MiB"
         )
@@ -291,3 +317,67 @@ def _of_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> 
             "note",
             code="ca-key-not-on-host",
         )
+
+
+def hosts_entries(about: AboutHost) -> dict[Address, set[str]]:
+    """Return the names of each address in the host's /etc/hosts."""
+    return _parse_hosts_file(next((file.lines for file in about.files if file.kind == "hosts"), ()))
+
+
+def api_names_for(about: AboutHost, address: Address) -> list[str]:
+    """Return the servers in the host's kubeconfigs that its /etc/hosts leads to this address."""
+    names = hosts_entries(about).get(address, set())
+    return sorted(names.intersection(url_of(server).host for _, server in about.servers))
+
+
+# Many nodes have the same file.
+@lru_cache(maxsize=16)
+def _parse_hosts_file(lines: tuple[str, ...]) -> dict[Address, set[str]]:
+    entries: dict[Address, set[str]] = {}
+    for fields in (line.lower().split() for line in lines):
+        if fields and (address := address_or_none(fields[0])):
+            entries.setdefault(address, set()).update(fields[1:])
+    return entries
+
+
+def check_node_state(name: str, about: AboutHost, place: str) -> Iterator[Problem]:
+    """Yield the causes that keep a node down at any address: expired certificates, and a changed host name."""
+    yield from _check_certificate_expiry(name, about, place)
+    registered = about.node_name
+    configured = about.state.kubelet_name
+    # A cloud provider chooses the Node's name itself.
+    if registered and configured and registered != configured and not about.cloud_provider:
+        fact = f"the host name has changed: kubelet calls itself {configured}, but its certificate is for {registered}"
+        hint = (
+            f"on that host, run `sudo hostnamectl set-hostname {registered}`. To keep the new host name, add "
+            f"--hostname-override={registered} to /var/lib/kubelet/kubeadm-flags.env instead. Then run "
+            "`sudo systemctl restart kubelet`, and this command again"
+        )
+        yield Problem(fact, place, name, hint, code="host-name-changed")
+
+
+def _check_certificate_expiry(name: str, about: AboutHost, place: str) -> Iterator[Problem]:
+    dates = dict(about.state.expired)
+    ca_files = [file for file in dates if file.endswith("/ca.crt")]
+    renewable = [file for file in dates if file not in (*ca_files, KUBELET_CONF)]
+    if ca_files:
+        fact = f"the CA on {name} expired on {dates[ca_files[0]]}: {format_list(ca_files)}"
+        hint = 'kubeadm cannot renew a CA. Follow "Manual Rotation of CA Certificates" in Kubernetes\' documentation'
+        yield Problem(fact, place, name, hint, code="ca-expired")
+        return
+    if renewable:
+        fact = f"certificates on {name} expired on {dates[renewable[0]]}: {format_list(renewable)}"
+        hint = (
+            "on that host, run `sudo kubeadm certs renew all`. It needs no API. If your ~/.kube/config is a copy of "
+            "admin.conf, copy that again. Then run this command again"
+        )
+        yield Problem(fact, place, name, hint, code="certificate-expired")
+    if KUBELET_CONF in dates:
+        fact = f"kubelet's certificate on {name} expired on {dates[KUBELET_CONF]}"
+        hint = (
+            "on a control plane node, run `sudo kubeadm kubeconfig user --org system:nodes --client-name "
+            f"system:node:{about.node_name or name}`. Save its output as {KUBELET_CONF} on {name}, with mode 600 and "
+            "the `server:` of the present file, and delete /var/lib/kubelet/pki/kubelet-client-current.pem there. "
+            "Then run this command again"
+        )
+        yield Problem(fact, place, name, hint, code="kubelet-certificate-expired")

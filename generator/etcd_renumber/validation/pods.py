@@ -1,4 +1,4 @@
-"""Rules over the static pods beside etcd: kube-apiserver, its certificate and whom it calls; lists of other hosts."""
+"""Checks the static pods other than etcd: kube-apiserver's flags and certificates, and pods that list other hosts."""
 
 from __future__ import annotations
 
@@ -6,42 +6,42 @@ import re
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
-from etcd_renumber.manifests.pod import PROGRAMS, containers_of, main_of
-from etcd_renumber.manifests.renumber import kept_in
+from etcd_renumber.manifests.kept_values import find_kept_values
+from etcd_renumber.manifests.static_pod import PROGRAMS, containers_of, main_command_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
 from etcd_renumber.model.change import Cluster, Facts, Member
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem, Severity
 from etcd_renumber.validation.entries import RECOVER
-from etcd_renumber.validation.secrets import secret_rules
+from etcd_renumber.validation.manifest_files import check_secrets
 
 API = "kube-apiserver"
 ETCD_PREFIX = "/registry"
-SERVING = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
+SERVING_FLAGS = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
 
 
-def pod_rules(cluster: Cluster) -> Iterator[Problem]:
-    """All of them, host after host; a member that stays keeps its pods as they are."""
+def check_pods(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems of the pods on all members. The pods of a member that keeps its address are not rewritten."""
     for member in cluster.mapping.members:
         if not member.stays:
-            yield from _certificate_of_the_api(cluster.facts[member.name])
-            yield from _lists_of_others(cluster, member)
-            yield from _ahead_of_etcd(cluster, member)
-            yield from _kubernetes_service(cluster, member)
-    yield from _missing(cluster)
-    yield from secret_rules(cluster)
-    yield from _etcd_servers(cluster)
-    yield from _sni_certificates(cluster)
+            yield from _check_serving_certificate(cluster.facts[member.name])
+            yield from _check_peer_lists(cluster, member)
+            yield from _check_apiserver_moved_first(cluster, member)
+            yield from _check_kubernetes_service(cluster, member)
+    yield from _check_missing_pods(cluster)
+    yield from check_secrets(cluster)
+    yield from _check_etcd_servers(cluster)
+    yield from _check_sni_certificates(cluster)
 
 
-def _missing(cluster: Cluster) -> Iterator[Problem]:
-    """Pods that some hosts have and others do not: a copy that broke off, or a host that is set up so."""
+def _check_missing_pods(cluster: Cluster) -> Iterator[Problem]:
+    """Report pods that only some hosts have. The facts may be incomplete, or the hosts may really differ."""
     pods = {name: _pods_of(facts) for name, facts in cluster.facts.items() if facts.manifests}
     for host, own in pods.items():
         missing = sorted(set().union(*pods.values()) - own - {"etcd"})
         if missing:
-            others = [name for name, there in pods.items() if there & set(missing)]
+            others = [name for name, kinds in pods.items() if kinds & set(missing)]
             fact = f"the facts of {host} do not contain {', '.join(missing)}, unlike the facts of {', '.join(others)}"
             hint = (
                 "ignore this if the host does not run these pods. Otherwise, collect its manifests again: "
@@ -55,22 +55,27 @@ def _missing(cluster: Cluster) -> Iterator[Problem]:
 
 def _pods_of(facts: Facts) -> set[str]:
     """Return the kinds of a host's pods. A file such as a README has no container, and gets its own warning."""
-    return {_kind(file, text) for file, text in facts.manifests.items() if containers_of(text)}
+    return {_kind_of(file, text) for file, text in facts.manifests.items() if containers_of(text)}
 
 
-def _kind(file: str, text: str) -> str:
-    """The program of the control plane that it is, else the file's name."""
-    return next((n for n in (main_of(text).program, file.partition(".")[0]) if n in PROGRAMS), file)
+def _kind_of(file: str, text: str) -> str:
+    """Return the control plane program that a manifest is for, or else the file's name."""
+    return next((name for name in (main_command_of(text).program, file.partition(".")[0]) if name in PROGRAMS), file)
 
 
-def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
-    """kubeadm has written kube-apiserver.yaml anew on a host whose address had changed, and etcd.yaml stayed."""
+def _check_apiserver_moved_first(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """Warn if kube-apiserver.yaml has the new address and etcd.yaml the old one.
+
+    This happens if kubeadm regenerates kube-apiserver.yaml on a host whose address has already changed.
+    """
     facts = cluster.facts[member.name]
-    recorded = facts.etcd.flags["initial-advertise-peer-urls"] if facts.etcd else ""
-    if not METHODS[cluster.mapping.method].needs_quorum or member.old not in {a for a, _ in addresses_in(recorded)}:
+    peer_urls = facts.etcd.flags["initial-advertise-peer-urls"] if facts.etcd else ""
+    if not METHODS[cluster.mapping.method].needs_quorum or member.old not in {
+        address for address, _ in addresses_in(peer_urls)
+    }:
         return
     for file, text in facts.manifests.items():
-        if main_of(text).program == API and program_flags(text).get("advertise-address") == str(member.new):
+        if main_command_of(text).program == API and program_flags(text).get("advertise-address") == str(member.new):
             fact = f"kube-apiserver on {member.name} already uses {member.new}, but etcd still uses {member.old}"
             hint = f"if the host has only its new address, etcd cannot start there: use {RECOVER} or `method: bridge`"
             yield Problem(
@@ -83,13 +88,14 @@ def _ahead_of_etcd(cluster: Cluster, member: Member) -> Iterator[Problem]:
             )
 
 
-def _kubernetes_service(cluster: Cluster, member: Member) -> Iterator[Problem]:
+def _check_kubernetes_service(cluster: Cluster, member: Member) -> Iterator[Problem]:
     """Report flags with which the Service `kubernetes` would never lead to the member's new address alone."""
     facts = cluster.facts[member.name]
     for file, text in facts.manifests.items():
-        if main_of(text).program != API:
+        if main_command_of(text).program != API:
             continue
-        flags, place = program_flags(text), str(facts.folder / "manifests" / file)
+        flags = program_flags(text)
+        place = str(facts.folder / "manifests" / file)
         subject = f"kube-apiserver on {member.name} has"
         advertised = address_or_none(flags.get("advertise-address", ""))
         if advertised and not advertised.is_unspecified and advertised not in (member.old, member.new):
@@ -113,12 +119,15 @@ def _kubernetes_service(cluster: Cluster, member: Member) -> Iterator[Problem]:
             yield Problem(fact, place, "etcd-prefix", hint, code="etcd-prefix-unsupported")
 
 
-def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:
-    """It must hold the new address before the API listens there; what is not found is not replaced."""
+def _check_serving_certificate(facts: Facts) -> Iterator[Problem]:
+    """Warn if kube-apiserver's certificate cannot be found, because then no phase can reissue it.
+
+    It must contain the new address before the API server listens on that address.
+    """
     folder = facts.folder / "manifests"
-    programs = {file: main_of(text).program for file, text in facts.manifests.items()}
-    for file in (f for f, program in programs.items() if program == API):
-        missing = [f"--{flag}" for flag in SERVING if not program_flags(facts.manifests[file]).get(flag)]
+    programs = {file: main_command_of(text).program for file, text in facts.manifests.items()}
+    for file in (file for file, program in programs.items() if program == API):
+        missing = [f"--{flag}" for flag in SERVING_FLAGS if not program_flags(facts.manifests[file]).get(flag)]
         if missing:
             fact = (
                 f"kube-apiserver on {facts.member} has no {', '.join(missing)}, so its serving certificate cannot be "
@@ -137,33 +146,43 @@ def _certificate_of_the_api(facts: Facts) -> Iterator[Problem]:
                 code="apiserver-certificate-not-found",
             )
     if API not in programs.values():
-        named = [f for f, text in facts.manifests.items() if re.search(rf"\b{API}\b", text)]
-        if named:
-            fact = f"{named[0]} of {facts.member} mentions kube-apiserver, but no container that starts it was found"
+        # A file without containers, such as a README, starts nothing and gets its own warning.
+        mentions = [
+            file for file, text in facts.manifests.items() if containers_of(text) and re.search(rf"\b{API}\b", text)
+        ]
+        if mentions:
+            fact = f"{mentions[0]} of {facts.member} mentions kube-apiserver, but no container that starts it was found"
             hint = (
                 "make kube-apiserver the container's command, with its flags. Otherwise the new address is not added "
                 "to its certificate, and its health is not checked"
             )
-            yield Problem(fact, str(folder / named[0]), API, hint, "warning", code="apiserver-container-not-found")
+            yield Problem(fact, str(folder / mentions[0]), API, hint, "warning", code="apiserver-container-not-found")
 
 
-def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
-    """A load balancer's upstreams, keepalived's peers: they would be exchanged at once, host by host."""
+def _check_peer_lists(cluster: Cluster, member: Member) -> Iterator[Problem]:
+    """Report pods that list other members, such as a load balancer's backends or keepalived's peers.
+
+    The whole list is rewritten when this host moves, although the other hosts move at other times.
+    """
     facts = cluster.facts[member.name]
-    others = {m.old for m in cluster.mapping.members if not m.stays and m is not member}
+    others = {other.old for other in cluster.mapping.members if not other.stays and other is not member}
     for file, text in facts.manifests.items():
-        if main_of(text).program in PROGRAMS:
+        if main_command_of(text).program in PROGRAMS:
             continue
-        stay = {a for k in kept_in(text, cluster.mapping.moves()) for a, _ in addresses_in(k.value)}
-        held = [a for a, _ in addresses_in(text) if a in others and a not in stay]
-        if not held:
+        kept_addresses = {
+            address
+            for kept in find_kept_values(text, cluster.mapping.moves())
+            for address, _ in addresses_in(kept.value)
+        }
+        stale = [address for address, _ in addresses_in(text) if address in others and address not in kept_addresses]
+        if not stale:
             continue
         is_vrrp = re.search("keepalived|vrrp", text, re.IGNORECASE)
         # In a move of the whole cluster, every node has its new address before the first manifest changes.
         if cluster.mapping.moves_cluster and not is_vrrp:
             continue
         code = "vrrp-lists-old-address" if is_vrrp else "pod-lists-old-address"
-        fact = f"{file} of {member.name} contains {held[0]}, the old address of another member"
+        fact = f"{file} of {member.name} contains {stale[0]}, the old address of another member"
         hint = (
             "on every host, add the new address of each member to the list that has its old address, then collect "
             "the facts again. Such a list is left unchanged; remove the old addresses after the last step. "
@@ -181,29 +200,33 @@ def _lists_of_others(cluster: Cluster, member: Member) -> Iterator[Problem]:
         )
 
 
-def _etcd_servers(cluster: Cluster) -> Iterator[Problem]:
-    """Whom kube-apiserver calls: with all members it has only those that listen already; with a stranger nobody looks at it."""
+def _check_etcd_servers(cluster: Cluster) -> Iterator[Problem]:
+    """Check --etcd-servers on the members.
+
+    With several members in the list, only those that already listen on their new address can be used. No health check
+    tests a URL that does not belong to a member.
+    """
     members = cluster.mapping.members
-    known = {a for m in members for a in (m.old, m.new)}
+    known = {address for member in members for address in (member.old, member.new)}
     several: list[str] = []
     for member in members:
         for file, text in cluster.facts[member.name].manifests.items():
-            if main_of(text).program != API:
+            if main_command_of(text).program != API:
                 continue
             place = str(cluster.facts[member.name].folder / "manifests" / file)
-            urls = [u for u in program_flags(text).get("etcd-servers", "").split(",") if u.strip()]
-            for text_of_it in urls:
-                called = url_of(text_of_it)
-                if called.address not in known and not is_loopback(called.host):
-                    fact = f"kube-apiserver on {member.name} connects to {text_of_it}, which is not a member in the mapping"
+            urls = [server for server in program_flags(text).get("etcd-servers", "").split(",") if server.strip()]
+            for server in urls:
+                target = url_of(server)
+                if target.address not in known and not is_loopback(target.host):
+                    fact = f"kube-apiserver on {member.name} connects to {server}, which is not a member in the mapping"
                     hint = (
                         "this URL is not changed, and no health check tests it. Make sure that it reaches a member "
                         "both before and after that member moves"
                     )
                     yield Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-server-not-member")
-            if not member.stays and _calls_others_only(urls, cluster, member):
-                yield _of_others_only(urls, cluster, member, place)
-            elif not member.stays and len([u for u in urls if url_of(u).address in known]) > 1:
+            if not member.stays and _uses_only_remote_etcd(urls, cluster, member):
+                yield _remote_etcd_problem(urls, cluster, member, place)
+            elif not member.stays and len([server for server in urls if url_of(server).address in known]) > 1:
                 several.append(member.name)
     if several:
         fact = f"kube-apiserver on {', '.join(several)} has several members in --etcd-servers"
@@ -218,31 +241,36 @@ def _etcd_servers(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _calls_others_only(urls: list[str], cluster: Cluster, member: Member) -> bool:
-    """Whether each of its etcds is a member on another host that moves too."""
-    others = {a for m in cluster.mapping.members if m is not member and not m.stays for a in (m.old, m.new)}
-    return bool(urls) and all(url_of(u).address in others for u in urls)
+def _uses_only_remote_etcd(urls: list[str], cluster: Cluster, member: Member) -> bool:
+    """Return whether every URL belongs to another member that also moves."""
+    others = {
+        address
+        for other in cluster.mapping.members
+        if other is not member and not other.stays
+        for address in (other.old, other.new)
+    }
+    return bool(urls) and all(url_of(server).address in others for server in urls)
 
 
-def _of_others_only(urls: list[str], cluster: Cluster, member: Member, place: str) -> Problem:
+def _remote_etcd_problem(urls: list[str], cluster: Cluster, member: Member, place: str) -> Problem:
     etcd = cluster.facts[member.name].etcd
-    own = url(member.old, etcd.client_port if etcd else 2379)
+    local_url = url(member.old, etcd.client_port if etcd else 2379)
     fact = f"kube-apiserver on {member.name} connects only to etcd on other hosts: {','.join(urls)}"
     hint = (
-        f"add the local member, {own}, to the list and collect the facts again. The list is rewritten when this host "
-        "moves, but each member listens on its new address only after its own move. In between, this kube-apiserver "
-        "may have no etcd, and `move` may exit with status 5"
+        f"add the local member, {local_url}, to the list and collect the facts again. The list is rewritten when "
+        "this host moves, but each member listens on its new address only after its own move. In between, this "
+        "kube-apiserver may have no etcd, and `move` may exit with status 5"
     )
     return Problem(fact, place, "etcd-servers", hint, "warning", code="etcd-servers-only-remote")
 
 
-def _sni_certificates(cluster: Cluster) -> Iterator[Problem]:
-    """Certificates of the API beside --tls-cert-file: which client gets which one depends on the name that it asks for."""
+def _check_sni_certificates(cluster: Cluster) -> Iterator[Problem]:
+    """Report certificates in --tls-sni-cert-key. The API server chooses one by the name that a client requests."""
     names = [
         member.name
         for member in cluster.mapping.members
         if any(
-            main_of(text).program == API and "tls-sni-cert-key" in program_flags(text)
+            main_command_of(text).program == API and "tls-sni-cert-key" in program_flags(text)
             for text in cluster.facts[member.name].manifests.values()
         )
     ]

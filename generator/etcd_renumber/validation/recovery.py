@@ -1,4 +1,4 @@
-"""The rules for the method `recover`: every node already has its new address."""
+"""Checks a recovery (`method: recover`), in which every node already has its new address."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from etcd_renumber.model.change import Cluster, Mapping, Member, Worker
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.nodes import host_facts
 from etcd_renumber.planning.shape import api_flags
-from etcd_renumber.validation.config_files import hosts_file_rewritten
-from etcd_renumber.validation.entries import Entry, entries_of, host_file, listed, location
-from etcd_renumber.validation.node_state import node_state_rules
-from etcd_renumber.validation.survey import survey_of
+from etcd_renumber.validation.entries import AddressEntry, entries_of, format_list, host_facts_path, location_of
+from etcd_renumber.validation.hosts import check_node_state
+from etcd_renumber.validation.whole_cluster.config_files import check_cloud_init_hosts_file
+from etcd_renumber.validation.whole_cluster.survey import survey_of
 
-WRITES_THE_MAPPING = "`etcd-renumber recover --render-only` writes a complete mapping and its facts"
+RENDER_ONLY_HINT = "`etcd-renumber recover --render-only` writes a complete mapping and its facts"
 
 
-def recovery_key_rules(mapping: Mapping) -> Iterator[Problem]:
+def check_recovery_keys(mapping: Mapping) -> Iterator[Problem]:
     """Yield the problems of a recovery that need no facts."""
     needed = {
         "objects": (mapping.objects == "kubeadm", "`objects: kubeadm`"),
@@ -26,7 +26,7 @@ def recovery_key_rules(mapping: Mapping) -> Iterator[Problem]:
     for key, (is_given, text) in needed.items():
         if not is_given:
             fact = f"a recovery needs {text}"
-            yield Problem(fact, *location(mapping, key), WRITES_THE_MAPPING, code="recovery-needs-key")
+            yield Problem(fact, *location_of(mapping, key), RENDER_ONLY_HINT, code="recovery-needs-key")
     without_effect = {
         "networks": mapping.networks,
         "host_network": mapping.host_network != "manual",
@@ -36,16 +36,16 @@ def recovery_key_rules(mapping: Mapping) -> Iterator[Problem]:
     }
     for key in (key for key, is_given in without_effect.items() if is_given):
         fact = f"`{key}` has no effect with `method: {mapping.method}`"
-        yield Problem(fact, *location(mapping, key), "remove the key", code="key-of-other-method")
-    yield from _reused_addresses(mapping)
+        yield Problem(fact, *location_of(mapping, key), "remove the key", code="key-of-other-method")
+    yield from _check_reused_addresses(mapping)
 
 
-def earlier_address_rules(mapping: Mapping) -> Iterator[Problem]:
+def check_earlier_addresses(mapping: Mapping) -> Iterator[Problem]:
     """Yield a problem for each host whose `earlier` addresses nothing would replace."""
     lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
     for kind, hosts in lists.items():
         for number, host in enumerate(hosts):
-            where = location(mapping, f"{kind}.{number}.earlier")
+            where = location_of(mapping, f"{kind}.{number}.earlier")
             if host.earlier and not mapping.recovers:
                 fact = f"`earlier` has no effect with `method: {mapping.method}`"
                 yield Problem(fact, *where, "remove the key: only a recovery uses it", code="key-of-other-method")
@@ -57,20 +57,22 @@ def earlier_address_rules(mapping: Mapping) -> Iterator[Problem]:
                 yield Problem(fact, *where, hint, code="earlier-address-invalid")
 
 
-def recovery_rules(cluster: Cluster) -> Iterator[Problem]:
+def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
     """Yield the problems that the facts show."""
-    mapping, facts = cluster.mapping, host_facts(cluster)
-    if external := [name for name, own in cluster.facts.items() if not api_flags(own)]:
-        fact = f"a recovery cannot repair external etcd: no kube-apiserver runs on {listed(external)}"
+    mapping = cluster.mapping
+    facts = host_facts(cluster)
+    if external := [name for name, member_facts in cluster.facts.items() if not api_flags(member_facts)]:
+        fact = f"a recovery cannot repair external etcd: no kube-apiserver runs on {format_list(external)}"
         hint = "use `etcd-renumber reconnect`, and then `method: bridge`"
-        yield Problem(fact, *location(mapping, "members"), hint, code="recovery-with-external-etcd")
+        yield Problem(fact, *location_of(mapping, "members"), hint, code="recovery-with-external-etcd")
     for entry in (entry for entry in entries_of(mapping) if not entry.is_api):
-        about, place = facts.get(entry.name), host_file(mapping, entry.name)
+        about = facts.get(entry.name)
+        place = host_facts_path(mapping, entry.name)
         if about is None or not about.state.cluster_ca:
             fact = f"the facts of {entry.name} are missing, or were collected by an older release"
-            yield Problem(fact, place, entry.name, WRITES_THE_MAPPING, code="host-facts-incomplete")
+            yield Problem(fact, place, entry.name, RENDER_ONLY_HINT, code="host-facts-incomplete")
             continue
-        yield from node_state_rules(entry.name, about, place)
+        yield from check_node_state(entry.name, about, place)
         if not about.interface_of(entry.new):
             fact = f"{entry.name} does not have {entry.new}, its address after the recovery"
             hint = "a recovery changes no host's address. Correct the mapping, or collect the facts again"
@@ -80,11 +82,14 @@ def recovery_rules(cluster: Cluster) -> Iterator[Problem]:
             hint = "reserve the address on the DHCP server, or configure it statically"
             yield Problem(fact, place, entry.name, hint, "warning", code="address-from-dhcp")
     if mapping.hosts_file:
-        yield from hosts_file_rewritten(survey_of(cluster))
+        yield from check_cloud_init_hosts_file(survey_of(cluster))
 
 
-def _reused_addresses(mapping: Mapping) -> Iterator[Problem]:
-    """A worker may have any node's former address. The members and the API are found by address alone."""
+def _check_reused_addresses(mapping: Mapping) -> Iterator[Problem]:
+    """Report a member or the API at another one's former address, and duplicate new addresses.
+
+    Members and the API are identified only by address. A worker may have any node's former address.
+    """
     entries = entries_of(mapping)
     servers = [entry for entry in entries if not entry.key.startswith("workers.")]
     former_owners = {entry.old: entry.name for entry in servers if not entry.stays}
@@ -93,10 +98,10 @@ def _reused_addresses(mapping: Mapping) -> Iterator[Problem]:
         if former_owners.get(entry.new, entry.name) != entry.name:
             fact = f"{entry.name} now has {entry.new}, which is the old address of {former_owners[entry.new]}"
             hint = f"etcd could not tell the two apart. Give {entry.name} another address, then run this command again"
-            yield Problem(fact, *location(mapping, f"{entry.key}.new"), hint, code="reconnect-address-reused")
-    owners: dict[object, Entry] = {}
+            yield Problem(fact, *location_of(mapping, f"{entry.key}.new"), hint, code="reconnect-address-reused")
+    owners: dict[object, AddressEntry] = {}
     for entry in entries:
         if (first := owners.setdefault(entry.new, entry)) is not entry:
             fact = f"{entry.name} and {first.name} have the same new address {entry.new}"
             hint = "give each its own address"
-            yield Problem(fact, *location(mapping, f"{entry.key}.new"), hint, code="duplicate-address")
+            yield Problem(fact, *location_of(mapping, f"{entry.key}.new"), hint, code="duplicate-address")

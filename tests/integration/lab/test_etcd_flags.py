@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.validation.etcd_flags import IGNORED, TABLE, classify, out_of_place
+from etcd_renumber.validation.etcd_flags import IGNORED, TABLE, explain_missing_flag, look_up_flag
 from harness.etcd import MINORS
 
 # Flags that `--help` leaves out, in whichever minor.
@@ -28,9 +28,11 @@ LATER = {
 def test_the_table_has_the_flags_that_etcd_has(minor: str, etcds: Callable[[str], Path]) -> None:
     ran = subprocess.run([etcds(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
     said = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", ran.stdout + ran.stderr))
-    ours = {name for name in TABLE if not out_of_place(name, minor)}
+    ours = {name for name in TABLE if not explain_missing_flag(name, minor)}
     said -= {"discovery", "discovery-proxy"} if minor == "3.7" else set()  # its help has them still, and it does not
     assert said - ours == set()
     hidden = {*HIDDEN, "experimental-enable-lease-checkpoint-persist"} if minor == "3.4" else HIDDEN
     assert ours - said - hidden - LATER[minor] == set()
-    assert classify("experimental-initial-corrupt-check") and out_of_place("experimental-initial-corrupt-check", "3.7")
+    assert look_up_flag("experimental-initial-corrupt-check") and explain_missing_flag(
+        "experimental-initial-corrupt-check", "3.7"
+    )

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.manifests.container import process
+from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.rehearsal.binaries.etcd_download import sources_for
 from etcd_renumber.rehearsal.lab.host_spec import Flags, HostSpec, Nic
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
@@ -51,7 +51,7 @@ def test_every_pod_looks_in_proc_as_its_manifest_says(etcd35: Path) -> None:
         bed.wait_healthy()
         host = bed["master1"]
         for text in host.spec.manifests.values():
-            wanted = process(text)
+            wanted = process_of_pod(text)
             assert host.processes(wanted.name) != []
             pid = host.processes(wanted.name)[0]
             assert Path(f"/proc/{pid}/cmdline").read_bytes() == b"".join(a.encode() + b"\0" for a in wanted.argv)

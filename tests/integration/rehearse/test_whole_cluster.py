@@ -17,7 +17,7 @@ from etcd_renumber.rehearsal.control_plane import cluster_move, lab_plan
 from etcd_renumber.rehearsal.etcd_steps import describe_steps, reduce_to_etcd_steps, skipped_steps
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import only_workers_in_their_subnet
 from tests.support.rehearsing import rehearse
@@ -58,7 +58,7 @@ def test_the_labs_mapping_gives_the_same_steps_on_facts_like_the_labs(tmp_path: 
     yours = plan(load(path))
     path.write_text(yaml.safe_dump(cluster_move.lab_mapping(yours, lab_for(yours))))
     cluster = load(path)
-    assert [problem for problem in check(cluster) if problem.severity == "error"] == []
+    assert [problem for problem in validate_cluster(cluster) if problem.severity == "error"] == []
     assert plan(cluster).order == yours.order and cluster.mapping.api_address == yours.cluster.mapping.api_address
 
 

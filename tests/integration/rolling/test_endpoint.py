@@ -8,7 +8,7 @@ import pytest
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.rehearsal.driver import printed_commands
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 from tests.support.expected import Expected
@@ -107,6 +107,8 @@ def test_what_cannot_be_is_an_error_of_plan(
 ) -> None:
     with pytest.raises(AssertionError):
         scenario(tmp_path, members, **mapping)
-    found = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error" and p.key == "endpoint"]
+    found = [
+        p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error" and p.key == "endpoint"
+    ]
     host = "master3" if code == "endpoint-with-staying-member" else str(mapping["endpoint"])
     assert found == [Expected(code, host)]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.manifests.identities import FLAGS
+from etcd_renumber.manifests.kept_values import KEPT_FLAGS
 from harness.scenario import hosts, scenario
 from tests.support.lib_call import call
 
@@ -54,7 +54,7 @@ def test_every_whole_address_is_exchanged_in(tmp_path: Path, case: str) -> None:
 
 
 def test_what_stays_in_manifests_stays_here_too(tmp_path: Path) -> None:
-    flags = "".join(f"  {flag}: 10.0.0.1\n" for flag in FLAGS)
+    flags = "".join(f"  {flag}: 10.0.0.1\n" for flag in KEPT_FLAGS)
     (tmp_path / "object.json").write_text(json.dumps({"data": {"k": flags}}, indent=4))
     assert json.loads(call(tmp_path, ASK).stdout) == {"data": {"k": flags}}
 

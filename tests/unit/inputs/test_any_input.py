@@ -17,7 +17,7 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import hosts, rendered, scenario
 from tests.support.expected import Expected
 from tests.support.external import external
@@ -62,7 +62,7 @@ def taken(mapping: Path) -> list[Problem]:
     """As `plan` and `render` take it: the errors that keep it from being rendered, none where it is."""
     try:
         cluster = load(mapping)
-        found = [p for p in check(cluster) if p.severity == "error"]
+        found = [p for p in validate_cluster(cluster) if p.severity == "error"]
         if not found:
             render(plan(cluster))
         return found
@@ -176,7 +176,7 @@ def slightly_changed(chance: random.Random, text: str) -> str:
 def test_of_a_slightly_changed_manifest_nothing_is_lost_without_a_word(method: str, tmp_path: Path) -> None:
     """Either something is said of it, or the rendered file is the given one with the addresses of this change exchanged."""
     made = scenario(tmp_path, HOSTS, version="3.5", method=method)
-    moves, usual = made.change.cluster.mapping.moves(), {p.fact for p in check(made.change.cluster)}
+    moves, usual = made.change.cluster.mapping.moves(), {p.fact for p in validate_cluster(made.change.cluster)}
     chance = random.Random(method)
     for _ in range(100):
         path = chance.choice(sorted((tmp_path / "facts").glob("*/manifests/*.yaml")))
@@ -184,7 +184,7 @@ def test_of_a_slightly_changed_manifest_nothing_is_lost_without_a_word(method: s
         path.write_text(slightly_changed(chance, good))
         try:
             cluster = load(tmp_path / "mapping.yaml")
-            found = {p.fact for p in check(cluster)} - usual
+            found = {p.fact for p in validate_cluster(cluster)} - usual
             if not found:
                 new = {m.file: m.new for m in plan(cluster).manifests[path.parent.parent.name]}
                 expected = path.read_text()

@@ -18,7 +18,7 @@ from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.collect import unpacked
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
 from harness.scenario import hosts, scenario
 from tests.support.expected import Expected
@@ -249,9 +249,9 @@ SAID = {
 def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> None:
     text, method, expected = SAID[case]
     made = scenario(tmp_path, hosts(1), method=method)
-    before = {str(p) for p in check(load(made.folder.parents[1] / "mapping.yaml"))}
+    before = {str(p) for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml"))}
     (tmp_path / "facts/master1/host.txt").write_text(text)
-    found = [p for p in check(load(made.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
+    found = [p for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
     assert found == ([expected] if expected else [])
 
 
@@ -260,7 +260,7 @@ def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) ->
     for name, version in (("master1", "v1.33.1"), ("master2", "v1.34.3")):
         (tmp_path / "facts" / name / "host.txt").write_text(f"kubelet\t{version}\n")
     expected = Expected("versions-differ", "1.33 on master1", "1.34 on master2", key="kubelet", severity="warning")
-    assert expected in check(load(tmp_path / "mapping.yaml"))
+    assert expected in validate_cluster(load(tmp_path / "mapping.yaml"))
 
 
 def test_what_goes_by_an_old_address_outside_of_the_plan_is_named(tmp_path: Path) -> None:
@@ -268,6 +268,6 @@ def test_what_goes_by_an_old_address_outside_of_the_plan_is_named(tmp_path: Path
     (tmp_path / "facts/master2/host.txt").write_text(
         "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"
     )
-    found = check(load(tmp_path))
+    found = validate_cluster(load(tmp_path))
     assert Expected("kubeconfig-uses-other-member", "a.conf", hint="`endpoint: master1`", severity="warning") in found
     assert Expected("ssh-uses-old-address", severity="warning", hint="`ssh: [ann@m2, ann@192.168.110.11]`") in found

@@ -17,7 +17,7 @@ from etcd_renumber.inputs.collect import passwords_in
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import MEMBERS, NETPLAN, NODES, VIP, WORKERS, facts, moved, write_facts
 from tests.support.expected import Expected
 from tests.unit.inputs.test_collect import files, refused, reported, said  # noqa: F401
@@ -59,7 +59,7 @@ class Site:
         return sorted((self.hosts / "calls").read_text().split())
 
     def errors(self) -> list[Problem]:
-        return [problem for problem in check(load(self.folder)) if problem.severity == "error"]
+        return [problem for problem in validate_cluster(load(self.folder)) if problem.severity == "error"]
 
 
 @pytest.fixture
@@ -84,7 +84,7 @@ def test_one_host_is_enough_for_a_complete_mapping(site: Site) -> None:
     assert settings.items() <= data.items()
     assert site.calls() == sorted(f"admin@{address}" for address in NODES.values())
     assert list(files(site.folder / "facts/worker1")) == ["host.txt"]
-    assert [problem for problem in check(load(site.folder)) if problem.severity != "note"] == []
+    assert [problem for problem in validate_cluster(load(site.folder)) if problem.severity != "note"] == []
     assert "confirm-gateway" in {line.phase for line in plan(load(site.folder)).order if line.host == "worker2"}
 
 

@@ -15,7 +15,7 @@ import pytest
 from etcd_renumber.importers.read import read_bytes
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import hosts, scenario
 
 EACH = 100  # changes of each file
@@ -89,7 +89,7 @@ def test_a_slip_in_a_mapping_is_read_right_or_refused(tmp_path: Path) -> None:
         except Refused as refused:
             assert refused.problems
             continue
-        if not any(problem.severity == "error" for problem in check(cluster)):
+        if not any(problem.severity == "error" for problem in validate_cluster(cluster)):
             found = [(m.name, str(m.old), str(m.new)) for m in cluster.mapping.members]
             assert wrong(text, found) == [], f"change {seed}:\n{text}\n{found}"
             assert [row[:2] for row in found] == [row[:2] for row in MEMBERS], f"change {seed}:\n{text}"

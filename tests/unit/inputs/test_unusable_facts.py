@@ -9,10 +9,10 @@ import pytest
 
 from etcd_renumber.cli.checked import planned
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.manifests.pod_form import not_a_pod
+from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import hosts, rendered
 from tests.support.checked_example import EXAMPLE, pod
 from tests.support.expected import Expected
@@ -31,7 +31,7 @@ def said(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
         if text is not None:
             path.write_text(text)
     try:
-        return check(load(tmp / "e/mapping.yaml"))
+        return validate_cluster(load(tmp / "e/mapping.yaml"))
     except Refused as refused:
         return list(refused.problems)
 
@@ -81,7 +81,7 @@ def test_invalid_yaml_and_a_damaged_api_server_are_refused_under_any_name(text: 
 @pytest.mark.parametrize("file", ["etcd.yaml", API, "kube-controller-manager.yaml", "kube-scheduler.yaml"])
 def test_a_manifest_that_was_copied_in_part_is_no_pod(file: str) -> None:
     lines = (EXAMPLE / "facts/master1/manifests" / file).read_text().splitlines(keepends=True)
-    passed = [n for n in range(len(lines)) if not not_a_pod("".join(lines[:n]), file)]
+    passed = [n for n in range(len(lines)) if not check_pod_schema("".join(lines[:n]), file)]
     named, mounts = lines.index(f"    name: {file.removesuffix('.yaml')}\n"), lines.index("    volumeMounts:\n")
     # without any mount it may be a pod; `status: {}` means nothing
     assert [n for n in passed if not named < n <= mounts + 1] == [len(lines) - 1]
@@ -168,3 +168,10 @@ def test_a_kubernetes_that_writes_its_files_itself_is_named(owner: str, tmp_path
 def test_a_readme_on_one_host_is_not_a_missing_pod_on_the_others(tmp_path: Path) -> None:
     problems = said(tmp_path, {"master1/manifests/README": "Managed by Ansible.\n"})
     assert "pod-missing-on-host" not in [problem.code for problem in problems]
+
+
+def test_a_readme_that_mentions_kube_apiserver_is_not_taken_for_its_pod(tmp_path: Path) -> None:
+    files = {f"master1/manifests/{API}": None, "master1/manifests/README": "kube-apiserver runs on other hosts.\n"}
+    problems = said(tmp_path, files)
+    assert "pod-missing-on-host" in [problem.code for problem in problems]
+    assert "apiserver-container-not-found" not in [problem.code for problem in problems]

@@ -12,11 +12,12 @@ from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.manifests.renumber import prove, with_new_addresses
+from etcd_renumber.manifests.rewrite import rewrite_manifest
+from etcd_renumber.manifests.verify import verify_manifest
 from etcd_renumber.model.change import Address
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -47,8 +48,8 @@ STAYS = [
 
 @pytest.mark.parametrize("text", STAYS)
 def test_it_stays_byte_for_byte(text: str) -> None:
-    assert with_new_addresses(text, MOVES) == text
-    assert prove(text, text, MOVES, "f") == []
+    assert rewrite_manifest(text, MOVES) == text
+    assert verify_manifest(text, text, MOVES, "f") == []
 
 
 def test_everything_else_in_the_same_text_is_exchanged() -> None:
@@ -56,17 +57,17 @@ def test_everything_else_in_the_same_text_is_exchanged() -> None:
         f"# {OLD}\ncommand: [sh, -c, 'x --advertise-address={OLD} --service-account-issuer=https://{OLD}:6443 --bind={OLD}']\n"
         f"image: {OLD}/x\nhost: {OLD}\n"
     )
-    new = with_new_addresses(text, MOVES)
+    new = rewrite_manifest(text, MOVES)
     assert new == (
         f"# {NEW}\ncommand: [sh, -c, 'x --advertise-address={NEW} --service-account-issuer=https://{OLD}:6443 --bind={NEW}']\n"
         f"image: {OLD}/x\nhost: {NEW}\n"
     )
-    assert prove(text, new, MOVES, "f") == []
+    assert verify_manifest(text, new, MOVES, "f") == []
 
 
 @pytest.mark.parametrize("old", [f"image: {OLD}/x\n", f"command: [--service-account-issuer=https://{OLD}]\n"])
 def test_the_proof_finds_one_that_was_exchanged(old: str) -> None:
-    assert [p.place for p in prove(old, old.replace(OLD, NEW), MOVES, "f")] == ["f:1"]
+    assert [p.place for p in verify_manifest(old, old.replace(OLD, NEW), MOVES, "f")] == ["f:1"]
 
 
 def with_names(tmp: Path) -> Path:
@@ -81,7 +82,7 @@ def with_names(tmp: Path) -> Path:
 
 def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
     cluster = load(with_names(tmp_path))
-    found = {p.key: p for p in check(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
+    found = {p.key: p for p in validate_cluster(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
     issuer, image = found["service-account-issuer"], found["image"]
     assert issuer == Expected(
         "kept-token-issuer",

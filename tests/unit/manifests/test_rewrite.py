@@ -1,6 +1,5 @@
 """Addresses exchanged where they stand, and the proof that nothing else changed."""
 
-import random
 from difflib import unified_diff
 from ipaddress import ip_address
 from pathlib import Path
@@ -10,16 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcd_renumber.assets import folder
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.pod_form import not_a_pod
-from etcd_renumber.manifests.renumber import (
-    addresses_in,
-    manifests_of,
-    only_digits_differ,
-    prove,
-    renumber,
-    with_new_addresses,
-)
+from etcd_renumber.manifests.host_files import rewrite_host_files
+from etcd_renumber.manifests.pod_schema import check_pod_schema
+from etcd_renumber.manifests.static_pod import process_of_pod
+from etcd_renumber.manifests.verify import verify_manifest
+from etcd_renumber.model.addresses import addresses_in, renumber
 from etcd_renumber.model.change import Address, Facts, Member
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.render.diffs import diff
@@ -146,12 +140,12 @@ PROCESSES = [
 
 @pytest.mark.parametrize(("name", "text", "comm", "argv"), PROCESSES, ids=[c[0] for c in PROCESSES])
 def test_the_process_of_a_manifest(name: str, text: str, comm: str, argv: tuple[str, ...]) -> None:
-    assert (process(text).name, process(text).argv) == (comm, argv)
+    assert (process_of_pod(text).name, process_of_pod(text).argv) == (comm, argv)
 
 
 def test_the_proof_holds_for_several_documents_and_keys() -> None:
     old = "a: 192.168.100.10\n---\n192.168.100.1: [x, '192.168.100.10']\n---\n&a [*a]\n"
-    assert prove(old, renumber(old, MOVES), MOVES, "f") == []
+    assert verify_manifest(old, renumber(old, MOVES), MOVES, "f") == []
 
 
 BROKEN = [
@@ -171,7 +165,7 @@ BROKEN = [
 
 @pytest.mark.parametrize(("name", "old", "new", "place"), BROKEN, ids=[c[0] for c in BROKEN])
 def test_the_proof_fails(name: str, old: str, new: str | None, place: str) -> None:
-    problems = prove(old, renumber(old, MOVES) if new is None else new, MOVES, "f")
+    problems = verify_manifest(old, renumber(old, MOVES) if new is None else new, MOVES, "f")
     assert [p.place for p in problems] == [place]
     assert all(p.hint for p in problems)
 
@@ -185,59 +179,32 @@ def test_the_example_changes_in_its_address_tokens_only() -> None:
     texts = {p.name: p.read_bytes().decode() for p in files.iterdir()}
     moves = {ip_address(f"192.168.100.{n}"): ip_address(f"192.168.110.{n}") for n in (10, 11, 12)}
     member = Member("master2", ip_address("192.168.100.11"), ip_address("192.168.110.11"))
-    made = manifests_of(facts(texts), member, dict(moves))
+    made = rewrite_host_files(facts(texts), member, dict(moves))
     assert made[0].file == "etcd.yaml"
     assert [m.file for m in made if m.changes] == ["etcd.yaml", "kube-apiserver.yaml"]
     for m in made:
         assert m.new == m.old.replace("192.168.100.1", "192.168.110.1")
-        assert process(m.new).argv == tuple(a.replace("192.168.100.1", "192.168.110.1") for a in process(m.old).argv)
+        assert process_of_pod(m.new).argv == tuple(
+            a.replace("192.168.100.1", "192.168.110.1") for a in process_of_pod(m.old).argv
+        )
 
 
 def test_a_member_that_stays_keeps_every_byte() -> None:
     member = Member("m", ip_address("192.0.2.1"), ip_address("192.0.2.1"), stays=True)
-    (made,) = manifests_of(facts({"etcd.yaml": "a: 192.168.100.10\n"}), member, MOVES)
+    (made,) = rewrite_host_files(facts({"etcd.yaml": "a: 192.168.100.10\n"}), member, MOVES)
     assert not made.changes
 
 
 def test_every_manifest_that_cannot_be_proved_is_named_at_once() -> None:
     member = Member("192.168.100.10", ip_address("192.168.100.10"), ip_address("192.168.110.10"))
     with pytest.raises(Refused) as refused:
-        manifests_of(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
+        rewrite_host_files(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
     assert [p.code for p in refused.value.problems] == ["member-name-is-address", "invalid-yaml", "rewrite-mismatch"]
 
 
 def test_a_no_break_space_is_named_with_its_place() -> None:
-    first = not_a_pod("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
+    first = check_pod_schema("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
     assert first == Expected("lookalike-character", "NO-BREAK SPACE", place="etcd.yaml:1:12")
-
-
-PIECES = (
-    "192.168.100.10", "192.168.100.1", "192.168.110.10", "2001:db8::1", "2001:DB8::10", "192.168.\\x3100.10", "1", ".", "a", "é",
-    ": ", ":", "- ", "? ", "\n", "\n  ", "\nb: ", "\nimage: ", "'", '"', "[", "]", "{", "}", ", ", " #", "&x ", "*x", "|\n ",
-    "!!int ", "\n---\n", "--oidc-issuer-url=", "=/",
-)  # fmt: skip
-LONGER = MOVES | {ip_address("192.168.100.1"): ip_address("10.0.0.1")}
-
-
-def test_the_short_proof_holds_only_where_the_whole_one_does() -> None:
-    chance, short = random.Random(0), 0
-    for _ in range(20_000):
-        old = "a: " + "".join(chance.choices(PIECES, k=chance.randrange(1, 8))) + "\n"
-        for new in {old, renumber(old, LONGER), with_new_addresses(old, LONGER)}:
-            if only_digits_differ(old, new, LONGER):
-                assert prove(old, new, LONGER, "f") == [], (old, new)
-                short += new != old
-    assert short > 200
-
-
-@pytest.mark.parametrize(("name", "old", "new", "place"), BROKEN, ids=[c[0] for c in BROKEN])
-def test_the_short_proof_passes_nothing_that_is_broken(name: str, old: str, new: str | None, place: str) -> None:
-    assert not only_digits_differ(old, renumber(old, MOVES) if new is None else new, MOVES)
-
-
-def test_what_kubeadm_writes_needs_no_second_parse() -> None:
-    for path in (folder("examples") / "three-masters/facts/master1/manifests").iterdir():
-        assert only_digits_differ(path.read_text(), with_new_addresses(path.read_text(), LONGER), LONGER), path
 
 
 @given(st.lists(st.sampled_from("ab"), max_size=12), st.sets(st.integers(0, 11)))

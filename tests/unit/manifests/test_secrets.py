@@ -14,7 +14,7 @@ import yaml
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.cli.checked import planned
-from etcd_renumber.manifests.secrets import PLACEHOLDER, masked
+from etcd_renumber.manifests.secrets import PLACEHOLDER, mask_secrets
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Refused
@@ -98,7 +98,7 @@ def cluster_with(tmp: Path, manifests: Mapping[str, str], **keys: object) -> Pat
 
 @pytest.mark.parametrize("form", FORMS)
 def test_exactly_the_secrets_are_masked(form: str) -> None:
-    text = masked(SECRET.sub(r"\1", form))
+    text = mask_secrets(SECRET.sub(r"\1", form))
     assert text == SECRET.sub(PLACEHOLDER, form)
     assert list(yaml.safe_load_all(text))
 
@@ -113,7 +113,7 @@ def test_a_host_restores_the_secrets_of_every_form(tmp_path: Path) -> None:
 
 def test_the_manifests_of_kubeadm_have_no_secret() -> None:
     texts = [path.read_text() for path in EXAMPLE.glob("facts/*/manifests/*")]
-    assert texts and list(map(masked, texts)) == texts
+    assert texts and list(map(mask_secrets, texts)) == texts
 
 
 def test_the_change_folder_does_not_depend_on_a_password(tmp_path: Path) -> None:

@@ -13,12 +13,11 @@ from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.pod import main_of
+from etcd_renumber.manifests.static_pod import main_command_of, process_of_pod
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -36,7 +35,7 @@ def changed(tmp: Path, file: str, edit: Edit) -> Path:
 def said(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
     """What keeps the changed example from being planned."""
     try:
-        found = check(load(changed(tmp, file, edit)))
+        found = validate_cluster(load(changed(tmp, file, edit)))
     except Refused as refused:
         found = list(refused.problems)
     return [p for p in found if p.severity == "error"]
@@ -78,7 +77,7 @@ def test_the_certificate_of_the_api_is_found_with(case: str, tmp_path: Path) -> 
 @pytest.mark.parametrize("case", ["a shell around it", "hyperkube", "a log runner around it", "no command"])
 def test_a_process_that_another_one_starts_is_looked_for_in_its_pod(case: str) -> None:
     text = (EXAMPLE / "facts/master1/manifests/kube-apiserver.yaml").read_text()
-    assert (process(API[case](text)).name, process(API[case](text)).argv) == ("kube-apiserver", ())
+    assert (process_of_pod(API[case](text)).name, process_of_pod(API[case](text)).argv) == ("kube-apiserver", ())
 
 
 @pytest.mark.parametrize(
@@ -88,12 +87,12 @@ def test_a_process_that_another_one_starts_is_looked_for_in_its_pod(case: str) -
 )  # fmt: skip
 def test_what_proc_will_show_of_it_is_not_what_it_says(command: str) -> None:
     pod = f"spec: {{containers: [{{name: n, command: [{command}]}}]}}"
-    assert (process(pod).name, process(pod).argv) == ("", ())
+    assert (process_of_pod(pod).name, process_of_pod(pod).argv) == ("", ())
 
 
 def test_a_folder_of_the_same_name_is_no_program() -> None:
     pod = "spec: {containers: [{command: [sh, -c, 'chown -R 1000 /var/lib/etcd && exec /bin/thing --data=/var/lib/etcd']}]}"
-    assert main_of(pod).program != "etcd"
+    assert main_command_of(pod).program != "etcd"
 
 
 @pytest.mark.parametrize("end", ["---\n", "---\nkind: ConfigMap\n"])
@@ -195,7 +194,7 @@ def test_a_certificate_of_the_api_that_is_not_found_is_said(tmp_path: Path) -> N
     def without(text: str) -> str:
         return re.sub("    - --tls-cert-file=.*\n", "", text)
 
-    found = check(load(changed(tmp_path, "kube-apiserver.yaml", without)))
+    found = validate_cluster(load(changed(tmp_path, "kube-apiserver.yaml", without)))
     assert found == [Expected("apiserver-certificate-not-found", "master1", key="tls-cert-file", severity="warning")]
 
 
@@ -203,7 +202,7 @@ def test_a_pod_that_names_kube_apiserver_and_does_not_start_it_is_said(tmp_path:
     def hidden(text: str) -> str:
         return text.replace("    - kube-apiserver\n", "    - /entrypoint.bin\n").replace("image: k8s", "image: x")
 
-    (problem,) = check(load(changed(tmp_path, "kube-apiserver.yaml", hidden)))
+    (problem,) = validate_cluster(load(changed(tmp_path, "kube-apiserver.yaml", hidden)))
     assert problem == Expected("apiserver-container-not-found", "kube-apiserver.yaml", severity="warning")
 
 
@@ -212,7 +211,7 @@ def test_manifests_with_carriage_returns_keep_them(tmp_path: Path) -> None:
     for path in (tmp_path / "e/facts").glob("*/manifests/*.yaml"):
         path.write_bytes(path.read_bytes().replace(b"\n", b"\r\n"))
     cluster = load(tmp_path / "e/mapping.yaml")
-    assert check(cluster) == []
+    assert validate_cluster(cluster) == []
     change = plan(cluster)
     write_folder(tmp_path / "out", render(change), change.digest)
     old = (tmp_path / "e/facts/master1/manifests/etcd.yaml").read_bytes()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_renumber.manifests.unit import etcd_of_unit, process_of, unit_of
+from etcd_renumber.manifests.systemd_service import etcd_of_unit, process_of_unit, unit_of
 from tests.support.expected import Expected
 from tests.support.unit_shapes import MASTERS, SHAPES, facts
 
@@ -28,12 +28,12 @@ def test_the_member_is_read_from_flags_or_variables(name: str) -> None:
 
 
 def test_what_tells_the_process_apart_is_its_arguments_and_its_variables_sorted() -> None:
-    argv = process_of(files("kubeasz")).argv
+    argv = process_of_unit(files("kubeasz")).argv
     assert argv[0] == "--name=master1" and argv[-1] == "--auto-compaction-retention=12"
-    argv = process_of(files("Debian")).argv
+    argv = process_of_unit(files("Debian")).argv
     assert argv[0] == "ETCD_ADVERTISE_CLIENT_URLS=https://192.168.100.10:2379" and list(argv) == sorted(argv)
     assert "ETCD_DATA_DIR=/var/lib/etcd/master1" in argv and "ETCD_NAME=master1" in argv
-    assert not [word for word in process_of(files("Kubespray")).argv if word.startswith("ETCDCTL")]
+    assert not [word for word in process_of_unit(files("Kubespray")).argv if word.startswith("ETCDCTL")]
 
 
 def test_an_environment_file_alone_is_that_of_kubespray() -> None:

@@ -13,10 +13,10 @@ import yaml
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.cli.messages import order
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.manifests.apiserver import manifests, prove, servers_of
+from etcd_renumber.manifests.apiserver import rewrite_etcd_servers, servers_of, verify_etcd_servers
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import from_json
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 from tests.support.external import apis, external, members
 
@@ -63,17 +63,17 @@ def test_the_manifests_differ_in_the_addresses_of_etcd_alone(tmp_path: Path) -> 
 def test_a_member_that_stays_and_one_that_has_moved_are_named_once(tmp_path: Path) -> None:
     old = external(tmp_path).change.apiservers["master1"].old
     moves = {m.old: m.new for m in load(tmp_path / "mapping.yaml").mapping.members[1:]}
-    once = manifests(old, moves)
+    once = rewrite_etcd_servers(old, moves)
     assert servers_of(once.switched) == [OLDS[0], *NEWS[1:]] and servers_of(once.widened) == [*OLDS, *NEWS[1:]]
-    again = manifests(once.switched, moves)
+    again = rewrite_etcd_servers(once.switched, moves)
     assert again.widened == again.switched == again.old
 
 
 def test_another_change_in_the_manifest_is_proved_against(tmp_path: Path) -> None:
     made = external(tmp_path).change.apiservers["master1"]
-    assert prove(made.old, made.switched, "x") == []
-    assert prove(made.old, made.switched.replace("6443", "6444"), "x")
-    assert prove(made.old.replace("--etcd-servers=", "--etcd-servers= "), made.switched, "x")
+    assert verify_etcd_servers(made.old, made.switched, "x") == []
+    assert verify_etcd_servers(made.old, made.switched.replace("6443", "6444"), "x")
+    assert verify_etcd_servers(made.old.replace("--etcd-servers=", "--etcd-servers= "), made.switched, "x")
 
 
 def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
@@ -162,7 +162,7 @@ def faults_of(tmp: Path, **keys: object) -> list[Problem]:
             (tmp / "master1/manifests/kube-apiserver.yaml").read_text()
         )
     try:
-        return check(load(path))
+        return validate_cluster(load(path))
     except Refused as refused:
         return list(refused.problems)
 
@@ -228,7 +228,7 @@ def test_a_manifest_that_calls_somebody_else_is_refused(case: str, tmp_path: Pat
     path = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     assert before in path.read_text()
     path.write_text(path.read_text().replace(before, after))
-    assert expected in check(load(tmp_path / "mapping.yaml"))
+    assert expected in validate_cluster(load(tmp_path / "mapping.yaml"))
 
 
 def test_facts_that_lack_a_manifest_say_where_it_belongs(tmp_path: Path) -> None:
@@ -245,4 +245,4 @@ def test_a_member_with_an_apiserver_of_its_own_and_others_beside_it_are_not_supp
     external(tmp_path)
     text = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     (tmp_path / "facts/etcd2/manifests/kube-apiserver.yaml").write_text(text)
-    assert Expected("apiservers-with-stacked-etcd", "etcd2") in check(load(tmp_path / "mapping.yaml"))
+    assert Expected("apiservers-with-stacked-etcd", "etcd2") in validate_cluster(load(tmp_path / "mapping.yaml"))

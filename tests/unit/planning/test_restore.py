@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.validation.restore import restore_rules
+from etcd_renumber.validation.change_methods import check_restore
 from harness.scenario import hosts, manifests, rendered, scenario
 from tests.support.expected import Expected
 
@@ -37,4 +37,4 @@ def test_pods_of_other_names_are_refused_but_a_write_ahead_log_elsewhere_is_not(
     facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
     facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")
     cluster = rendered(tmp_path, members, facts).change.cluster  # rolling takes all of them
-    assert list(restore_rules(cluster)) == [Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver")]
+    assert list(check_restore(cluster)) == [Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver")]

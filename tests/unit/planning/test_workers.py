@@ -15,7 +15,7 @@ from etcd_renumber.cli.messages import order
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import from_json
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Scenario, hosts, scenario
 from tests.support.expected import Expected
 
@@ -101,7 +101,7 @@ def test_what_does_not_fit_is_refused_with_its_place(text: str, tmp_path: Path) 
     mapping = tmp_path / "e" / "mapping.yaml"
     stays = mapping.read_text().replace("new: 192.168.110.12", "stays: true")
     mapping.write_text(f"{stays}\nworkers: [{text}]\n")
-    found = [p for p in check(load(mapping)) if p.severity == "error"]
+    found = [p for p in validate_cluster(load(mapping)) if p.severity == "error"]
     assert [(p, p.key) for p in found] == [(expected, key)]
     assert found[0].place.startswith(str(mapping)) and found[0].hint
 

@@ -17,7 +17,7 @@ from etcd_renumber.model.nodes import ConfigFile, Node
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.page_batches import batch_rows
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
 from harness.scenario import hosts, scenario
 from tests.support.cluster_facts import write_cluster
@@ -167,5 +167,5 @@ def test_the_mappings_of_the_guide_are_accepted(tmp_path: Path) -> None:
     for text in mappings:
         path.write_text(textwrap.dedent(text))
         cluster = load(path)
-        assert [problem.code for problem in check(cluster) if problem.severity != "note"] == []
+        assert [problem.code for problem in validate_cluster(cluster) if problem.severity != "note"] == []
         assert "switch" in {line.phase for line in plan(cluster).order}

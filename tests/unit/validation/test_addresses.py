@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.checked_example import ETCD, EXAMPLE, MAPPING, found, pod
 from tests.support.expected import Expected
 
@@ -64,7 +64,7 @@ def test_a_virtual_address_in_another_static_pod_is_no_new_address(tmp_path: Pat
     shutil.copytree(EXAMPLE, tmp_path / "e")
     text = pod("k", "kube-vip, --address, 192.168.110.11")
     (tmp_path / "e/facts/master1/manifests/kube-vip.yaml").write_text(text)
-    assert Expected("address-used-by-pod", "192.168.110.11", "kube-vip.yaml") in check(
+    assert Expected("address-used-by-pod", "192.168.110.11", "kube-vip.yaml") in validate_cluster(
         load(tmp_path / "e" / "mapping.yaml")
     )
 

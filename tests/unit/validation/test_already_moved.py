@@ -13,7 +13,7 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibilities
 from etcd_renumber.rehearsal.control_plane.lab_plan import images_of
 from etcd_renumber.rehearsal.simulated_rehearsal import validate_old_manifests
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -25,7 +25,7 @@ def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> 
     shutil.copytree(EXAMPLE, tmp / "e", ignore=shutil.ignore_patterns("host.txt"))
     for path in (tmp / "e").glob(files):
         path.write_text(path.read_text().replace(old, new))
-    return check(load(tmp / "e/mapping.yaml", method))
+    return validate_cluster(load(tmp / "e/mapping.yaml", method))
 
 
 def test_sed_over_all_manifests_needs_bridge(tmp_path: Path) -> None:
@@ -42,7 +42,7 @@ def test_a_mapping_the_wrong_way_round_is_refused(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     mapping = tmp_path / "e/mapping.yaml"
     mapping.write_text(re.sub(r"old: (\S+), new: ([^,}\s]+)", r"old: \2, new: \1", mapping.read_text()))
-    errors = [p for p in check(load(mapping)) if p.severity == "error"]
+    errors = [p for p in validate_cluster(load(mapping)) if p.severity == "error"]
     assert errors == [Expected("all-members-already-moved", hint="swapped")]
 
 
@@ -99,7 +99,7 @@ def test_the_last_of_three_that_is_left_on_its_old_address_moves_alone(tmp_path:
         for path in (tmp_path / "e/facts").glob("*/manifests/*"):
             path.write_text(path.read_text().replace(f"192.168.100.{n}", f"192.168.110.{n}"))
     cluster = load(mapping)
-    assert [p for p in check(cluster) if p.severity == "error"] == []
+    assert [p for p in validate_cluster(cluster) if p.severity == "error"] == []
     change = plan(cluster)
     assert {line.host for line in change.order if line.phase == "move" or line.kind == "address"} == {"master1"}
     assert not any(m.changes for name in ("master2", "master3") for m in change.manifests[name])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.validation.etcd_flags import TABLE, classify
+from etcd_renumber.validation.etcd_flags import TABLE, look_up_flag
 from tests.support.checked_example import ETCD, FLAG, found
 from tests.support.expected import Expected
 
@@ -79,8 +79,13 @@ def test_a_flag_that_etcd_of_the_images_minor_does_not_start_with_is_a_problem(
 def test_the_table_of_flags_has_reasons_for_every_refusal() -> None:
     assert all(f.why for f in TABLE.values() if f.kind in ("refused", "noted"))
     assert len(TABLE) > 150
-    kinds = {"listen-peer-urls": "ours", "wal-dir": "honoured", "snapshot-count": "harmless", "auto-tls": "refused"}
+    kinds = {
+        "listen-peer-urls": "rewritten",
+        "wal-dir": "honoured",
+        "snapshot-count": "harmless",
+        "auto-tls": "refused",
+    }
     for name, kind in kinds.items():
-        flag = classify(name)
+        flag = look_up_flag(name)
         assert flag is not None and flag.kind == kind
-    assert classify("no-such-flag") is None
+    assert look_up_flag("no-such-flag") is None

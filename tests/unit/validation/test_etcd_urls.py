@@ -12,7 +12,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -36,7 +36,7 @@ def changed(tmp: Path, old: str, new: str, hosts: str = "*") -> Path:
 def said(mapping: Path) -> list[Problem]:
     """Everything that is found."""
     try:
-        return check(load(mapping))
+        return validate_cluster(load(mapping))
     except Refused as refused:
         return list(refused.problems)
 

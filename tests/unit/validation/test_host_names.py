@@ -10,7 +10,7 @@ import pytest
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.plan import plan
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.checked_example import ETCD, EXAMPLE, FLAG, MAPPING, found
 from tests.support.expected import Expected
 
@@ -46,7 +46,7 @@ def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
     for n, path in enumerate(sorted((tmp_path / "e/facts").glob("*/manifests/etcd.yaml")), 1):
         url = "--initial-advertise-peer-urls=https://"
         path.write_text(re.sub(rf"{url}[\d.]+", f"{url}etcd{n}.example", path.read_text()))
-    errors = [p for p in check(load(tmp_path / "e/mapping.yaml")) if p.severity == "error"]
+    errors = [p for p in validate_cluster(load(tmp_path / "e/mapping.yaml")) if p.severity == "error"]
     assert errors == [Expected("peer-url-host-name", f"etcd{n}.example", hint="--listen-peer-urls") for n in (1, 2, 3)]
 
 
@@ -61,7 +61,7 @@ def kubeasz(tmp: Path) -> Path:
 
 
 def test_a_member_under_another_name_is_said_once(tmp_path: Path) -> None:
-    problems = check(load(kubeasz(tmp_path)))
+    problems = validate_cluster(load(kubeasz(tmp_path)))
     assert problems == [
         Expected("member-name-mismatch", f"--name=etcd-192.168.100.{n + 9}", f"master{n}") for n in (1, 2, 3)
     ]
@@ -74,7 +74,7 @@ def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
         (tmp_path / f"e/facts/master{n}").rename(tmp_path / f"e/facts/{name}")
         mapping.write_text(mapping.read_text().replace(f"name: master{n}", f"name: {name}"))
     cluster = load(mapping)
-    assert check(cluster) == []
+    assert validate_cluster(cluster) == []
     new = plan(cluster).manifests["etcd-192.168.100.10"][0].new
     assert (
         "--name=etcd-192.168.100.10\n" in new and "--initial-cluster=etcd-192.168.100.10=https://192.168.110.10:" in new

@@ -15,7 +15,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -47,13 +47,13 @@ def with_pod(tmp: Path, file: str, text: str) -> Path:
     [("keepalived", "vrrp-lists-old-address", "error"), ("haproxy", "pod-lists-old-address", "warning")],
 )
 def test_a_list_of_old_addresses_alone(name: str, code: str, severity: str, tmp_path: Path) -> None:
-    problem = check(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLDS))))[0]
+    problem = validate_cluster(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLDS))))[0]
     assert problem == Expected(code, "192.168.100.11", severity=severity, key=f"{name}.yaml") and problem.hint
 
 
 def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
     cluster = load(with_pod(tmp_path, "keepalived.yaml", POD.format(name="keepalived", peers=BOTH)))
-    problem = check(cluster)[-1]
+    problem = validate_cluster(cluster)[-1]
     assert problem == Expected("kept-address-list", BOTH, "keepalived.yaml of master1", severity="note")
     change = plan(cluster)
     new = next(m.new for m in change.manifests["master1"] if m.file == "keepalived.yaml")
@@ -62,7 +62,7 @@ def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
 
 
 def test_a_new_address_alone_is_still_somebody_elses(tmp_path: Path) -> None:
-    found = check(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
+    found = validate_cluster(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
     assert [p for p in found if p.severity == "error"] == [
         Expected("address-used-by-pod", "192.168.110.12", "master1/vip.yaml")
     ]
@@ -81,7 +81,7 @@ def api(tmp: Path, old: str, new: str) -> list[Problem]:
     path = tmp / "e/facts/master1/manifests/kube-apiserver.yaml"
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new))
-    return check(load(tmp / "e/mapping.yaml"))
+    return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
 SERVERS = "--etcd-servers=https://127.0.0.1:2379"
@@ -122,7 +122,7 @@ def test_a_range_that_holds_the_old_address_too_is_a_warning(tmp_path: Path) -> 
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for path in (tmp_path / "e/facts").glob("*/manifests/kube-controller-manager.yaml"):
         path.write_text(path.read_text().replace("10.244.0.0/16", "192.168.0.0/16"))
-    found = check(load(tmp_path / "e/mapping.yaml"))
+    found = validate_cluster(load(tmp_path / "e/mapping.yaml"))
     assert [p.severity for p in found] == ["warning"] * 3
     assert found[0] == Expected(
         "both-addresses-in-cluster-range", "192.168.100.10", hint="kubectl get pods,services", severity="warning"
@@ -149,11 +149,11 @@ def test_a_slow_election_is_said(tmp_path: Path) -> None:
     mapping.write_text("".join(line for line in lines if "name: master2" not in line and "name: master3" not in line))
     etcd = tmp_path / "e/facts/master1/manifests/etcd.yaml"
     etcd.write_text(etcd.read_text().replace("--snapshot-count=10000", "--election-timeout=10000"))
-    assert Expected("no-fault-tolerance", "10 to 20 s", severity="warning") in check(load(mapping))
+    assert Expected("no-fault-tolerance", "10 to 20 s", severity="warning") in validate_cluster(load(mapping))
     words = "some seconds and an election of 10 to 20 s (--election-timeout=10000)"
     page, said = render(plan(load(mapping)))["RUNBOOK.md"], CliRunner().invoke(app, ["plan", str(mapping)]).output
     assert words in page and words in said
     assert not re.search("[34] to 5 s", page + said)
     for value in ("9" * 5000, "\u00b2", "\u0664"):  # etcd refuses each of them
         etcd.write_text(re.sub("--election-timeout=.*", f"--election-timeout={value}", etcd.read_text()))
-        assert Expected("no-fault-tolerance", "4 to 5 s", severity="warning") in check(load(mapping))
+        assert Expected("no-fault-tolerance", "4 to 5 s", severity="warning") in validate_cluster(load(mapping))

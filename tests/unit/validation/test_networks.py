@@ -13,7 +13,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import ApiAddress, Cluster, Worker
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.ranges import ranges_left
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, rendered, scenario
 from tests.support.checked_example import EXAMPLE, pod
 from tests.support.expected import Expected
@@ -30,7 +30,7 @@ def with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Pr
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob(f"*/manifests/{file}"):
         path.write_text(path.read_text().replace("    image:", f"    env: [{', '.join(env)}]\n    image:", 1))
-    return check(load(tmp / "e/mapping.yaml"))
+    return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
 def named(name: str, value: str) -> str:
@@ -65,7 +65,7 @@ def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(
     api = tmp_path / "e/facts/master3/manifests/kube-apiserver.yaml"
     flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range={OLD},"
     api.write_text(api.read_text().replace("    - --service-cluster-ip-range=", flags))
-    (problem,) = check(load(tmp_path / "e/mapping.yaml"))
+    (problem,) = validate_cluster(load(tmp_path / "e/mapping.yaml"))
     assert problem == Expected("range-misses-new-address", OLD, key="proxy-cidr-whitelist", severity="warning")
 
 
@@ -74,7 +74,7 @@ def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> No
     api = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
     api.write_text(api.read_text().replace("    image:", env, 1))
-    (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
+    (problem,) = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
     assert problem == Expected("no-proxy-misses-new-address", "kube-apiserver.yaml of master1", place=str(api))
 
 
@@ -85,7 +85,7 @@ def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> lis
     for host in (tmp / "e/facts").iterdir():
         text = pod("kube-vip", "/kube-vip, manager", f"env: [{named('vip_arp', 'true')}, {named('address', address)}]")
         (host / "manifests/kube-vip.yaml").write_text(text)
-    return check(load(tmp / "e/mapping.yaml"))
+    return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
 def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_path: Path) -> None:
@@ -120,7 +120,7 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
     rendered(tmp_path, masters, given)
     env = tmp_path / "facts/master2/etcd.env"
     env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
-    (problem,) = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
+    (problem,) = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
     assert problem == Expected("no-proxy-misses-new-address", "etcd.env of master2", place=str(env))
 
 

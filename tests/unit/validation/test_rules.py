@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.checked_example import ETCD, EXAMPLE, FLAG, found
 from tests.support.checked_example import MAPPING as M
 from tests.support.expected import Expected
@@ -27,7 +27,7 @@ def test_a_name_twice_is_refused(tmp_path: Path) -> None:
     shutil.rmtree(tmp_path / "e" / "facts" / "master2")
     mapping = tmp_path / "e" / "mapping.yaml"
     mapping.write_text(mapping.read_text().replace("name: master2", "name: master1"))
-    assert Expected("member-listed-twice", "master1", key="members.1.name") in check(load(mapping))
+    assert Expected("member-listed-twice", "master1", key="members.1.name") in validate_cluster(load(mapping))
 
 
 CASES: dict[str, tuple[str, str, str, Expected]] = {
@@ -181,9 +181,9 @@ def test_without_any_ca_two_clusters_cannot_be_told_apart(tmp_path: Path) -> Non
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for path in (tmp_path / "e").rglob("ca.crt"):
         path.unlink()
-    assert [p.severity for p in check(load(tmp_path / "e" / "mapping.yaml")) if p.code == "etcd-ca-missing"] == [
-        "warning"
-    ]
+    assert [
+        p.severity for p in validate_cluster(load(tmp_path / "e" / "mapping.yaml")) if p.code == "etcd-ca-missing"
+    ] == ["warning"]
 
 
 @pytest.mark.parametrize("size", [1, 2])
@@ -195,4 +195,4 @@ def test_one_or_two_members_stand_still_during_a_restart(size: int, tmp_path: Pa
     gone = [f"name: master{n}," for n in range(size + 1, 4)]
     kept = [line for line in mapping.read_text().splitlines(keepends=True) if not any(g in line for g in gone)]
     mapping.write_text("".join(kept))
-    assert Expected("no-fault-tolerance", f"{size}-member", severity="warning") in check(load(mapping))
+    assert Expected("no-fault-tolerance", f"{size}-member", severity="warning") in validate_cluster(load(mapping))

@@ -9,7 +9,7 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.control_plane.lab_plan import refuse_unsupported_cluster
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, rendered
 from tests.support.checked_example import pod
 from tests.support.expected import Expected
@@ -26,7 +26,7 @@ def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: ob
         path.write_text(path.read_text().replace(old, new))
     text = (tmp / "mapping.yaml").read_text()
     (tmp / "mapping.yaml").write_text(text + "".join(f"{k}: {v}\n" for k, v in mapping.items()))
-    return check(load(tmp / "mapping.yaml"))
+    return validate_cluster(load(tmp / "mapping.yaml"))
 
 
 RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] = {
@@ -95,7 +95,7 @@ def test_a_member_that_stays_and_names_others_is_told(tmp_path: Path) -> None:
     given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
     given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
     made = rendered(tmp_path, masters, given)
-    problems = [p for p in check(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
+    problems = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
     assert (
         Expected("staying-member-has-old-address", "master3", "192.168.100.10", key="etcd.env", severity="warning")
         in problems

@@ -16,7 +16,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 from tests.support.expected import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
@@ -39,7 +39,7 @@ def changed(tmp: Path, edits: dict[str, Edit]) -> Path:
 def said(mapping: Path) -> list[Problem]:
     """Everything that is found."""
     try:
-        return check(load(mapping))
+        return validate_cluster(load(mapping))
     except Refused as refused:
         return list(refused.problems)
 
@@ -65,7 +65,7 @@ SHAPES: dict[str, Edit] = {
 @pytest.mark.parametrize("shape", SHAPES)
 def test_nothing_but_addresses_changes_in(shape: str, tmp_path: Path) -> None:
     cluster = load(changed(tmp_path, {"facts/master1/manifests/etcd.yaml": SHAPES[shape]}))
-    assert check(cluster) == []
+    assert validate_cluster(cluster) == []
     manifest = plan(cluster).manifests["master1"][0]
     assert manifest.file == "etcd.yaml" and "192.168.100." not in manifest.new
     assert manifest.new.replace("192.168.110.", "192.168.100.") == manifest.old
@@ -134,7 +134,7 @@ def test_one_node_with_paths_and_a_port_of_its_own(tmp_path: Path) -> None:
         text = path.read_text().replace("/etc/kubernetes/pki", "/var/lib/minikube/certs").replace("6443", "8443")
         path.write_text(text.replace("/var/lib/etcd", "/var/lib/minikube/etcd"))
     cluster = load(mapping, "bridge")
-    assert [p.severity for p in check(cluster) if p.severity == "error"] == []
+    assert [p.severity for p in validate_cluster(cluster) if p.severity == "error"] == []
     runbook = render(plan(cluster))["hosts/master1/runbook.sh"]
     assert "\netcd_data /var/lib/minikube/etcd\n" in runbook
     assert "\napi_server 8443 /var/lib/minikube/certs/ca.crt\n" in runbook

@@ -7,8 +7,8 @@ from pathlib import PurePosixPath
 
 import yaml
 
-from etcd_renumber.manifests.etcd import container_of, minor_of_image
-from etcd_renumber.manifests.pod import words_of
+from etcd_renumber.manifests.etcd import minor_of_image
+from etcd_renumber.manifests.static_pod import command_line_of, container_of
 from etcd_renumber.model.change import Change, Member
 from etcd_renumber.planning.plan import moved_before
 from etcd_renumber.rehearsal.control_plane.flags import (
@@ -21,7 +21,7 @@ from etcd_renumber.rehearsal.control_plane.flags import (
     flags,
     manifest_of,
 )
-from etcd_renumber.validation.etcd_flags import out_of_place
+from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 PORTS = {"secure-port": ("kube-apiserver", "6443")}
 
@@ -80,7 +80,7 @@ def _reasons(change: Change, member: Member, known: Mapping[str, SupportedFlags]
 
 def _pod(component: str, text: str) -> Iterable[str]:
     spec = yaml.safe_load(text)["spec"]
-    words = words_of(container_of(text))
+    words = command_line_of(container_of(text))
     if len(spec["containers"]) > 1 or spec.get("initContainers"):
         yield f"{component} has more than one container"
     if not words or PurePosixPath(words[0]).name != component:
@@ -105,7 +105,7 @@ def _flags_against(
             yield f"{component} --{name}={value} refers to files that are not in the facts"
         for plugin in blocking_plugins(name, value):
             yield f"{component} --{name} includes {plugin}: {BLOCKS_PODS}"
-        why = out_of_place(name, etcd) if component == "etcd" else ""
+        why = explain_missing_flag(name, etcd) if component == "etcd" else ""
         if why or (known and component != "etcd" and name not in known.flags):
             yield f"{component} --{name}: {why or 'this version does not support it'}"
     if component == "etcd" and facts and (facts.peer_port, facts.client_port) != (2380, 2379):

@@ -8,10 +8,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.etcd import container_of, flags_of, is_etcd
+from etcd_renumber.manifests.etcd import flags_of, is_etcd
+from etcd_renumber.manifests.static_pod import container_of, process_of_pod
 from etcd_renumber.model.change import Change, Member
-from etcd_renumber.validation.etcd_flags import out_of_place
+from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 # What kubeadm writes by itself, from the addresses and paths that it is told.
@@ -69,7 +69,7 @@ def manifest_of(change: Change, member: Member, component: str) -> str:
     every = [m.old for m in change.manifests[member.name] if not m.path]
     if component == "etcd":
         return next((text for text in every if is_etcd(text)), "")
-    return next((text for text in every if process(text).name == component[:15]), "")
+    return next((text for text in every if process_of_pod(text).name == component[:15]), "")
 
 
 def manifests_of(change: Change, component: str) -> dict[str, str]:
@@ -137,7 +137,7 @@ def _why_not(
     if any(re.search(rf"(?<![\w.]){re.escape(str(a))}(?![\w.])", value) for a in addresses):
         return "it contains the address of a host, but kubeadm uses one value for all hosts"
     if component == "etcd":
-        return out_of_place(name, etcd_minor)
+        return explain_missing_flag(name, etcd_minor)
     return "" if name in known[component].flags else "this version does not support it"
 
 

@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Any
 
-from etcd_renumber.manifests.etcd import container_of, minor_of_image
+from etcd_renumber.manifests.etcd import minor_of_image
+from etcd_renumber.manifests.static_pod import container_of
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.binaries import etcd_download

@@ -16,7 +16,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.validation.cluster import check
+from etcd_renumber.validation.validator import validate_cluster
 
 # Matches the first word of an indented line of bash: the function that a phase calls, such as stop_etcd.
 CALL = re.compile(r"(?m)^ +([a-z]+_[a-z_]+)(?: |$)")
@@ -38,7 +38,7 @@ def render_for_lab(change: Change, facts: Path, out: Path) -> tuple[Change, Path
     apiservers, missing = manifests_of(mapping)
     problems += missing
     cluster = Cluster(mapping, found, apiservers=apiservers)
-    problems += [p for p in check(cluster) if p.severity == "error"] if not problems else []
+    problems += [p for p in validate_cluster(cluster) if p.severity == "error"] if not problems else []
     if problems:
         raise Refused(*problems)
     made = plan(cluster)

@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 
-from etcd_renumber.manifests.etcd import container_of
+from etcd_renumber.manifests.static_pod import container_of
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber.rehearsal.control_plane.flags import COMPONENTS, manifest_of

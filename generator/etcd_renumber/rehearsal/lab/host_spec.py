@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.unit import etcd_of_unit, unit_of
+from etcd_renumber.manifests.static_pod import process_of_pod
+from etcd_renumber.manifests.systemd_service import etcd_of_unit, unit_of
 from etcd_renumber.model.etcd_on_host import Unit
 from etcd_renumber.rehearsal.lab.addresses import strip_prefix
 
@@ -65,7 +65,7 @@ class HostSpec:
     @property
     def apiserver(self) -> Flags | None:
         """The flags of the host's kube-apiserver, if it has one."""
-        processes = (process(text) for text in self.manifests.values())
+        processes = (process_of_pod(text) for text in self.manifests.values())
         return next((Flags(p.argv) for p in processes if p.name == "kube-apiserver"), None)
 
     @property
@@ -135,7 +135,7 @@ def etcd_flags_of(files: Mapping[str, str], spec: HostSpec) -> Flags:
     A file that is missing from `files` is taken from `spec`.
     """
     if not spec.unit:
-        return Flags(process(files.get("etcd.yaml") or spec.manifests["etcd.yaml"]).argv)
+        return Flags(process_of_pod(files.get("etcd.yaml") or spec.manifests["etcd.yaml"]).argv)
     etcd, problems = etcd_of_unit({**spec.unit_files, **files}, "")
     if etcd is None:
         raise ValueError("; ".join(p.fact for p in problems))

@@ -13,7 +13,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-from etcd_renumber.manifests.pod import document_of
+from etcd_renumber.manifests.static_pod import document_of
 from etcd_renumber.rehearsal.lab.host_spec import Flags
 from etcd_renumber.rehearsal.simulated.pods import ticks_of
 

@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGTERM
 
-from etcd_renumber.manifests.unit import unit_of
-from etcd_renumber.manifests.unit_text import last, service_of
+from etcd_renumber.manifests.systemd_service import unit_of
+from etcd_renumber.manifests.systemd_syntax import effective_settings, parse_service_section
 from etcd_renumber.model.etcd_on_host import Unit
 from etcd_renumber.rehearsal.simulated.kubelet import format_log_line
 from etcd_renumber.rehearsal.simulated.pods import program_of
@@ -58,7 +58,7 @@ class EtcdService:
 
     def setting(self, name: str, default: str = "") -> str:
         """Return the last value of a setting in the section [Service]."""
-        settings = last(service_of(self.text), name)
+        settings = effective_settings(parse_service_section(self.text), name)
         return settings[-1].value if settings else default
 
     @property

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from etcd_renumber.manifests.container import process
+from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.rehearsal.lab.certificates import ETCD_PKI
 from etcd_renumber.rehearsal.lab.host import ROOT_ENVIRONMENT, LabHost
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
@@ -134,4 +134,4 @@ class SimulatedHost(LabHost):
 
     def _pod_pids(self) -> Iterator[int]:
         for text in self.spec.manifests.values():
-            yield from self.processes(process(text).name)
+            yield from self.processes(process_of_pod(text).name)

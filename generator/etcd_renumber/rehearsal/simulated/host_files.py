@@ -5,14 +5,16 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from etcd_renumber.manifests.unit import ONLY_ENV, UNITS
+from etcd_renumber.manifests.systemd_service import DEFAULT_ENVIRONMENT_FILE, UNIT_DIRECTORY
 from etcd_renumber.rehearsal.simulated import kubeadm_files, pki
 from etcd_renumber.rehearsal.simulated.host import SYSTEMCTL, SimulatedHost
 from etcd_renumber.rehearsal.simulated.systemctl import NO_KUBELET
 
 # host.sh mounts etcd here.
 PROGRAMS = "/usr/local/bin"
-UNIT = f"[Service]\nType=notify\nEnvironmentFile={ONLY_ENV}\nExecStart={PROGRAMS}/etcd\nRestart=always\n"
+UNIT = (
+    f"[Service]\nType=notify\nEnvironmentFile={DEFAULT_ENVIRONMENT_FILE}\nExecStart={PROGRAMS}/etcd\nRestart=always\n"
+)
 JOURNALCTL = "/usr/local/sbin/journalctl"
 KUBECTL = "/usr/local/sbin/kubectl"
 
@@ -30,7 +32,7 @@ def write_host_files(host: SimulatedHost, kind: pki.KeyType, ca_set: str) -> Non
             host.write_text(path, host.spec.unit_files[file])
         # The facts may contain only the environment file.
         if not unit.program:
-            host.write_text(f"{UNITS}/{unit.name}", UNIT)
+            host.write_text(f"{UNIT_DIRECTORY}/{unit.name}", UNIT)
     if unit and not host.spec.manifests:
         host.write_text(str(NO_KUBELET), "")
     pairs = {} if host.spec.calls else pki.certificate_files(host.spec, kind, ca_set)

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
 from pathlib import Path
 
-from etcd_renumber.manifests.container import process
+from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.rehearsal.lab.host_spec import Flags
 
 VARIABLES = ("KUBELET_KUBECONFIG_ARGS", "KUBELET_CONFIG_ARGS", "KUBELET_KUBEADM_ARGS", "KUBELET_EXTRA_ARGS")
@@ -92,7 +92,7 @@ def api_servers() -> list[tuple[str, int]]:
     own = api_of_kubelet()
     servers = [own] if own else []
     try:
-        flags = Flags(process(ETCD_MANIFEST.read_text()).argv)
+        flags = Flags(process_of_pod(ETCD_MANIFEST.read_text()).argv)
     except (OSError, ValueError):
         return servers
     peers = (

@@ -11,9 +11,7 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.manifests.container import process
-from etcd_renumber.manifests.etcd import container_of
-from etcd_renumber.manifests.pod import document_of, words_of
+from etcd_renumber.manifests.static_pod import command_line_of, container_of, document_of, process_of_pod
 from etcd_renumber.rehearsal.simulated.placeholder import program
 
 FOLDER = Path("/etc/kubernetes/manifests")
@@ -81,7 +79,7 @@ class ManifestFolder:
                 if file in self.known and self.known[file][0] == text:
                     continue
                 name = str(document_of(text)["metadata"]["name"])
-                process(text)
+                process_of_pod(text)
             except (OSError, ValueError, KeyError, TypeError, yaml.YAMLError):
                 # The file is incomplete or is not a pod. Its previous content stays in effect.
                 continue
@@ -95,10 +93,10 @@ class ManifestFolder:
 
 def start_pod(manifest: PodManifest) -> PodProcess:
     """Start the pod's main container as a process, with exactly the arguments and environment of the manifest."""
-    main_process = process(manifest.text)
+    main_process = process_of_pod(manifest.text)
     spec = document_of(manifest.text)["spec"]
     container = container_of(manifest.text)
-    argv = list(main_process.argv) or words_of(container) or [container["name"]]
+    argv = list(main_process.argv) or command_line_of(container) or [container["name"]]
     for volume in spec.get("volumes") or ():
         create_host_path(volume.get("hostPath") or {})
     executable = program_of(Path(argv[0]).name)

@@ -1,4 +1,4 @@
-"""Rules over what runs in a cluster that moves: the network plugin, a cloud provider, storage and other pods."""
+"""Checks what runs in the cluster: the network plugin, a cloud provider, storage and other pods."""
 
 from __future__ import annotations
 
@@ -7,48 +7,51 @@ from collections.abc import Iterable, Iterator
 from etcd_renumber.model.about_cluster import PodOnNode
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.validation.entries import host_file, listed
-from etcd_renumber.validation.survey import Survey
+from etcd_renumber.validation.entries import format_list, host_facts_path
+from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
 
 
-def addon_rules(survey: Survey) -> Iterator[Problem]:
+def check_addons(survey: NodeSurvey) -> Iterator[Problem]:
     """Yield what cannot move, and what needs attention. Most of it matters only if a node's own address changes."""
-    yield from _daemon_sets(survey)
+    yield from _check_daemon_sets(survey)
     moving = {node.node_name for node in survey.nodes if node.moves}
     if moving:
-        yield from _cloud_provider(survey, moving)
-        yield from _pods(survey, moving)
-        yield from _network_plugin(survey)
+        yield from _check_cloud_provider(survey, moving)
+        yield from _check_pods(survey, moving)
+        yield from _check_network_plugin(survey)
 
 
-def _place(survey: Survey) -> str:
+def _api_facts_path(survey: NodeSurvey) -> str:
     """Return a file with the facts from the API."""
-    return host_file(survey.mapping, survey.mapping.members[0].name)
+    return host_facts_path(survey.mapping, survey.mapping.members[0].name)
 
 
-def _cloud_provider(survey: Survey, moving: set[str]) -> Iterator[Problem]:
+def _check_cloud_provider(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
     hint = (
         "change the addresses at the provider by replacing the nodes: add nodes in the new subnet, then drain the old"
     )
     if names := [node.name for node, about in survey.hosts if node.moves and about.cloud_provider]:
-        fact = f"kubelet on {listed(names)} has --cloud-provider, so the provider sets the addresses of these Nodes"
-        yield Problem(fact, host_file(survey.mapping, names[0]), names[0], hint, code="cloud-provider")
+        fact = (
+            f"kubelet on {format_list(names)} has --cloud-provider, so the provider sets the addresses of these Nodes"
+        )
+        yield Problem(fact, host_facts_path(survey.mapping, names[0]), names[0], hint, code="cloud-provider")
     elif nodes := [node for node in survey.api.nodes or () if node.provider and node.name in moving]:
-        fact = f"these Nodes have a providerID of {nodes[0].provider}: {listed(node.name for node in nodes)}"
+        fact = f"these Nodes have a providerID of {nodes[0].provider}: {format_list(node.name for node in nodes)}"
         hint = f"check that no controller sets their addresses or replaces them. If one does, {hint}"
-        yield Problem(fact, _place(survey), "", hint, "warning", code="node-has-provider")
+        yield Problem(fact, _api_facts_path(survey), "", hint, "warning", code="node-has-provider")
 
 
-def _on(nodes: set[str], pods: Iterable[PodOnNode] | None) -> list[PodOnNode]:
+def _pods_on(nodes: set[str], pods: Iterable[PodOnNode] | None) -> list[PodOnNode]:
     return [pod for pod in pods or () if pod.node in nodes]
 
 
-def _pods(survey: Survey, moving: set[str]) -> Iterator[Problem]:
-    api, place = survey.api, _place(survey)
-    if pods := _on(moving, api.rook_on_host_network):
+def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
+    api = survey.api
+    place = _api_facts_path(survey)
+    if pods := _pods_on(moving, api.rook_on_host_network):
         fact = (
-            f"Rook runs Ceph on the host network of {listed(pod.node for pod in pods)}. A monitor's address is its "
-            "identity, and cannot change"
+            f"Rook runs Ceph on the host network of {format_list(pod.node for pod in pods)}. A monitor's address "
+            "is its identity, and cannot change"
         )
         hint = (
             "keep these nodes with `stays: true`. To move them, first add the new subnet to Ceph's public network, "
@@ -56,11 +59,13 @@ def _pods(survey: Survey, moving: set[str]) -> Iterator[Problem]:
         )
         yield Problem(fact, place, "", hint, code="rook-on-host-network")
 
-    central = [pod.node for pod in _on(moving, api.ovn_central)]
+    central = [pod.node for pod in _pods_on(moving, api.ovn_central)]
     if api.ovn_central is None and survey.addons.plugin == "kube-ovn":
         central = sorted(moving)
     if central:
-        fact = f"Kube-OVN's databases may run on {listed(central)}. They are Raft clusters that store these addresses"
+        fact = (
+            f"Kube-OVN's databases may run on {format_list(central)}. They are Raft clusters that store these addresses"
+        )
         hint = (
             "keep these nodes with `stays: true`, or first move ovn-central to nodes that stay. Kube-OVN's manual "
             "describes how to replace an ovn-central node"
@@ -68,13 +73,14 @@ def _pods(survey: Survey, moving: set[str]) -> Iterator[Problem]:
         yield Problem(fact, place, "", hint, code="kube-ovn-central")
 
     if names := survey.addons.pods_with_node_address:
-        fact = f"these pods took their node's address from the downward API, and keep the old one: {listed(names)}"
+        fact = f"these pods took their node's address from the downward API, and keep the old one: {format_list(names)}"
         hint = "if they use it, delete them after their node's `switch` and before its old address is removed"
         yield Problem(fact, place, "", hint, "warning", code="pods-with-node-address")
 
 
-def _network_plugin(survey: Survey) -> Iterator[Problem]:
-    addons, place = survey.addons, _place(survey)
+def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
+    addons = survey.addons
+    place = _api_facts_path(survey)
     if addons.plugin == "flannel" and not addons.flannel_takes_annotation:
         fact = "flannel can switch only after a node's old address is gone, so each node's pods are cut off for seconds"
         hint = "to avoid that, use flannel 0.25.3 or later without --iface or --public-ip, and collect the facts again"
@@ -88,14 +94,16 @@ def _network_plugin(survey: Survey) -> Iterator[Problem]:
         yield Problem(fact, place, "", hint, "warning", code="network-plugin-untested")
 
 
-def _daemon_sets(survey: Survey) -> Iterator[Problem]:
+def _check_daemon_sets(survey: NodeSurvey) -> Iterator[Problem]:
     """Report settings such as Cilium's KUBERNETES_SERVICE_HOST, or the VIP of a kube-vip DaemonSet."""
     for daemon_set in survey.api.daemon_sets or ():
         settings = [*daemon_set.arguments, *(f"{name}={value}" for name, value in daemon_set.variables)]
-        stale = [one for one in settings if any(address in survey.departing for address, _ in addresses_in(one))]
+        stale = [
+            setting for setting in settings if any(address in survey.departing for address, _ in addresses_in(setting))
+        ]
         if stale:
-            fact = f"the DaemonSet {daemon_set.name} has an old address in {listed(stale)}"
+            fact = f"the DaemonSet {daemon_set.name} has an old address in {format_list(stale)}"
             hint = (
                 "no step changes it. Update it, and any Helm values, after `test-paths` and before `check-references`"
             )
-            yield Problem(fact, _place(survey), "", hint, "warning", code="daemonset-has-old-address")
+            yield Problem(fact, _api_facts_path(survey), "", hint, "warning", code="daemonset-has-old-address")

@@ -1,4 +1,4 @@
-"""The rules for a move of the whole cluster: which mappings can make one, and all rules that read its facts."""
+"""Checks a move of the whole cluster. This module checks the mapping's keys, and runs the modules next to it."""
 
 from __future__ import annotations
 
@@ -8,63 +8,64 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Cluster, Mapping
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.shape import api_flags
-from etcd_renumber.validation.addons import addon_rules
-from etcd_renumber.validation.api_address import api_address_rules
-from etcd_renumber.validation.config_files import config_file_rules
-from etcd_renumber.validation.entries import RECOVER, listed, location
-from etcd_renumber.validation.host_network import host_network_rules
-from etcd_renumber.validation.nodes import node_rules
-from etcd_renumber.validation.survey import survey_of
+from etcd_renumber.validation.entries import RECOVER, format_list, location_of
+from etcd_renumber.validation.whole_cluster.addons import check_addons
+from etcd_renumber.validation.whole_cluster.api_address import check_api_address
+from etcd_renumber.validation.whole_cluster.config_files import check_config_files
+from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
+from etcd_renumber.validation.whole_cluster.nodes import check_nodes
+from etcd_renumber.validation.whole_cluster.survey import survey_of
 
-ETCD_SEPARATELY = "change the addresses of the members without these keys, and move the other hosts manually"
+MEMBERS_ONLY_HINT = "change the addresses of the members without these keys, and move the other hosts manually"
 
 
-def whole_cluster_key_rules(mapping: Mapping) -> Iterator[Problem]:
+def check_whole_cluster_keys(mapping: Mapping) -> Iterator[Problem]:
     """Yield the problems that need no facts. There are none if only members move."""
     if not mapping.moves_cluster:
         return
-    yield from _unsupported_keys(mapping)
-    bare = [(number, worker.name) for number, worker in enumerate(mapping.workers) if not worker.old]
-    if bare:
+    yield from _check_unsupported_keys(mapping)
+    without_address = [(number, worker.name) for number, worker in enumerate(mapping.workers) if not worker.old]
+    if without_address:
         yield Problem(
-            f"these workers have no address in the mapping: {listed(name for _, name in bare)}",
-            *location(mapping, f"workers.{bare[0][0]}"),
+            f"these workers have no address in the mapping: {format_list(name for _, name in without_address)}",
+            *location_of(mapping, f"workers.{without_address[0][0]}"),
             "a move of the whole cluster needs the address of every node. Write `old:`, and `new:` or `stays: true`",
             code="worker-without-address",
         )
     if mapping.host_network == "auto" and mapping.address_command:
         yield Problem(
             "both `host_network: auto` and `address_command` would change the addresses of the hosts",
-            *location(mapping, "address_command"),
+            *location_of(mapping, "address_command"),
             "remove `address_command`, or set `host_network: manual` to keep using it",
             code="auto-with-address-command",
         )
 
 
-def whole_cluster_rules(cluster: Cluster) -> Iterator[Problem]:
-    """Yield the problems that the facts show. A mapping that cannot move a whole cluster at all needs no details."""
+def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems that the facts show. Nothing is checked if the mapping has unsupported keys."""
     mapping = cluster.mapping
-    if not mapping.moves_cluster or any(_unsupported_keys(mapping)):
+    if not mapping.moves_cluster or any(_check_unsupported_keys(mapping)):
         return
     if external := [name for name, facts in cluster.facts.items() if not api_flags(facts)]:
         yield Problem(
-            f"{_keys_in_use(mapping)} cannot be used with external etcd: no kube-apiserver runs on {listed(external)}",
-            *location(mapping, "members"),
-            ETCD_SEPARATELY,
+            f"{_keys_in_use(mapping)} cannot be used with external etcd: no kube-apiserver runs on "
+            f"{format_list(external)}",
+            *location_of(mapping, "members"),
+            MEMBERS_ONLY_HINT,
             code="whole-cluster-with-external-etcd",
         )
         return
     survey = survey_of(cluster)
-    for rules in (node_rules, host_network_rules, api_address_rules, config_file_rules, addon_rules):
-        yield from rules(survey)
+    for check in (check_nodes, check_host_networks, check_api_address, check_config_files, check_addons):
+        yield from check(survey)
 
 
-def _unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
+def _check_unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
     keys = _keys_in_use(mapping)
     if not METHODS[mapping.method].needs_quorum:
         yield Problem(
             f"{keys} cannot be used with `method: {mapping.method}`",
-            *location(mapping, "method"),
+            *location_of(mapping, "method"),
             f"if the addresses have already changed, use {RECOVER}, which also repairs workers and the API's address. "
             "If the old addresses still work, use `method: rolling`. To move only the members, remove these keys",
             code="whole-cluster-with-other-method",
@@ -72,7 +73,7 @@ def _unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
     if mapping.addresses != "both":
         yield Problem(
             f"{keys} cannot be used with `addresses: {mapping.addresses}`",
-            *location(mapping, "addresses"),
+            *location_of(mapping, "addresses"),
             "a move of the whole cluster needs both addresses on every node for a while, so use `addresses: both`. If "
             f"a host cannot have both, the cluster will be down: change all hosts at once, then use {RECOVER}",
             code="whole-cluster-with-replace",
@@ -80,8 +81,8 @@ def _unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
     if mapping.apiservers is not None:
         yield Problem(
             f"{keys} cannot be used with `apiservers`, which is for external etcd",
-            *location(mapping, "apiservers"),
-            ETCD_SEPARATELY,
+            *location_of(mapping, "apiservers"),
+            MEMBERS_ONLY_HINT,
             code="whole-cluster-with-external-etcd",
         )
 

@@ -1,4 +1,4 @@
-"""Rules over the hosts' networks in a move of the whole cluster: prefixes, default routes and `host_network: auto`."""
+"""Checks the hosts' networks: prefixes, default routes and `host_network: auto`."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Mapping
 from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.validation.entries import host_file, listed, location
-from etcd_renumber.validation.survey import Survey, subnets_after, subnets_before
+from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
+from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, subnets_after, subnets_before
 
-BY_HAND = "set `host_network: manual`, and change the addresses yourself or with `address_command`"
+MANUAL_NETWORK_HINT = "set `host_network: manual`, and change the addresses yourself or with `address_command`"
 # For each code: why `host_network: auto` cannot change a host, and what makes it possible.
 OBSTACLES = {
     "auto-with-dhcp": ("the old address is a lease from DHCP or SLAAC", "configure the old address statically"),
@@ -35,23 +35,23 @@ OBSTACLES = {
 }
 
 
-def host_network_rules(survey: Survey) -> Iterator[Problem]:
+def check_host_networks(survey: NodeSurvey) -> Iterator[Problem]:
     """Yield one problem of each kind, for all nodes that have it."""
-    yield from _unknown_links(survey)
-    yield from _default_routes(survey)
-    yield from _automatic(survey) if survey.mapping.host_network == "auto" else _manual(survey)
+    yield from _check_interfaces_and_prefixes(survey)
+    yield from _check_default_routes(survey)
+    yield from _check_auto_mode(survey) if survey.mapping.host_network == "auto" else _check_manual_mode(survey)
 
 
-def _unknown_links(survey: Survey) -> Iterator[Problem]:
+def _check_interfaces_and_prefixes(survey: NodeSurvey) -> Iterator[Problem]:
     mapping = survey.mapping
     if names := [
         node.name
         for node, about in survey.hosts
         if node.moves and not about.interface_of(node.old) and any(own.ip == node.old for own, _ in about.addresses)
     ]:
-        fact = f"the facts of {listed(names)} have no usable name for the interface with the old address"
+        fact = f"the facts of {format_list(names)} have no usable name for the interface with the old address"
         hint = "collect the facts again. The name may contain only letters, digits and the characters _.:-"
-        yield Problem(fact, host_file(mapping, names[0]), names[0], hint, code="interface-unknown")
+        yield Problem(fact, host_facts_path(mapping, names[0]), names[0], hint, code="interface-unknown")
     unknown = [
         node
         for node, about in survey.hosts
@@ -62,14 +62,15 @@ def _unknown_links(survey: Survey) -> Iterator[Problem]:
         and not any(node.new in subnet for subnet in subnets_before(about))
     ]
     if unknown:
-        fact = f"the prefix of these new addresses is unknown: {listed(f'{one.new} of {one.name}' for one in unknown)}"
+        addresses = format_list(f"{node.new} of {node.name}" for node in unknown)
+        fact = f"the prefix of these new addresses is unknown: {addresses}"
         hint = "add their subnet to the mapping: `networks: [{old: OLD/PREFIX, new: NEW/PREFIX, gateway: ADDRESS}]`"
         yield Problem(
-            fact, *location(mapping, "networks" if mapping.networks else "members"), hint, code="prefix-unknown"
+            fact, *location_of(mapping, "networks" if mapping.networks else "members"), hint, code="prefix-unknown"
         )
 
 
-def _default_routes(survey: Survey) -> Iterator[Problem]:
+def _check_default_routes(survey: NodeSurvey) -> Iterator[Problem]:
     mapping = survey.mapping
     cut_off = [
         (node, gateway)
@@ -78,16 +79,16 @@ def _default_routes(survey: Survey) -> Iterator[Problem]:
         and (gateway := about.gateway_behind(node.old))
         and not any(gateway in subnet for subnet in subnets_after(node, about))
     ]
-    where = location(mapping, "networks" if mapping.networks else "members")
+    where = location_of(mapping, "networks" if mapping.networks else "members")
     if mapping.host_network == "auto":
         if missing := [(node.name, gateway) for node, gateway in cut_off if _lacks_gateway(mapping, node)]:
             fact = (
-                f"the default route of {listed(name for name, _ in missing)} leads through {missing[0][1]}, which is "
-                "unreachable without the old address, and the mapping has no new gateway"
+                f"the default route of {format_list(name for name, _ in missing)} leads through {missing[0][1]}, "
+                "which is unreachable without the old address, and the mapping has no new gateway"
             )
             yield Problem(fact, *where, "add `gateway:` to the entry in `networks`", code="gateway-missing")
     elif cut_off:
-        fact = f"the default route of {listed(node.name for node, _ in cut_off)} depends on the old address"
+        fact = f"the default route of {format_list(node.name for node, _ in cut_off)} depends on the old address"
         hint = (
             "with `host_network: manual`, no step changes it. Before `check-references`, run `ip route replace default "
             "via NEW-GATEWAY` on these hosts, and write the gateway into their network configuration"
@@ -96,25 +97,28 @@ def _default_routes(survey: Survey) -> Iterator[Problem]:
 
 
 def _lacks_gateway(mapping: Mapping, node: Node) -> bool:
-    """If the entry of its old address has a gateway, subnets.py reports why the node does not get it."""
+    """Return whether the mapping has no new gateway for this node.
+
+    If the subnet of its old address has one, subnets.py reports why the node does not get it.
+    """
     entries = [network for network in mapping.networks if node.new in network.new]
     entries = entries or [network for network in mapping.networks if node.old in network.old]
     return not node.new_gateway and not any(network.gateway for network in entries)
 
 
-def _automatic(survey: Survey) -> Iterator[Problem]:
+def _check_auto_mode(survey: NodeSurvey) -> Iterator[Problem]:
     hosts_by_code: dict[str, list[str]] = {}
     for node, about in survey.hosts:
-        if node.moves and about.interface_of(node.old) and (code := _obstacle(node, about)):
+        if node.moves and about.interface_of(node.old) and (code := _find_obstacle(node, about)):
             hosts_by_code.setdefault(code, []).append(node.name)
     for code, names in hosts_by_code.items():
         reason, remedy = OBSTACLES[code]
-        fact = f"`host_network: auto` cannot change the network of {listed(names)}: {reason}"
-        hint = f"{BY_HAND}. Or first {remedy}, and collect the facts again"
-        yield Problem(fact, *location(survey.mapping, "host_network"), hint, code=code)
+        fact = f"`host_network: auto` cannot change the network of {format_list(names)}: {reason}"
+        hint = f"{MANUAL_NETWORK_HINT}. Or first {remedy}, and collect the facts again"
+        yield Problem(fact, *location_of(survey.mapping, "host_network"), hint, code=code)
 
 
-def _obstacle(node: Node, about: AboutHost) -> str:
+def _find_obstacle(node: Node, about: AboutHost) -> str:
     """Return the first key of OBSTACLES that applies to this host, or an empty string."""
     if about.is_leased(node.old):
         return "auto-with-dhcp"
@@ -130,16 +134,18 @@ def _obstacle(node: Node, about: AboutHost) -> str:
     return ""
 
 
-def _manual(survey: Survey) -> Iterator[Problem]:
-    """hosts.py reports the leases of members."""
+def _check_manual_mode(survey: NodeSurvey) -> Iterator[Problem]:
+    """Warn about workers whose old address is a DHCP lease. validation/hosts.py reports the leases of members."""
     leased = [
         node.name
         for node, about in survey.hosts
         if node.moves and node.name not in survey.cluster.facts and about.is_leased(node.old)
     ]
     if leased:
-        fact = f"the old address of {listed(leased)} is a DHCP lease"
+        fact = f"the old address of {format_list(leased)} is a DHCP lease"
         hint = (
             "add the new address statically, and stop DHCP when you remove the old one. Otherwise the old one returns"
         )
-        yield Problem(fact, host_file(survey.mapping, leased[0]), leased[0], hint, "warning", code="address-from-dhcp")
+        yield Problem(
+            fact, host_facts_path(survey.mapping, leased[0]), leased[0], hint, "warning", code="address-from-dhcp"
+        )

@@ -1,4 +1,4 @@
-"""Rules over the API's own address, and over the VIPs that the nodes announce."""
+"""Checks the API's own address, and the VIPs that the nodes announce."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import addresses_in, url_of
 from etcd_renumber.model.change import Address, ApiAddress, Cluster
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.validation.entries import host_file, listed, location
-from etcd_renumber.validation.survey import Survey, leaves_subnet_of, subnets_after, subnets_before
+from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
+from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, leaves_subnet_of, subnets_after, subnets_before
 
-NEW_API_ADDRESS_BY_HAND = (
+MANUAL_API_ADDRESS_HINT = (
     "To change the API's address manually: add the new one to kube-apiserver's certificate on every control plane "
     "node, and change it in kube-vip or keepalived if you use them. Replace it in /etc/kubernetes/*.conf on every "
     "node, and in the ConfigMaps kubeadm-config, cluster-info and kube-proxy. Then restart kubelet and kube-proxy"
 )
 
 
-def api_address_rules(survey: Survey) -> Iterator[Problem]:
+def check_api_address(survey: NodeSurvey) -> Iterator[Problem]:
     """Yield the problems of a move of the whole cluster, whether or not the API's address moves."""
-    yield from _vips_that_stay(survey)
+    yield from _check_staying_vips(survey)
     if api := survey.mapping.api_address:
-        yield from _unused(survey, api)
-        yield from _new_address(survey, api)
-    yield from _kube_vip(survey)
-    yield from _external_endpoint(survey)
+        yield from _check_old_address_is_used(survey, api)
+        yield from _check_new_address(survey, api)
+    yield from _check_kube_vip(survey)
+    yield from _check_external_endpoint(survey)
 
 
-def members_with_the_api_address(cluster: Cluster) -> Iterator[Problem]:
+def check_member_is_not_api_address(cluster: Cluster) -> Iterator[Problem]:
     """Report a member whose old address is the API's, such as the public address of a host behind NAT."""
     for number, member in enumerate(cluster.mapping.members):
         facts = cluster.facts[member.name]
@@ -42,15 +42,15 @@ def members_with_the_api_address(cluster: Cluster) -> Iterator[Problem]:
             hint = (
                 f"it is the API's address. If it still works, write `old: {peer}` and `stays: true` for this member, "
                 f"add `api_address` with {member.old} as `old`, and use `method: rolling`. If it no longer works, "
-                f"neither this tool nor reconnect.sh helps. {NEW_API_ADDRESS_BY_HAND}"
+                f"neither this tool nor reconnect.sh helps. {MANUAL_API_ADDRESS_HINT}"
             )
             yield Problem(
-                fact, *location(cluster.mapping, f"members.{number}.old"), hint, code="member-has-api-address"
+                fact, *location_of(cluster.mapping, f"members.{number}.old"), hint, code="member-has-api-address"
             )
 
 
-def _vips_that_stay(survey: Survey) -> Iterator[Problem]:
-    """A VIP that is announced by ARP needs a host with an address in its subnet."""
+def _check_staying_vips(survey: NodeSurvey) -> Iterator[Problem]:
+    """Report a VIP whose hosts leave its subnet. A VIP that is announced by ARP needs a host in that subnet."""
     api = survey.mapping.api_address
     holders: dict[Address, dict[str, bool]] = {}
     for node, about in survey.hosts:
@@ -65,8 +65,8 @@ def _vips_that_stay(survey: Survey) -> Iterator[Problem]:
         if not api:
             hint = f"if it is the API's address, add `api_address: {{old: {vip}, new: ADDRESS}}`. Otherwise {hint}"
         yield Problem(
-            f"the VIP {vip} stays, but {listed(leaving)} can hold it and will have no address in its subnet",
-            host_file(survey.mapping, leaving[0]),
+            f"the VIP {vip} stays, but {format_list(leaving)} can hold it and will have no address in its subnet",
+            host_facts_path(survey.mapping, leaving[0]),
             "api_address",
             hint,
             "error" if len(leaving) == len(leaves) else "warning",
@@ -82,7 +82,7 @@ def _api_addresses_of(about: AboutHost) -> Iterator[Address | None]:
     yield from about.certificate_addresses
 
 
-def _unused(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
+def _check_old_address_is_used(survey: NodeSurvey, api: ApiAddress) -> Iterator[Problem]:
     # Other rules report missing facts, and the address of a node.
     if len(survey.hosts) < len(survey.nodes) or any(node.old == api.old for node in survey.nodes):
         return
@@ -92,13 +92,13 @@ def _unused(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
         return
     if not any(api.old in _api_addresses_of(about) for _, about in survey.hosts):
         fact = f"nothing uses the API address {api.old}: no kubeconfig, VIP, ConfigMap or API certificate has it"
-        servers = listed(server for _, about in survey.hosts for _, server in about.servers)
+        servers = format_list(server for _, about in survey.hosts for _, server in about.servers)
         hint = f"correct `old`, or remove `api_address`. The kubeconfigs have these servers: {servers or 'none'}"
-        yield Problem(fact, *location(survey.mapping, "api_address.old"), hint, code="api-address-unused")
+        yield Problem(fact, *location_of(survey.mapping, "api_address.old"), hint, code="api-address-unused")
 
 
-def _new_address(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
-    where = location(survey.mapping, "api_address.new")
+def _check_new_address(survey: NodeSurvey, api: ApiAddress) -> Iterator[Problem]:
+    where = location_of(survey.mapping, "api_address.new")
     if outside := [
         node.name
         for node, about in survey.hosts
@@ -107,40 +107,40 @@ def _new_address(survey: Survey, api: ApiAddress) -> Iterator[Problem]:
         and any(api.old in subnet for subnet in subnets_before(about))
         and not any(api.new in subnet for subnet in subnets_after(node, about))
     ]:
-        fact = f"the new VIP {api.new} is in no subnet that {listed(outside)} will have"
+        fact = f"the new VIP {api.new} is in no subnet that {format_list(outside)} will have"
         hint = "choose an address in the subnet of all hosts that can hold the VIP, or move these hosts too"
         yield Problem(fact, *where, hint, code="vip-outside-subnet")
 
     # addresses.py reports the addresses that the mapping has for a node.
     is_in_mapping = api.new == api.old or any(api.new in (node.old, node.new) for node in survey.nodes)
-    if not is_in_mapping and (users := [node.name for node, about in survey.hosts if _uses(about, api.new)]):
-        fact = f"the new API address {api.new} is already an address, a VIP or the gateway of {listed(users)}"
+    if not is_in_mapping and (users := [node.name for node, about in survey.hosts if _is_using(about, api.new)]):
+        fact = f"the new API address {api.new} is already an address, a VIP or the gateway of {format_list(users)}"
         yield Problem(fact, *where, "choose another address, or remove it there first", code="address-in-use")
 
 
-def _uses(about: AboutHost, address: Address) -> bool:
+def _is_using(about: AboutHost, address: Address) -> bool:
     others = [*(vip for vip, _ in about.vips), *(route.gateway for route in about.default_routes)]
     return address in others or about.interface_of(address) is not None
 
 
-def _kube_vip(survey: Survey) -> Iterator[Problem]:
+def _check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
     if names := [node.name for node, _ in survey.hosts if node.files_of("kube-vip")]:
-        fact = f"kube-vip on {listed(names)} announces the VIP, and its move has not been tested on a cluster"
+        fact = f"kube-vip on {format_list(names)} announces the VIP, and its move has not been tested on a cluster"
         hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
-        yield Problem(fact, *location(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
+        yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
 
 
-def _external_endpoint(survey: Survey) -> Iterator[Problem]:
+def _check_external_endpoint(survey: NodeSurvey) -> Iterator[Problem]:
     mapping = survey.mapping
     if not survey.addons.external_endpoint or not (mapping.moves() or mapping.api_address):
         return
-    work = [f"make the API answer on {mapping.api_address.new} too"] if mapping.api_address else []
+    tasks = [f"make the API answer on {mapping.api_address.new} too"] if mapping.api_address else []
     if mapping.moves():
-        work.append("add the members' new addresses to a load balancer, or replace the old ones in DNS")
+        tasks.append("add the members' new addresses to a load balancer, or replace the old ones in DNS")
     yield Problem(
         "the API is reached through a load balancer, a public address or a DNS name that no node configures",
-        *location(mapping, "api_address" if mapping.api_address else "members"),
-        f"at the manual step `check-balancers`, {' and '.join(work)}. Remove old backends only at the end",
+        *location_of(mapping, "api_address" if mapping.api_address else "members"),
+        f"at the manual step `check-balancers`, {' and '.join(tasks)}. Remove old backends only at the end",
         "note",
         code="external-endpoint",
     )

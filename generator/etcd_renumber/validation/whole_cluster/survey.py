@@ -1,4 +1,4 @@
-"""The nodes of a move of the whole cluster beside their facts, in the form that its rules need."""
+"""Combines the nodes of a move of the whole cluster with their facts, for the checks in this package."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ from etcd_renumber.planning.ranges import Network
 
 
 @dataclass(frozen=True)
-class Survey:
-    """`hosts` are the nodes whose facts are complete. `departing` are the old addresses that stop working."""
+class NodeSurvey:
+    """The nodes and their facts.
+
+    `hosts` are the nodes whose facts are complete. `departing` are the old addresses that stop working.
+    """
 
     cluster: Cluster
     nodes: list[Node]
@@ -30,14 +33,15 @@ class Survey:
         return self.cluster.mapping
 
 
-def survey_of(cluster: Cluster) -> Survey:
+def survey_of(cluster: Cluster) -> NodeSurvey:
     """Return the survey of a cluster whose mapping moves the whole cluster."""
-    nodes, facts = list(nodes_of(cluster).values()), host_facts(cluster)
+    nodes = list(nodes_of(cluster).values())
+    facts = host_facts(cluster)
     hosts = [(node, about) for node in nodes if (about := facts.get(node.name)) and about.role]
     departing = {node.old for node in nodes if node.loses_address}
     if api := cluster.mapping.api_address:
         departing.add(api.old)
-    return Survey(cluster, nodes, hosts, cluster_facts(cluster), addons_of(cluster), frozenset(departing))
+    return NodeSurvey(cluster, nodes, hosts, cluster_facts(cluster), addons_of(cluster), frozenset(departing))
 
 
 def subnets_before(about: AboutHost) -> list[Network]:

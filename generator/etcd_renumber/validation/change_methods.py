@@ -1,0 +1,140 @@
+"""Checks what depends on the method: the downtime to expect, and the limits of reconnect.sh and of a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_network
+
+from etcd_renumber.manifests.static_pod import process_of_pod
+from etcd_renumber.methods import METHODS
+from etcd_renumber.methods.rolling import NO_WRITES
+from etcd_renumber.model.change import Cluster, Mapping, Member
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.model.quorum import silence, tolerance
+from etcd_renumber.planning.host_network import host_network
+from etcd_renumber.validation.entries import RECOVER, location_of
+
+# The prefix length that is assumed if the facts do not show one.
+USUAL_PREFIX = {4: 24, 6: 64}
+CONTROL_PLANE_PODS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+MANUAL_RESTORE_HINT = (
+    "this is not supported, so restore manually. If a majority of the members still has its data, use `method: "
+    "rolling` or `method: bridge`, which lose no data"
+)
+
+
+def check_availability(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the downtime that the operator must plan for, or an error if nothing changes."""
+    mapping = cluster.mapping
+    if not mapping.all_moves():
+        yield Problem(
+            "no member, worker or API address changes, so there is nothing to do",
+            *location_of(mapping, "members"),
+            "write `new:` for each member that moves. To move a worker, write `old:` and `new:` for it under "
+            "`workers`. To move a VIP or a load balancer, add `api_address: {old: ADDRESS, new: ADDRESS}`",
+            code="nothing-to-change",
+        )
+    if mapping.moves() and METHODS[mapping.method].keeps_quorum:
+        yield from _check_fault_tolerance(cluster)
+        yield from _check_routes_between_networks(cluster)
+
+
+def _check_fault_tolerance(cluster: Cluster) -> Iterator[Problem]:
+    """Warn if a restart interrupts the cluster. With one or two members, the quorum needs every member."""
+    mapping = cluster.mapping
+    size = len(mapping.members)
+    where = location_of(mapping, "members")
+    if size == 1 and mapping.moves_cluster:
+        fact = "the cluster has one control plane node, so the API pauses during its `move`, normally for under 30 s"
+        hint = "pods and Services keep working. Schedule the change for a time without deployments"
+        yield Problem(fact, *where, hint, "warning", code="api-pauses")
+    elif tolerance(size)[1] == 0:
+        pause = f"for {silence(NO_WRITES, cluster.election_timeouts)} during each move"
+        if mapping.addresses == "replace":
+            pause = "from each `leave` until that host has its new address and its `move` has run"
+        fact = f"a {size}-member cluster has no fault tolerance: it accepts no writes {pause}"
+        hint = "schedule the change for a time of low load. The steps are the same as for a larger cluster"
+        yield Problem(fact, *where, hint, "warning", code="no-fault-tolerance")
+
+
+def _check_routes_between_networks(cluster: Cluster) -> Iterator[Problem]:
+    mapping = cluster.mapping
+    leaving = [member for member in mapping.members if _changes_subnet(cluster, member)]
+    if mapping.addresses == "replace" and len(mapping.members) > 1 and leaving:
+        yield Problem(
+            f"`addresses: replace` needs routes between the old and the new network: {leaving[0].new} must reach the "
+            "members that have not moved. No step can check this before the first member is down",
+            *location_of(mapping, "addresses"),
+            "test it from another host in the new network. If the networks cannot be connected, the cluster will be "
+            f"down for a while: change the addresses of all hosts at once, then use {RECOVER} or `method: bridge`",
+            "warning",
+            code="replace-needs-routes",
+        )
+
+
+def _changes_subnet(cluster: Cluster, member: Member) -> bool:
+    link = host_network(cluster.facts[member.name].about, member, cluster.mapping).old_link
+    prefix = link.prefix if link else USUAL_PREFIX[member.old.version]
+    return member.new not in ip_network((member.old, prefix), strict=False)
+
+
+def check_reconnect(mapping: Mapping) -> Iterator[Problem]:
+    """Yield the reasons why reconnect.sh cannot make the old addresses work over the new ones."""
+    members = mapping.members
+    old_owners = {member.old: member.name for member in members}
+    for number, member in enumerate(members):
+        place = mapping.places.get(f"members.{number}.new", "")
+        if member.old.version != member.new.version or member.old.version != members[0].old.version:
+            fact = (
+                f"IPv4 and IPv6 cannot be mixed: {member.name} moves from {member.old} to {member.new}, and the "
+                f"first member has {members[0].old}"
+            )
+            yield Problem(
+                fact,
+                place,
+                hint="give every host a new address of the same family as the old addresses",
+                code="reconnect-mixed-families",
+            )
+        if old_owners.get(member.new, member.name) != member.name:
+            fact = f"the new address {member.new} of {member.name} is the old address of {old_owners[member.new]}"
+            yield Problem(
+                fact,
+                place,
+                hint="give this host another address first. An old address cannot be redirected while another host "
+                "has it",
+                code="reconnect-address-reused",
+            )
+        for key in ("old", "new"):
+            duplicate = next((other for other in members[:number] if getattr(other, key) == getattr(member, key)), None)
+            if duplicate:
+                fact = f"{duplicate.name} and {member.name} have the same {key} address, {getattr(member, key)}"
+                yield Problem(
+                    fact,
+                    mapping.places.get(f"members.{number}.{key}", ""),
+                    hint="correct one of them",
+                    code="reconnect-duplicate-address",
+                )
+    if not mapping.moves():
+        yield Problem(
+            "no member has a new address",
+            hint="write `new:` for each host whose address has changed",
+            code="nothing-to-change",
+        )
+
+
+def check_restore(cluster: Cluster) -> Iterator[Problem]:
+    """Refuse control plane pods that `quiesce` would leave running. It moves four manifests away by their names."""
+    for name, facts in cluster.facts.items():
+        for file, text in facts.manifests.items():
+            program = process_of_pod(text)
+            if program.name[:15] in {pod[:15] for pod in CONTROL_PLANE_PODS} and not (
+                file.removesuffix(".yaml") in CONTROL_PLANE_PODS and program.argv
+            ):
+                yield Problem(
+                    f"{file} on {name} runs {program.name}, but `restore` recognizes this pod only by kubeadm's "
+                    "file name and command",
+                    "",
+                    "method",
+                    MANUAL_RESTORE_HINT,
+                    code="restore-nonstandard-pod",
+                )
