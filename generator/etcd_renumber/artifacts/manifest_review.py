@@ -14,7 +14,7 @@ from etcd_renumber.manifests.apiserver import address_of, servers_of
 from etcd_renumber.manifests.apiserver import verify_etcd_servers as check_api_server_rewrite
 from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_unit_file
 from etcd_renumber.manifests.static_pod import process_of_pod
-from etcd_renumber.manifests.systemd_service import joins_existing_cluster as joins_unit
+from etcd_renumber.manifests.systemd_service import joins_existing_cluster
 from etcd_renumber.manifests.verify import verify_manifest, verify_unit_file
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.checksums import sha256
@@ -97,15 +97,15 @@ def note_bootstrap_members(files: dict[str, str], change: dict[str, Any]) -> Ite
         for file, entry in sorted(member["manifests"].items()):
             path = _manifest_path(member, file)
             if _is_service_file(entry):
-                would_bootstrap = not joins_unit(_service_text(files, member))
+                would_bootstrap = not joins_existing_cluster(_service_text(files, member))
             else:
                 text = files.get(path, entry["old"])
-                would_bootstrap = _is_etcd_manifest(text) and not joins_existing_cluster(text)
+                would_bootstrap = _is_etcd_manifest(text) and not pod_joins_existing_cluster(text)
             if would_bootstrap:
                 yield _bootstrap_note(member["name"], file, path)
 
 
-def joins_existing_cluster(manifest: str) -> bool:
+def pod_joins_existing_cluster(manifest: str) -> bool:
     """Return whether a static pod manifest sets the initial cluster state to `existing`, by flag or by variable."""
     command_line = " ".join(process_of_pod(manifest).argv).replace("=", " ")
     return "-initial-cluster-state existing" in command_line or bool(EXISTING_CLUSTER_VARIABLE.search(manifest))

@@ -12,7 +12,7 @@ from etcd_renumber import __version__
 from etcd_renumber.artifacts.files import SHA256SUMS
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import lint
-from etcd_renumber.artifacts.manifest_review import joins_existing_cluster
+from etcd_renumber.artifacts.manifest_review import pod_joins_existing_cluster
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.assets import folder
 from etcd_renumber.cli.main import app
@@ -217,4 +217,4 @@ def test_a_folder_that_is_none_of_ours_is_refused(tmp_path: Path) -> None:
     ],
 )  # fmt: skip
 def test_a_manifest_that_joins_an_existing_cluster_is_known(joined: bool, text: str) -> None:
-    assert joins_existing_cluster(text) is joined
+    assert pod_joins_existing_cluster(text) is joined

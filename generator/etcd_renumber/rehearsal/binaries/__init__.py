@@ -1,1 +1,1 @@
-"""Which etcd a lab runs, and where it comes from."""
+"""Downloads, builds and caches the programs that a lab runs."""

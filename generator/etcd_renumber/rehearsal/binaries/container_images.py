@@ -1,4 +1,4 @@
-"""Images for containerd out of programs: a docker archive with one layer, for `ctr -n k8s.io images import`."""
+"""Packs programs into single-layer Docker archives for `ctr -n k8s.io images import`."""
 
 from __future__ import annotations
 
@@ -11,60 +11,66 @@ import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
-PATHS = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
+PATH_VARIABLE = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def image(
     programs: Path | Mapping[str, Path], ref: str, to: Path, *entry: str, files: Mapping[str, Path] | None = None
 ) -> Path:
-    """Write the archive `to` with the image `ref` ("registry/etcd:3.7.3-0"), and return `to`. Same input, same bytes.
+    """Write the image `ref`, such as "registry/etcd:3.7.3-0", to the archive `to`, and return `to`.
 
-    `programs` are in /usr/local/bin, with a link in /: one under its own name, several by name in the image and file
-    ({"etcd": …, "etcdctl": …}). The image starts `entry`, without one the first program. `files` are what else is in it, by
-    path: the libraries of a program that is not static.
+    `programs` is one file, which keeps its name, or a mapping from names in the image to files. Each program is placed
+    in /usr/local/bin and gets a link in /. The entry point is `entry`, or the first program by default. `files` maps
+    further paths in the image to files, such as the libraries of a dynamically linked program. The same input gives the
+    same bytes.
     """
-    wanted = {programs.name: programs} if isinstance(programs, Path) else dict(programs)
+    programs_by_name = {programs.name: programs} if isinstance(programs, Path) else dict(programs)
     to.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=to.parent, prefix=f".{to.name}.") as scratch:
-        layer, whole = Path(scratch) / "layer.tar", Path(scratch) / "whole.tar"
+        layer = Path(scratch) / "layer.tar"
+        archive = Path(scratch) / "whole.tar"
         with tarfile.open(layer, "w") as tar:
-            _fill(tar, wanted, files or {})
+            _fill_layer(tar, programs_by_name, files or {})
         digest = hashlib.sha256(layer.read_bytes()).hexdigest()
         config = json.dumps(
             {
-                "architecture": MACHINES.get(platform.machine(), platform.machine()),
+                "architecture": ARCHITECTURES.get(platform.machine(), platform.machine()),
                 "os": "linux",
-                "config": {"Entrypoint": list(entry or [f"/usr/local/bin/{next(iter(wanted))}"]), "Env": [PATHS]},
+                "config": {
+                    "Entrypoint": list(entry or [f"/usr/local/bin/{next(iter(programs_by_name))}"]),
+                    "Env": [PATH_VARIABLE],
+                },
                 "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]},
             }
         ).encode()
-        names = f"{hashlib.sha256(config).hexdigest()}.json", f"{digest}/layer.tar"
-        manifest = [{"Config": names[0], "RepoTags": [ref], "Layers": [names[1]]}]
-        with tarfile.open(whole, "w") as tar:
-            _add(tar, names[0], config)
-            _add(tar, names[1], layer)
-            _add(tar, "manifest.json", json.dumps(manifest).encode())
-        whole.rename(to)
+        config_name = f"{hashlib.sha256(config).hexdigest()}.json"
+        layer_name = f"{digest}/layer.tar"
+        manifest = [{"Config": config_name, "RepoTags": [ref], "Layers": [layer_name]}]
+        with tarfile.open(archive, "w") as tar:
+            _add_file(tar, config_name, config)
+            _add_file(tar, layer_name, layer)
+            _add_file(tar, "manifest.json", json.dumps(manifest).encode())
+        archive.rename(to)
     return to
 
 
-def _fill(tar: tarfile.TarFile, programs: Mapping[str, Path], files: Mapping[str, Path]) -> None:
+def _fill_layer(tar: tarfile.TarFile, programs: Mapping[str, Path], files: Mapping[str, Path]) -> None:
     for folder, mode in (("tmp", 0o1777), ("usr", 0o755), ("usr/local", 0o755), ("usr/local/bin", 0o755)):
-        there = tarfile.TarInfo(folder)
-        there.type, there.mode = tarfile.DIRTYPE, mode
-        tar.addfile(there)
+        directory = tarfile.TarInfo(folder)
+        directory.type, directory.mode = tarfile.DIRTYPE, mode
+        tar.addfile(directory)
     for name, path in programs.items():
-        _add(tar, f"usr/local/bin/{name}", path, 0o755)
+        _add_file(tar, f"usr/local/bin/{name}", path, 0o755)
         link = tarfile.TarInfo(name)
         link.type, link.linkname = tarfile.SYMTYPE, f"usr/local/bin/{name}"
         tar.addfile(link)
     for name, path in files.items():
-        _add(tar, name.lstrip("/"), path, 0o755)
+        _add_file(tar, name.lstrip("/"), path, 0o755)
 
 
-def _add(tar: tarfile.TarFile, name: str, content: Path | bytes, mode: int = 0o644) -> None:
-    """Of root, dated 1970: nothing of this machine."""
+def _add_file(tar: tarfile.TarFile, name: str, content: Path | bytes, mode: int = 0o644) -> None:
+    """Add a file that is owned by root and dated 1970, so that the archive does not depend on this machine."""
     member = tarfile.TarInfo(name)
     member.mode = mode
     with open(content, "rb") if isinstance(content, Path) else io.BytesIO(content) as file:

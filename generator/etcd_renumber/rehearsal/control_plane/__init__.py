@@ -1,1 +1,1 @@
-"""The rehearsal on a cluster with the real kubeadm, kubelet and API. It begins in kubeadm_rehearsal.py."""
+"""The rehearsal on a cluster with a real kubeadm, kubelet and API server. Start reading in kubeadm_rehearsal.py."""

@@ -29,17 +29,19 @@ REASON = "a move of the whole cluster edits configuration files whose text is no
 def with_moving_vip(spec: ClusterSpec) -> ClusterSpec:
     """Return the cluster behind a VIP that moves to the new subnet of its first node."""
     taken = spec.node_addresses | {ip_address(spec.vip), *(ip_interface(gateway).ip for gateway in spec.gateways)}
-    return replace(spec, endpoint="vip", new_vip=strip_prefix(first_free(_subnet(spec.nodes[0].new), taken, start=5)))
+    return replace(
+        spec, endpoint="vip", new_vip=strip_prefix(first_free(_subnet_of(spec.nodes[0].new), taken, start=5))
+    )
 
 
 def lab_mapping(change: Change, spec: ClusterSpec) -> dict[str, Any]:
     """Return mapping.yaml for the lab. It automates every step that can be automated."""
     mapping = change.cluster.mapping
     gateways = dict(zip(spec.subnets, map(strip_prefix, spec.gateways), strict=True))
-    pairs = dict.fromkeys((_subnet(node.old), _subnet(node.new)) for node in spec.machines)
+    pairs = dict.fromkeys((_subnet_of(node.old), _subnet_of(node.new)) for node in spec.machines)
     keep_old = {node.name for node in change.cluster.nodes.values() if node.old_stays}
     optional = {
-        "workers": _hosts(spec.workers, keep_old),
+        "workers": _mapping_entries_of(spec.workers, keep_old),
         "networks": [{"old": old, "new": new, "gateway": gateways[new]} for old, new in pairs if old != new],
         "api_address": {"old": spec.vip, "new": spec.new_vip} if spec.new_vip else None,
     }
@@ -51,46 +53,51 @@ def lab_mapping(change: Change, spec: ClusterSpec) -> dict[str, Any]:
         "objects": "kubeadm",
         "hosts_file": True,
         "host_network": "auto",
-        "members": _hosts(spec.nodes, keep_old),
+        "members": _mapping_entries_of(spec.nodes, keep_old),
         **{key: value for key, value in optional.items() if value},
     }
 
 
 def collect_and_render(cluster: LabCluster, change: Change, directory: Path) -> tuple[Change, Path]:
-    """Return the lab's own change and its folder. Raises RuntimeError with the output of a command that has failed."""
+    """Collect the lab's facts, render them, and return the change and its folder.
+
+    Raises RuntimeError with the output of a command that failed.
+    """
     directory.mkdir()
     text = yaml.safe_dump(lab_mapping(change, cluster.spec), sort_keys=False)
     (directory / "mapping.yaml").write_text(text, encoding="utf-8")
     program = ["env", f"PYTHONPATH={PYTHON_ENVIRONMENT['PYTHONPATH']}", sys.executable, "-m", "etcd_renumber"]
-    for words in (["collect", str(directory)], ["render", str(directory), f"--out={directory / 'out'}"]):
-        cluster.report(f"running {words[0]} for the lab")
-        ran = cluster.workstation.run([*program, *words])
-        if ran.exit:
-            raise RuntimeError(f"{words[0]} has failed for the lab: {ran.text}")
+    for arguments in (["collect", str(directory)], ["render", str(directory), f"--out={directory / 'out'}"]):
+        cluster.report(f"running {arguments[0]} for the lab")
+        result = cluster.workstation.run([*program, *arguments])
+        if result.exit:
+            raise RuntimeError(f"{arguments[0]} failed for the lab: {result.text}")
     folder = directory / "out" / change.cluster.mapping.cluster
     return open_change_folder(folder), folder
 
 
-def differences(yours: Change, ours: Change) -> list[str]:
-    """Return what the lab could not mirror, for the report."""
-    found = [
+def differences(user_change: Change, lab_change: Change) -> list[str]:
+    """Return the parts of the change that the lab could not reproduce, for the report."""
+    notes = [
         "the change folder's files were NOT run: the facts of the lab were collected and rendered with the same "
         "templates, so the step numbers are the lab's",
         "the lab used host_network: auto with netplan, objects: kubeadm and hosts_file: true, and its own prefixes and "
         "gateways; the phases ran one at a time, without run.sh",
     ]
-    rehearsed = {line.phase or line.action for line in ours.order}
-    if missing := [name for name in dict.fromkeys(n.phase or n.action for n in yours.order) if name not in rehearsed]:
-        found.append(f"these steps of your plan were not rehearsed: {', '.join(missing)}")
-    edited = {file.kind for node in ours.cluster.nodes.values() for file in node.files}
-    if kinds := sorted({file.kind for node in yours.cluster.nodes.values() for file in node.files} - edited):
-        found.append(f"the lab has no such configuration, so these edits were not rehearsed: {', '.join(kinds)}")
-    if yours.cluster.mapping.api_address and not ours.cluster.mapping.api_address:
-        found.append("the API's own address did not move, because --endpoint was given")
-    return found
+    rehearsed = {line.phase or line.action for line in lab_change.order}
+    if missing := [
+        name for name in dict.fromkeys(n.phase or n.action for n in user_change.order) if name not in rehearsed
+    ]:
+        notes.append(f"these steps of your plan were not rehearsed: {', '.join(missing)}")
+    edited = {file.kind for node in lab_change.cluster.nodes.values() for file in node.files}
+    if kinds := sorted({file.kind for node in user_change.cluster.nodes.values() for file in node.files} - edited):
+        notes.append(f"the lab has no such configuration, so these edits were not rehearsed: {', '.join(kinds)}")
+    if user_change.cluster.mapping.api_address and not lab_change.cluster.mapping.api_address:
+        notes.append("the API's own address did not move, because --endpoint was given")
+    return notes
 
 
-def _hosts(nodes: Iterable[NodeSpec], keep_old: set[str]) -> list[dict[str, Any]]:
+def _mapping_entries_of(nodes: Iterable[NodeSpec], keep_old: set[str]) -> list[dict[str, Any]]:
     return [
         {"name": node.name, "old": str(node.old), "ssh": f"{USER}@{node.old}"}
         | ({"stays": True} if node.old == node.new else {"new": str(node.new)})
@@ -99,5 +106,5 @@ def _hosts(nodes: Iterable[NodeSpec], keep_old: set[str]) -> list[dict[str, Any]
     ]
 
 
-def _subnet(address: Address) -> str:
+def _subnet_of(address: Address) -> str:
     return str(ip_network(f"{address}/{prefix_length_of(address)}", strict=False))

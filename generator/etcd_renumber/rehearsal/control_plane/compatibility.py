@@ -1,4 +1,4 @@
-"""What stands against running the folder's own manifests on the lab, byte for byte."""
+"""Finds the reasons why the change folder's manifests cannot run unmodified on the lab."""
 
 from __future__ import annotations
 
@@ -27,44 +27,49 @@ PORTS = {"secure-port": ("kube-apiserver", "6443")}
 
 
 def minor(version: str) -> tuple[int, int]:
-    """(1, 24) of "1.24.17"."""
+    """Return the major and minor numbers of a version, such as (1, 24) for "1.24.17"."""
     major, number, *_ = version.split(".")
     return int(major), int(number)
 
 
 def find_incompatibilities(
-    change: Change, version: str, images: list[str], known: Mapping[str, SupportedFlags], etcd: str
+    change: Change, version: str, images: list[str], supported: Mapping[str, SupportedFlags], etcd: str
 ) -> list[str]:
-    """Every reason, each once, with the first host that has it; none where the manifests can run as they are."""
-    return [*_versions_against(change, version, images, etcd), *_manifests_against(change, known, etcd)]
+    """Return the reasons why the manifests cannot run unmodified, or an empty list if they can.
+
+    Each reason appears once, with the first host that it applies to.
+    """
+    return [*_check_versions(change, version, images, etcd), *_check_manifests(change, supported, etcd)]
 
 
-def _versions_against(change: Change, version: str, images: list[str], etcd: str) -> list[str]:
-    found = []
+def _check_versions(change: Change, version: str, images: list[str], etcd: str) -> list[str]:
+    reasons = []
     if change.cluster.mapping.apiservers:
-        found.append(
+        reasons.append(
             "etcd is external, so the facts contain only the kube-apiserver manifest of the control plane nodes"
         )
     if {minor_of_image(image) for image in images} != {"{}.{}".format(*minor(version))}:
-        found.append(f"Kubernetes {version} is not the minor version of the cluster's images")
-    etcds = {f.etcd.image for f in change.cluster.facts.values() if f.etcd}
-    found += [
-        f"etcd {etcd} is not the minor version of {image}" for image in sorted(etcds) if minor_of_image(image) != etcd
+        reasons.append(f"Kubernetes {version} is not the minor version of the cluster's images")
+    etcd_images = {facts.etcd.image for facts in change.cluster.facts.values() if facts.etcd}
+    reasons += [
+        f"etcd {etcd} is not the minor version of {image}"
+        for image in sorted(etcd_images)
+        if minor_of_image(image) != etcd
     ]
-    return found
+    return reasons
 
 
-def _manifests_against(change: Change, known: Mapping[str, SupportedFlags], etcd: str) -> list[str]:
-    found: dict[str, str] = {}
+def _check_manifests(change: Change, supported: Mapping[str, SupportedFlags], etcd: str) -> list[str]:
+    first_hosts: dict[str, str] = {}
     if change.cluster.mapping.apiservers:
         return []
     for member in change.cluster.mapping.members:
-        for text in _reasons(change, member, known, etcd):
-            found.setdefault(text, member.name)
-    return [f"{text} ({name})" for text, name in found.items()]
+        for reason in _check_member(change, member, supported, etcd):
+            first_hosts.setdefault(reason, member.name)
+    return [f"{reason} ({name})" for reason, name in first_hosts.items()]
 
 
-def _reasons(change: Change, member: Member, known: Mapping[str, SupportedFlags], etcd: str) -> Iterable[str]:
+def _check_member(change: Change, member: Member, supported: Mapping[str, SupportedFlags], etcd: str) -> Iterable[str]:
     if member.name in moved_before(change):
         yield "the etcd manifest already uses the new address, but the lab starts on the old addresses"
     texts = {component: manifest_of(change, member, component) for component in COMPONENTS}
@@ -74,39 +79,44 @@ def _reasons(change: Change, member: Member, known: Mapping[str, SupportedFlags]
             yield f"{manifest.file}: its program is not available in the lab"
     for component, text in texts.items():
         if text:
-            yield from _pod(component, text)
-            yield from _flags_against(component, flags(text), known.get(component), etcd, change, member)
+            yield from _check_pod(component, text)
+            yield from _check_flags(component, flags(text), supported.get(component), etcd, change, member)
 
 
-def _pod(component: str, text: str) -> Iterable[str]:
+def _check_pod(component: str, text: str) -> Iterable[str]:
     spec = yaml.safe_load(text)["spec"]
-    words = command_line_of(container_of(text))
+    command = command_line_of(container_of(text))
     if len(spec["containers"]) > 1 or spec.get("initContainers"):
         yield f"{component} has more than one container"
-    if not words or PurePosixPath(words[0]).name != component:
-        yield f"{component} is started by {words[0] if words else 'its image'}"
+    if not command or PurePosixPath(command[0]).name != component:
+        yield f"{component} is started by {command[0] if command else 'its image'}"
     if container_of(text).get("imagePullPolicy") == "Always":
         yield f"{component}: imagePullPolicy is Always, but images cannot be pulled in the lab"
     for volume in spec.get("volumes") or []:
-        host = volume.get("hostPath") or {}
-        if host.get("type") in ("File", "Directory", "Socket") and not HAS.fullmatch(str(host.get("path"))):
-            yield f"{component} mounts {host['path']}, which is not in the facts"
+        host_path = volume.get("hostPath") or {}
+        if host_path.get("type") in ("File", "Directory", "Socket") and not HAS.fullmatch(str(host_path.get("path"))):
+            yield f"{component} mounts {host_path['path']}, which is not in the facts"
 
 
-def _flags_against(
-    component: str, given: Mapping[str, str], known: SupportedFlags | None, etcd: str, change: Change, member: Member
+def _check_flags(
+    component: str,
+    manifest_flags: Mapping[str, str],
+    supported: SupportedFlags | None,
+    etcd: str,
+    change: Change,
+    member: Member,
 ) -> Iterable[str]:
     facts = change.cluster.facts[member.name].etcd
-    for name, value in given.items():
-        port_of, usual = PORTS.get(name, ("", ""))
-        if port_of == component and value != usual:
-            yield f"{component} --{name}={value}: the lab uses {usual}"
+    for name, value in manifest_flags.items():
+        port_owner, default_port = PORTS.get(name, ("", ""))
+        if port_owner == component and value != default_port:
+            yield f"{component} --{name}={value}: the lab uses {default_port}"
         if any(not HAS.fullmatch(path) for path in files_in(value)) and name != "data-dir":
             yield f"{component} --{name}={value} refers to files that are not in the facts"
         for plugin in blocking_plugins(name, value):
             yield f"{component} --{name} includes {plugin}: {BLOCKS_PODS}"
-        why = explain_missing_flag(name, etcd) if component == "etcd" else ""
-        if why or (known and component != "etcd" and name not in known.flags):
-            yield f"{component} --{name}: {why or 'this version does not support it'}"
+        reason = explain_missing_flag(name, etcd) if component == "etcd" else ""
+        if reason or (supported and component != "etcd" and name not in supported.flags):
+            yield f"{component} --{name}: {reason or 'this version does not support it'}"
     if component == "etcd" and facts and (facts.peer_port, facts.client_port) != (2380, 2379):
         yield f"etcd uses the ports {facts.peer_port} and {facts.client_port}, but kubeadm uses 2380 and 2379"

@@ -1,4 +1,4 @@
-"""The flags of the user's etcd and API server on a lab of another version: which can be kept, and why one cannot."""
+"""Decides which of the user's etcd and API server flags a lab with another version can keep."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from etcd_renumber.model.change import Change, Member
 from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-# What kubeadm writes by itself, from the addresses and paths that it is told.
-OF_KUBEADM_WORDS = {
+# The flags that kubeadm generates from the addresses and paths in its configuration.
+KUBEADM_FLAG_NAMES = {
     "etcd": (
         "advertise-client-urls cert-file client-cert-auth data-dir experimental-initial-corrupt-check feature-gates"
         " experimental-watch-progress-notify-interval initial-advertise-peer-urls initial-cluster initial-cluster-state"
@@ -31,19 +31,20 @@ OF_KUBEADM_WORDS = {
         " tls-cert-file tls-private-key-file"
     ),
 }
-OF_KUBEADM = {component: frozenset(words.split()) for component, words in OF_KUBEADM_WORDS.items()}
-LISTS = ("feature-gates", "enable-admission-plugins", "disable-admission-plugins", "runtime-config")
+OF_KUBEADM = {component: frozenset(names.split()) for component, names in KUBEADM_FLAG_NAMES.items()}
+# Flags with a comma-separated list whose valid items appear in --help.
+LIST_FLAGS = ("feature-gates", "enable-admission-plugins", "disable-admission-plugins")
 # The lab cannot pull images, and has no policy that would admit its pods.
 BLOCKING_PLUGINS = ("AlwaysPullImages", "PodSecurityPolicy", "SecurityContextDeny")
 BLOCKS_PODS = "the lab's pods could not start"
 PKI = r"/etc/kubernetes/pki/((etcd/)?[a-z-]+\.(crt|key)|sa\.(pub|key))"
-# Files and folders that every host of kubeadm has.
+# Matches the files and folders that every kubeadm host has, such as /etc/kubernetes/pki/ca.crt.
 HAS = re.compile(rf"{PKI}|/etc/kubernetes/(admin|controller-manager|scheduler)\.conf|/usr/libexec/kubernetes/\S*")
 
 
 @dataclass(frozen=True)
 class SupportedFlags:
-    """What a program takes: names of flags, and the whole text of its --help."""
+    """The names of the flags that a program accepts, and the full text of its --help."""
 
     flags: frozenset[str]
     text: str
@@ -65,61 +66,66 @@ def query_supported_flags(program: Path, used: Iterable[tuple[str, str]] = ()) -
 
 
 def manifest_of(change: Change, member: Member, component: str) -> str:
-    """The text of its manifest before the change; empty where it has none."""
-    every = [m.old for m in change.manifests[member.name] if not m.path]
+    """Return the component's manifest on this member before the change, or "" if it has none."""
+    texts = [m.old for m in change.manifests[member.name] if not m.path]
     if component == "etcd":
-        return next((text for text in every if is_etcd(text)), "")
-    return next((text for text in every if process_of_pod(text).name == component[:15]), "")
+        return next((text for text in texts if is_etcd(text)), "")
+    return next((text for text in texts if process_of_pod(text).name == component[:15]), "")
 
 
 def manifests_of(change: Change, component: str) -> dict[str, str]:
-    """The same of every host that has one, apiservers of an etcd on hosts of its own included."""
-    found = {m.name: manifest_of(change, m, component) for m in change.cluster.mapping.members}
+    """Return the component's manifest for each host that has one, including the API servers of an external etcd."""
+    texts = {m.name: manifest_of(change, m, component) for m in change.cluster.mapping.members}
     if component == "kube-apiserver":
-        found |= {name: manifests.old for name, manifests in change.apiservers.items()}
-    return {name: text for name, text in found.items() if text}
+        texts |= {name: manifests.old for name, manifests in change.apiservers.items()}
+    return {name: text for name, text in texts.items() if text}
 
 
 def flags(text: str) -> dict[str, str]:
-    """The flags of a manifest's first container."""
+    """Return the flags of a manifest's first container."""
     return flags_of(container_of(text)) if text else {}
 
 
 def files_in(value: str) -> list[str]:
-    """The absolute paths that a flag's value names."""
+    """Return the absolute paths in a flag's value."""
     return re.findall(r"(?:^|(?<=[,=;]))(?:file:/?/?)?(/[^,;]+)", value)
 
 
 def select_lab_flags(
-    change: Change, known: Mapping[str, SupportedFlags], etcd_minor: str
+    change: Change, supported: Mapping[str, SupportedFlags], etcd_minor: str
 ) -> tuple[dict[str, dict[str, str]], list[str]]:
-    """(flags by component that kubeadm is told, why others are left out), of etcd and kube-apiserver.
+    """Select the user's etcd and kube-apiserver flags that the lab can use.
 
-    kubeadm has one list for all hosts: where hosts differ, the first one's counts.
+    Returns the flags for kubeadm by component, and notes on the flags that were left out. kubeadm has one list of flags
+    for all hosts. If the hosts differ, the first host's flags are used.
     """
     arguments: dict[str, dict[str, str]] = {}
-    left: list[str] = []
-    for component, own in OF_KUBEADM.items():
-        of_hosts = {host: flags(text) for host, text in manifests_of(change, component).items()}
-        first = next(iter(of_hosts), "")
-        for name, value in of_hosts.get(first, {}).items():
-            if name in own:
+    notes: list[str] = []
+    for component, generated in OF_KUBEADM.items():
+        flags_by_host = {host: flags(text) for host, text in manifests_of(change, component).items()}
+        first_host = next(iter(flags_by_host), "")
+        for name, value in flags_by_host.get(first_host, {}).items():
+            if name in generated:
                 continue
-            words = f"{component} --{name}={value}"
-            differ = [host for host, given in of_hosts.items() if given.get(name) != value]
-            if differ:
-                left.append(f"{words} is set on {first}, but is different or missing on {', '.join(differ)}")
-            if why := _why_not(change, component, name, value, known, etcd_minor):
-                left.append(f"{words} was left out: {why}")
+            setting = f"{component} --{name}={value}"
+            differing_hosts = [host for host, host_flags in flags_by_host.items() if host_flags.get(name) != value]
+            if differing_hosts:
+                notes.append(
+                    f"{setting} is set on {first_host}, but is different or missing on {', '.join(differing_hosts)}"
+                )
+            if reason := _reason_to_omit(change, component, name, value, supported, etcd_minor):
+                notes.append(f"{setting} was left out: {reason}")
                 continue
             blocking = blocking_plugins(name, value)
-            left += [f"{component} --{name}: {plugin} was left out: {BLOCKS_PODS}" for plugin in blocking]
+            notes += [f"{component} --{name}: {plugin} was left out: {BLOCKS_PODS}" for plugin in blocking]
             usable = ",".join(item for item in value.split(",") if item not in blocking)
-            taken, gone = _items(name, usable, known.get(component))
-            left += [f"{component} --{name}: {item} was left out: this version does not support it" for item in gone]
-            if taken:
-                arguments.setdefault(component, {})[name] = taken
-    return arguments, left
+            lab_value, unsupported = _filter_list_items(name, usable, supported.get(component))
+            notes += [
+                f"{component} --{name}: {item} was left out: this version does not support it" for item in unsupported
+            ]
+            if lab_value:
+                arguments.setdefault(component, {})[name] = lab_value
+    return arguments, notes
 
 
 def blocking_plugins(flag: str, value: str) -> list[str]:
@@ -127,9 +133,10 @@ def blocking_plugins(flag: str, value: str) -> list[str]:
     return [item for item in value.split(",") if item in BLOCKING_PLUGINS and flag == "enable-admission-plugins"]
 
 
-def _why_not(
-    change: Change, component: str, name: str, value: str, known: Mapping[str, SupportedFlags], etcd_minor: str
+def _reason_to_omit(
+    change: Change, component: str, name: str, value: str, supported: Mapping[str, SupportedFlags], etcd_minor: str
 ) -> str:
+    """Return the reason why the lab cannot use this flag, or "" if it can."""
     if files_in(value):
         return "it refers to files that are not in the facts"
     mapping = change.cluster.mapping
@@ -138,19 +145,29 @@ def _why_not(
         return "it contains the address of a host, but kubeadm uses one value for all hosts"
     if component == "etcd":
         return explain_missing_flag(name, etcd_minor)
-    return "" if name in known[component].flags else "this version does not support it"
+    return "" if name in supported[component].flags else "this version does not support it"
 
 
-def _items(name: str, value: str, known: SupportedFlags | None) -> tuple[str, list[str]]:
-    """What of a list this version knows, and the rest of it. Anything else is kept as it is."""
-    if name not in LISTS[:3] or known is None:
+def _filter_list_items(name: str, value: str, supported: SupportedFlags | None) -> tuple[str, list[str]]:
+    """Return a list flag's value without the items that this version does not support, and those items.
+
+    The value of any other flag is returned unchanged.
+    """
+    if name not in LIST_FLAGS or supported is None:
         return value, []
     items = [item for item in value.split(",") if item]
-    good = [i for i in items if re.search(rf"(?<![\w]){re.escape(i.partition('=')[0])}(?![\w])", known.text)]
-    return ",".join(good), [i for i in items if i not in good]
+    accepted = [
+        entry for entry in items if re.search(rf"(?<![\w]){re.escape(entry.partition('=')[0])}(?![\w])", supported.text)
+    ]
+    return ",".join(accepted), [entry for entry in items if entry not in accepted]
 
 
-def differences(yours: str, ours: str, moves: Iterable[str] = ()) -> list[str]:
-    """Flags of a manifest that are other ones on the lab, or none: "--x", sorted. `moves` are flags not looked at."""
-    a, b = flags(yours), flags(ours)
-    return [f"--{name}" for name in sorted({*a, *b} - {*moves}) if a.get(name) != b.get(name)]
+def differences(user_manifest: str, lab_manifest: str, ignored: Iterable[str] = ()) -> list[str]:
+    """Return the flags that differ between two manifests, sorted and written as "--name". Skip those in `ignored`."""
+    user_flags = flags(user_manifest)
+    lab_flags = flags(lab_manifest)
+    return [
+        f"--{name}"
+        for name in sorted({*user_flags, *lab_flags} - {*ignored})
+        if user_flags.get(name) != lab_flags.get(name)
+    ]

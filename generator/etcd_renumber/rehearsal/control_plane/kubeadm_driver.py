@@ -1,4 +1,4 @@
-"""A change on a lab cluster. The lab performs the manual steps of RUNBOOK.md at the places that the page gives."""
+"""Drives a change on a kubeadm lab cluster, and performs the manual steps where RUNBOOK.md lists them."""
 
 from __future__ import annotations
 
@@ -33,11 +33,12 @@ class KubeadmDriver(ChangeDriver):
         manual_steps.change_address(self.cluster, host, action, str(member.old), str(member.new))
 
     def do_manual_step(self, host: str, phase: str) -> None:
-        """Update DNS, the ConfigMaps or flannel, as the step asks."""
+        """Update DNS, the ConfigMaps or flannel, as the step requires."""
         if phase == "check-balancers":
             manual_steps.update_endpoint_name(self.cluster)
         elif self.change.topology.moves_cluster:
-            return  # its phases update the ConfigMaps and flannel themselves
+            # The phases of a whole-cluster move update the ConfigMaps and flannel themselves.
+            return
         elif phase == "check-references":
             # With external etcd, this step runs on an API server, and covers all members.
             for member in [member for member in self.planned_members if member.name == host] or self.planned_members:
@@ -46,7 +47,10 @@ class KubeadmDriver(ChangeDriver):
             manual_steps.restart_flannel(self.cluster, host, str(self.member(host).old))
 
     def after_phase(self, host: str, phase: str, ran: CommandResult) -> None:
-        """A folder of an older release has no manual steps. Perform them when the old address has been released."""
+        """Update the lab after a phase.
+
+        The plan of an older release lists no manual steps. They are performed once the old address is released.
+        """
         super().after_phase(host, phase, ran)
         if phase in ("add-address", "remove-address"):
             self._announce_address(host, phase)
@@ -54,9 +58,9 @@ class KubeadmDriver(ChangeDriver):
             return
         last_reopen = [line.host for line in self.change.order if line.phase == "reopen"][-1:]
         if phase == "release":
-            self._follow([self.member(host)])
+            self._update_after_move([self.member(host)])
         elif phase == "reopen" and [host] == last_reopen:
-            self._follow(self.planned_members)
+            self._update_after_move(self.planned_members)
 
     def _announce_address(self, host: str, phase: str) -> None:
         """Make the writers follow an address that a runbook has added or removed."""
@@ -66,7 +70,7 @@ class KubeadmDriver(ChangeDriver):
         else:
             machine.on_address_removed(self.interface(node.old))
 
-    def _follow(self, members: Iterable[Member]) -> None:
+    def _update_after_move(self, members: Iterable[Member]) -> None:
         nodes = {node.name for node in self.cluster.spec.nodes}
         for member in members:
             if member.name in nodes and not member.stays:

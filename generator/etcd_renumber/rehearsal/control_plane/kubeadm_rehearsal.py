@@ -42,8 +42,8 @@ from etcd_renumber.rehearsal.run_record import build_run
 from etcd_renumber.rehearsal.runner import WRITES_PER_SECOND, run_plan
 from etcd_renumber.reports.run_report import render_rehearsal_pages
 
-CA = "/etc/kubernetes/pki/etcd/ca.crt"
-# After the last line, flannel's and kube-proxy's pods may still be starting.
+ETCD_CA_PATH = "/etc/kubernetes/pki/etcd/ca.crt"
+# After the last step, flannel's and kube-proxy's pods may still be starting.
 RECOVERY_SECONDS = 180
 # The duration of a rehearsal with three hosts. The first one must also download or build programs.
 USUAL_SECONDS = 15 * 60
@@ -52,11 +52,11 @@ FIRST_RUN_SECONDS = 25 * 60
 
 @dataclass(frozen=True)
 class PreparedLab:
-    """The driver of a prepared lab. `own` is true if it runs the folder's own files; if not, `why_not` says why."""
+    """A lab that is ready for the plan. If it cannot run the folder's own files, `incompatibilities` explains why."""
 
     driver: ChangeDriver
-    own: bool
-    why_not: list[str]
+    runs_user_files: bool
+    incompatibilities: list[str]
 
 
 def rehearse_on_kubeadm(
@@ -79,8 +79,8 @@ def rehearse_on_kubeadm(
             except (RuntimeError, TimeoutError, subprocess.SubprocessError) as error:
                 raise _start_failure(error, folder) from None
         # The lab's plan can have other step numbers.
-        asked = parse_drills(list(options.fail), prepared.driver.change)
-        run = _run_and_inspect(cluster, prepared, lab_plan, (change, folder), options, asked, tell)
+        drills = parse_drills(list(options.fail), prepared.driver.change)
+        run = _run_and_inspect(cluster, prepared, lab_plan, change, folder, options, drills, tell)
         write_results(scratch, {**render_rehearsal_pages(run), FILE: to_json(run)})
         if keep:
             keep(prepared.driver)
@@ -109,59 +109,64 @@ def _start_failure(error: Exception, folder: Path) -> Refused:
 
 def _prepare_lab(cluster: LabCluster, lab_plan: LabPlan, change: Change, folder: Path, scratch: Path) -> PreparedLab:
     """Copy the folder's own files to the hosts. If they cannot run there, render the mapping with the lab's facts."""
-    why_not = list(lab_plan.against)
-    if not why_not:
+    incompatibilities = list(lab_plan.against)
+    if not incompatibilities:
         cluster.report("replacing kubeadm's manifests with yours")
-        failed = install_user_manifests(cluster, change)
-        why_not += [failed] if failed else []
-        if failed:
+        failure = install_user_manifests(cluster, change)
+        if failure:
+            incompatibilities.append(failure)
             refuse_other_templates(change, folder)
-    ours, there = change, folder
+    lab_change = change
+    lab_folder = folder
     if change.topology.moves_cluster:
-        ours, there = cluster_move.collect_and_render(cluster, change, scratch.resolve() / "again")
-    elif why_not:
+        lab_change, lab_folder = cluster_move.collect_and_render(cluster, change, scratch.resolve() / "again")
+    elif incompatibilities:
         cluster.facts(scratch / "facts")
-        ours, there = render_for_lab(change, scratch / "facts", scratch / "again")
-        _refuse_other_bodies(change, folder, there)
-    beside = [*(w.name for w in lab_plan.spec.workers), *(a.name for a in change.cluster.mapping.apiservers or ())]
-    driver = KubeadmDriver(ours, there, cluster, beside)
+        lab_change, lab_folder = render_for_lab(change, scratch / "facts", scratch / "again")
+        _refuse_different_runbooks(change, folder, lab_folder)
+    non_members = [*(w.name for w in lab_plan.spec.workers), *(a.name for a in change.cluster.mapping.apiservers or ())]
+    driver = KubeadmDriver(lab_change, lab_folder, cluster, non_members)
     driver.copy_folders()
     for member in driver.planned_members:
         machine = cluster[member.name]
-        if not why_not:
-            install_openssl_wrapper(machine, change, machine.read_text(CA))
+        if not incompatibilities:
+            install_openssl_wrapper(machine, change, machine.read_text(ETCD_CA_PATH))
         if tools := change.cluster.mapping.tools:
             machine.path(tools).mkdir(parents=True, exist_ok=True)
             for tool in (p for p in map(cluster.programs.etcd.joinpath, TOOLS) if p.exists()):
                 shutil.copy(tool, machine.path(tools))
-    return PreparedLab(driver, not why_not, why_not)
+    return PreparedLab(driver, not incompatibilities, incompatibilities)
 
 
-def _refuse_other_bodies(change: Change, folder: Path, there: Path) -> None:
+def _refuse_different_runbooks(change: Change, folder: Path, lab_folder: Path) -> None:
+    """Raise Refused if a runbook calls other functions than the one that was rendered for the lab."""
     for host in dict.fromkeys(line.host for line in change.order):
-        one, other = (top / change.folder_of(host) / "runbook.sh" for top in (folder, there))
-        if not call_same_functions(one, other):
+        user_runbook, lab_runbook = (root / change.folder_of(host) / "runbook.sh" for root in (folder, lab_folder))
+        if not call_same_functions(user_runbook, lab_runbook):
             fact = f"the runbook of {host} calls other functions than the one that is rendered for the lab"
-            raise Refused(Problem(fact, str(one), hint="render the folder again", code="runbook-not-reproducible"))
+            raise Refused(
+                Problem(fact, str(user_runbook), hint="render the folder again", code="runbook-not-reproducible")
+            )
 
 
 def _run_and_inspect(
     cluster: LabCluster,
     prepared: PreparedLab,
     lab_plan: LabPlan,
-    asked_for: tuple[Change, Path],
+    change: Change,
+    folder: Path,
     options: Options,
-    asked: Drills,
+    drills: Drills,
     tell: ProgressCallback,
 ) -> Run:
     """Run the plan under the probes and both kinds of writers, then inspect the cluster."""
-    (change, folder), began = asked_for, datetime.now(timezone.utc)
+    start_time = datetime.now(timezone.utc)
     with (
         Probes(cluster) as running_probes,
         ApiLoad(cluster, options.writers, pause=1 / WRITES_PER_SECOND) as load,
         etcd_load_from_gateway(cluster, options.writers, WRITES_PER_SECOND * options.writers) as writer,
     ):
-        outcome = run_plan(prepared.driver, writer, options, asked, tell, load)
+        outcome = run_plan(prepared.driver, writer, options, drills, tell, load)
         runner = outcome.runner
         leases = measurements.wait_for_leases(cluster, load)
         broken = {} if runner.faults else running_probes.wait_until_working(RECOVERY_SECONDS)
@@ -175,16 +180,20 @@ def _run_and_inspect(
         faults.append(
             f"{len(broken)} paths are still down {RECOVERY_SECONDS} s after the last step: {probes.describe(broken)}"
         )
-    unlike = lab_limitations.describe_differences(
-        lab_plan, prepared.own, prepared.why_not, change, prepared.driver.change
+    differences = lab_limitations.describe_differences(
+        lab_plan, prepared.runs_user_files, prepared.incompatibilities, change, prepared.driver.change
     )
-    plane = measurements.control_plane(cluster, load, prepared.own, (hosts, leases, lost), unlike, runner.start_time)
-    why = "your minor version" if prepared.own else f"the version for Kubernetes {lab_plan.spec.version}"
-    chosen = EtcdChoice(cluster.programs.etcd, cluster.programs.etcd_tag.rpartition("-")[0], why)
-    run = build_run(replace(outcome, faults=tuple(faults)), options, chosen, began)
+    control_plane = measurements.control_plane(
+        cluster, load, prepared.runs_user_files, (hosts, leases, lost), differences, runner.start_time
+    )
+    etcd_reason = (
+        "your minor version" if prepared.runs_user_files else f"the version for Kubernetes {lab_plan.spec.version}"
+    )
+    etcd_choice = EtcdChoice(cluster.programs.etcd, cluster.programs.etcd_tag.rpartition("-")[0], etcd_reason)
+    run = build_run(replace(outcome, faults=tuple(faults)), options, etcd_choice, start_time)
     return replace(
         run,
-        control_plane=replace(plane, traffic=running_probes.traffic(runner.start_time)),
+        control_plane=replace(control_plane, traffic=running_probes.traffic(runner.start_time)),
         digest=change.digest,
         folder_sha256=sha256((folder / SHA256SUMS).read_bytes()),
         versions={**run.versions, "Kubernetes": f"{lab_plan.spec.version}: {lab_plan.why}"},

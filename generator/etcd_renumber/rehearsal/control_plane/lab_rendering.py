@@ -1,4 +1,4 @@
-"""The same mapping once more, from the lab's own facts: for where the folder's own manifests cannot run there."""
+"""Renders the mapping again from the lab's facts, if the change folder's own manifests cannot run on the lab."""
 
 from __future__ import annotations
 
@@ -23,31 +23,36 @@ CALL = re.compile(r"(?m)^ +([a-z]+_[a-z_]+)(?: |$)")
 
 
 def refuse_other_templates(change: Change, folder: Path) -> None:
-    """A folder of another release has other runbooks than this one would render. Raises Refused."""
-    said = json.loads((folder / "change.json").read_text(encoding="utf-8"))["tool"].get("templates_sha256")
-    if said != templates_sha256():
+    """Raise Refused if the folder was rendered with other templates.
+
+    This release would then render different runbooks for the lab.
+    """
+    folder_templates = json.loads((folder / "change.json").read_text(encoding="utf-8"))["tool"].get("templates_sha256")
+    if folder_templates != templates_sha256():
         fact = "the folder was rendered by another release, so this release cannot render the same runbooks for the lab"
         hint = "render the folder again, or rehearse it with that release"
         raise Refused(Problem(fact, str(folder), hint=hint, code="other-release"))
 
 
 def render_for_lab(change: Change, facts: Path, out: Path) -> tuple[Change, Path]:
-    """The change and its folder, from these facts. Raises Refused where they do not pass `check`."""
+    """Render the mapping with these facts, and return the change and its folder. Raises Refused if `check` fails."""
     mapping = replace(change.cluster.mapping, facts=facts)
-    found, problems = facts_of(facts, [m.name for m in mapping.members], {a.name for a in mapping.apiservers or ()})
+    host_facts, problems = facts_of(
+        facts, [m.name for m in mapping.members], {a.name for a in mapping.apiservers or ()}
+    )
     apiservers, missing = manifests_of(mapping)
     problems += missing
-    cluster = Cluster(mapping, found, apiservers=apiservers)
+    cluster = Cluster(mapping, host_facts, apiservers=apiservers)
     problems += [p for p in validate_cluster(cluster) if p.severity == "error"] if not problems else []
     if problems:
         raise Refused(*problems)
-    made = plan(cluster)
+    lab_change = plan(cluster)
     folder = out / mapping.cluster
-    write_folder(folder, render(made), made.digest)
+    write_folder(folder, render(lab_change), lab_change.digest)
     return open_change_folder(folder), folder
 
 
-def call_same_functions(one: Path, other: Path) -> bool:
+def call_same_functions(runbook: Path, other_runbook: Path) -> bool:
     """Return whether the phases of two runbooks call the same functions."""
-    first, second = (set(CALL.findall(path.read_text(encoding="utf-8"))) for path in (one, other))
+    first, second = (set(CALL.findall(path.read_text(encoding="utf-8"))) for path in (runbook, other_runbook))
     return first == second

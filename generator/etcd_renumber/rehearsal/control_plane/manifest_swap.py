@@ -1,4 +1,4 @@
-"""The folder's own manifests in place of those that kubeadm wrote: our programs under the user's names of images."""
+"""Replaces kubeadm's manifests with the user's. The lab's programs then run under the user's image names."""
 
 from __future__ import annotations
 
@@ -19,79 +19,87 @@ from etcd_renumber.rehearsal.kubeadm.programs import component
 from etcd_renumber.rehearsal.lab.addresses import url_host
 from etcd_renumber.rehearsal.lab.process import wait_for_exit
 
-LIMIT = 240.0  # seconds until a cluster whose manifests were exchanged is ready
+# How long the cluster may take to become ready after its manifests were replaced.
+READY_TIMEOUT_SECONDS = 240.0
 
 
 def install_user_manifests(cluster: LabCluster, change: Change) -> str:
-    """Exchange them on all hosts at once, and wait. Where that does not become ready, kubeadm's go back in, and why is said."""
-    yours = {m.name: {f.file: f.old for f in change.manifests[m.name]} for m in change.cluster.mapping.members}
-    kubeadms = {name: _manifests(cluster[name]) for name in yours}
+    """Install the user's manifests on all hosts at the same time, and wait until the cluster is ready.
+
+    Returns "" on success. Otherwise, restores kubeadm's manifests and returns the reason for the failure.
+    """
+    user_manifests = {m.name: {f.file: f.old for f in change.manifests[m.name]} for m in change.cluster.mapping.members}
+    kubeadm_manifests = {name: _read_manifests(cluster[name]) for name in user_manifests}
     try:
-        _name_images(cluster, change)
-        _exchange(cluster, yours)
+        _tag_images(cluster, change)
+        _replace_on_all_hosts(cluster, user_manifests)
         wait_ready(cluster)
         return ""
     except (RuntimeError, TimeoutError) as error:
-        said = str(error).strip().splitlines()
+        error_lines = str(error).strip().splitlines()
         cluster.report("your manifests did not start in the lab; switching back to kubeadm's manifests")
-        _exchange(cluster, kubeadms)
+        _replace_on_all_hosts(cluster, kubeadm_manifests)
         wait_ready(cluster)
-        return f"the lab did not become ready with your manifests: {said[0] if said else 'no reason was given'}"
+        reason = error_lines[0] if error_lines else "no reason was given"
+        return f"the lab did not become ready with your manifests: {reason}"
 
 
-def _manifests(machine: Machine) -> dict[str, str]:
+def _read_manifests(machine: Machine) -> dict[str, str]:
     return {p.name: p.read_text(encoding="utf-8") for p in sorted(machine.path(MANIFESTS).glob("*.yaml"))}
 
 
-def _name_images(cluster: LabCluster, change: Change) -> None:
-    """Each image of ours gets the name that the user's manifest has for it."""
-    ours = {component(ref): ref for ref in cluster.programs.images}
+def _tag_images(cluster: LabCluster, change: Change) -> None:
+    """Tag each of the lab's images with the name that the user's manifest uses."""
+    lab_images = {component(ref): ref for ref in cluster.programs.images}
     for member in change.cluster.mapping.members:
         for name in COMPONENTS:
-            theirs = str(container_of(manifest_of(change, member, name)).get("image", ""))
-            if theirs != ours[name]:
-                words = ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", ours[name], theirs]
-                cluster[member.name].run_or_fail(words)
+            user_image = str(container_of(manifest_of(change, member, name)).get("image", ""))
+            if user_image != lab_images[name]:
+                command = ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", lab_images[name], user_image]
+                cluster[member.name].run_or_fail(command)
 
 
-def _exchange(cluster: LabCluster, texts: Mapping[str, Mapping[str, str]]) -> None:
+def _replace_on_all_hosts(cluster: LabCluster, texts: Mapping[str, Mapping[str, str]]) -> None:
     with ThreadPoolExecutor(len(texts)) as pool:
-        list(pool.map(lambda name: _on_host(cluster[name], texts[name]), texts))
+        list(pool.map(lambda name: _replace_on_host(cluster[name], texts[name]), texts))
 
 
-def _on_host(machine: Machine, texts: Mapping[str, str]) -> None:
-    """kubelet away, its pods ended, the files in, kubelet back."""
+def _replace_on_host(machine: Machine, texts: Mapping[str, str]) -> None:
+    """Stop the kubelet and the static pods, replace the manifests, and start the kubelet again."""
     machine.stop_kubelet()
     pids = [pid for name in STATIC_PODS for pid in machine.processes(name)]
-    for number in (signal.SIGTERM, signal.SIGKILL):
+    for signal_number in (signal.SIGTERM, signal.SIGKILL):
         for pid in pids:
-            _signal(pid, number)
+            _send_signal(pid, signal_number)
         pids = [pid for pid in pids if not wait_for_exit(pid, 10)]
-    for left in machine.path(MANIFESTS).glob("*.yaml"):
-        if left.name not in texts:
-            left.unlink()
+    for path in machine.path(MANIFESTS).glob("*.yaml"):
+        if path.name not in texts:
+            path.unlink()
     for file, text in texts.items():
         machine.write_text(f"{MANIFESTS}/{file}", text, 0o600)
     machine.start_kubelet()
 
 
-def _signal(pid: int, number: int) -> None:
+def _send_signal(pid: int, number: int) -> None:
     try:
         os.kill(pid, number)
     except ProcessLookupError:
         return
 
 
-def wait_ready(cluster: LabCluster, seconds: float = LIMIT) -> None:
-    """Until every etcd is healthy, every API ready and every Node too. Raises TimeoutError with who was not."""
+def wait_ready(cluster: LabCluster, seconds: float = READY_TIMEOUT_SECONDS) -> None:
+    """Wait until every etcd member is healthy and every API server and Node is ready.
+
+    Raises TimeoutError with the name of the one that is not.
+    """
     deadline = time.monotonic() + seconds
     cluster.wait_healthy(seconds)
     for node in cluster.spec.nodes:
         server = f"--server=https://{url_host(str(node.old))}:6443"
-        while (ran := cluster.kubectl(server, "get", "--raw", "/readyz", host=node.name)).exit:
+        while (result := cluster.kubectl(server, "get", "--raw", "/readyz", host=node.name)).exit:
             if time.monotonic() > deadline:
                 raise TimeoutError(
-                    f"timed out after {seconds:g} s waiting for the API on {node.name}: {ran.text[-300:]}"
+                    f"timed out after {seconds:g} s waiting for the API on {node.name}: {result.text[-300:]}"
                 )
             time.sleep(0.5)
     cluster.wait_ready([node.name for node in cluster.spec.nodes], max(10.0, deadline - time.monotonic()))

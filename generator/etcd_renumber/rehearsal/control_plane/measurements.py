@@ -1,4 +1,4 @@
-"""What the control plane is like once the last line is through: Leases, Nodes, and whatever still names an old address."""
+"""Measures the control plane after the last step: Leases, Nodes, API writes and references to old addresses."""
 
 from __future__ import annotations
 
@@ -15,20 +15,22 @@ from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
-PATIENCE = 60.0  # a Node's Lease is renewed every 10 s
-GAP = 10.0  # seconds without an acknowledged write through the API, with three hosts or more behind a balancer
+# How long to wait for the Leases. A Node's Lease is renewed every 10 s.
+LEASE_TIMEOUT_SECONDS = 60.0
+# The longest acceptable time without an acknowledged API write, with three or more hosts behind a load balancer.
+MAX_WRITE_GAP_SECONDS = 10.0
 
 
 def wait_for_leases(cluster: LabCluster, load: ApiLoad) -> list[Lease]:
-    """Every Lease that must go on, once it was renewed after now; or after a minute, as it is then."""
+    """Wait up to a minute for the leader and Node Leases to be renewed, and return their state."""
     ended = time.monotonic()
     names = [*LEADERS, *(node.name for node in (*cluster.spec.nodes, *cluster.spec.workers))]
-    while not all(load.renewals(name, ended) for name in names) and time.monotonic() - ended < PATIENCE:
+    while not all(load.renewals(name, ended) for name in names) and time.monotonic() - ended < LEASE_TIMEOUT_SECONDS:
         time.sleep(0.2)
-    return [_lease(load, name, ended) for name in names]
+    return [_measure_lease(load, name, ended) for name in names]
 
 
-def _lease(load: ApiLoad, name: str, ended: float) -> Lease:
+def _measure_lease(load: ApiLoad, name: str, ended: float) -> Lease:
     times = load.renewals(name)
     until = [*times, ended] if times and times[-1] < ended else times
     longest = max((after - before for before, after in pairwise([load.began, *until])), default=0.0)
@@ -36,68 +38,84 @@ def _lease(load: ApiLoad, name: str, ended: float) -> Lease:
 
 
 def hosts(cluster: LabCluster, load: ApiLoad) -> list[HostSeen]:
-    """Each host, with its Node's InternalIP as the API says it; empty where it does not, and of a host with etcd alone."""
+    """Return each host's downtimes and the InternalIP of its Node.
+
+    The InternalIP is empty if the API does not report one, or if the host runs only etcd.
+    """
     nodes = items(cluster, "nodes")
-    found = {n["metadata"]["name"]: n.get("status", {}).get("addresses", []) for n in nodes}
+    addresses = {item["metadata"]["name"]: item.get("status", {}).get("addresses", []) for item in nodes}
     return [
         HostSeen(
             node.name,
             tuple(round(s, 1) for s in load.downtimes("ready", node.name)),
             tuple(round(s, 1) for s in load.downtimes("etcd", node.name)),
-            next((a["address"] for a in found.get(node.name, []) if a["type"] == "InternalIP"), ""),
+            next((a["address"] for a in addresses.get(node.name, []) if a["type"] == "InternalIP"), ""),
             (*(("api",) if node in cluster.spec.nodes else ()), *(("etcd",) if node in cluster.spec.members else ())),
         )
         for node in cluster.spec.control_plane
     ]
 
 
-def with_api(lines: Sequence[Done], zero: float, load: ApiLoad) -> list[Done]:
-    """The lines, with the longest time without a write through the API in each, and how long that host's API was away."""
+def with_api(steps: Sequence[Done], start_time: float, load: ApiLoad) -> list[Done]:
+    """Add to each step the longest time without an API write, and the downtime of its host's API server."""
     return [
         replace(
-            d,
-            api_gap=round(load.largest_gap(zero + d.at, zero + d.at + d.seconds), 3),
-            api_away=round(sum(load.downtimes("ready", d.host, zero + d.at, zero + d.at + d.seconds)), 1),
+            step,
+            api_gap=round(load.largest_gap(start_time + step.at, start_time + step.at + step.seconds), 3),
+            api_away=round(
+                sum(load.downtimes("ready", step.host, start_time + step.at, start_time + step.at + step.seconds)), 1
+            ),
         )
-        for d in lines
+        for step in steps
     ]
 
 
 def faults(
-    cluster: LabCluster, load: ApiLoad, method: Method, seen: list[HostSeen], leases: list[Lease], lost: list[str]
+    cluster: LabCluster,
+    load: ApiLoad,
+    method: Method,
+    observed_hosts: list[HostSeen],
+    leases: list[Lease],
+    lost: list[str],
 ) -> list[str]:
-    """What of the control plane does not hold, in words."""
-    found = [f"{len(lost)} acknowledged API writes were lost; the first is {lost[0]}"] if lost else []
-    found += [
-        f"the Lease {x.name} was not renewed within {PATIENCE:g} s after the last step"
-        for x in leases
-        if not x.at_the_end
+    """Return a message for each check of the control plane that failed."""
+    messages = [f"{len(lost)} acknowledged API writes were lost; the first is {lost[0]}"] if lost else []
+    messages += [
+        f"the Lease {lease.name} was not renewed within {LEASE_TIMEOUT_SECONDS:g} s after the last step"
+        for lease in leases
+        if not lease.at_the_end
     ]
-    wanted = {node.name: str(node.new) for node in cluster.spec.nodes}
-    found += [
-        f"the Node {h.name} has the InternalIP {h.internal_ip or 'none'}, expected {wanted[h.name]}"
-        for h in seen
-        if h.name in wanted and h.internal_ip != wanted[h.name]
+    expected_ips = {node.name: str(node.new) for node in cluster.spec.nodes}
+    messages += [
+        f"the Node {host.name} has the InternalIP {host.internal_ip or 'none'}, expected {expected_ips[host.name]}"
+        for host in observed_hosts
+        if host.name in expected_ips and host.internal_ip != expected_ips[host.name]
     ]
     gap = load.largest_gap()
-    if method.needs_quorum and len(cluster.spec.nodes) > 2 and cluster.spec.endpoint == "lb" and gap > GAP:
-        found.append(f"no API write was acknowledged for {gap:.1f} s, despite {len(cluster.spec.nodes)} API servers")
-    return found
+    if (
+        method.needs_quorum
+        and len(cluster.spec.nodes) > 2
+        and cluster.spec.endpoint == "lb"
+        and gap > MAX_WRITE_GAP_SECONDS
+    ):
+        messages.append(f"no API write was acknowledged for {gap:.1f} s, despite {len(cluster.spec.nodes)} API servers")
+    return messages
 
 
 def control_plane(
     cluster: LabCluster,
     load: ApiLoad,
-    own: bool,
-    found: tuple[list[HostSeen], list[Lease], list[str]],
-    unlike: list[str],
-    zero: float,
+    runs_user_files: bool,
+    observations: tuple[list[HostSeen], list[Lease], list[str]],
+    differences: list[str],
+    start_time: float,
 ) -> ControlPlane:
-    """All of it, for the record. `zero` is when the first line began."""
-    (hosts, leases, lost), (at, gap) = found, load.gaps()[0]
+    """Return all measurements for the run record. `start_time` is the start of the first step."""
+    hosts, leases, lost = observations
+    gap_start, gap = load.gaps()[0]
     return ControlPlane(
         kubernetes=cluster.spec.version,
-        own_bytes=own,
+        own_bytes=runs_user_files,
         endpoint=cluster.spec.control_plane_endpoint,
         acked=len(load.acked),
         failed=len(load.failed),
@@ -105,9 +123,9 @@ def control_plane(
         refused=len(load.refused),
         lost_count=len(lost),
         gap=round(gap, 3),
-        gap_at=round(at - zero, 3),
+        gap_at=round(gap_start - start_time, 3),
         hosts=tuple(hosts),
         leases=tuple(leases),
         left=tuple(find_remaining_references(cluster)),
-        unlike=tuple(unlike),
+        unlike=tuple(differences),
     )
