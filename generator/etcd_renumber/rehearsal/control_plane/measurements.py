@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,7 +11,7 @@ from itertools import pairwise
 from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
 from etcd_renumber.model.method import Method
 from etcd_renumber.model.run import Done
-from etcd_renumber.rehearsal.control_plane.remaining_references import find_remaining_references, items
+from etcd_renumber.rehearsal.control_plane.remaining_references import find_remaining_references
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 
@@ -42,7 +43,8 @@ def hosts(cluster: LabCluster, load: ApiLoad) -> list[HostSeen]:
 
     The InternalIP is empty if the API does not report one, or if the host runs only etcd.
     """
-    nodes = items(cluster, "nodes")
+    result = cluster.kubectl("get", "nodes", "-o", "json")
+    nodes = json.loads(result.out)["items"] if result.exit == 0 else []
     addresses = {item["metadata"]["name"]: item.get("status", {}).get("addresses", []) for item in nodes}
     return [
         HostSeen(

@@ -77,7 +77,11 @@ def _find_in_objects(cluster: LabCluster, old_addresses: list[str]) -> list[str]
     for namespace in ("kube-system", "kube-public", "default"):
         # Skip the ConfigMaps in the default namespace, because the load writers create theirs there.
         kinds = KINDS if namespace != "default" else KINDS.partition(",")[2]
-        for item in items(cluster, kinds, f"--namespace={namespace}"):
+        result = cluster.kubectl("get", kinds, f"--namespace={namespace}", "-o", "json")
+        if result.exit:
+            references.append(f"not checked: the API objects in {namespace}; kubectl exited with status {result.exit}")
+            continue
+        for item in json.loads(result.out)["items"]:
             if pattern.search(json.dumps({k: v for k, v in item.items() if k != "metadata"} | _annotations_of(item))):
                 references.append(f"{item['kind']} {_name_of(item)}")
     return list(dict.fromkeys(references))
@@ -90,9 +94,3 @@ def _annotations_of(item: dict[str, Any]) -> dict[str, Any]:
 def _name_of(item: dict[str, Any]) -> str:
     namespace = item["metadata"].get("namespace")
     return f"{namespace}/{item['metadata']['name']}" if namespace else str(item["metadata"]["name"])
-
-
-def items(cluster: LabCluster, kinds: str, *arguments: str) -> list[dict[str, Any]]:
-    """Return the API objects of these kinds, or an empty list if the query fails."""
-    result = cluster.kubectl("get", kinds, *arguments, "-o", "json")
-    return list(json.loads(result.out)["items"]) if result.exit == 0 else []
