@@ -18,7 +18,7 @@ import pytest
 import yaml
 
 from etcd_renumber.artifacts.bundle import read_archive
-from etcd_renumber.cli import many
+from etcd_renumber.cli import many_clusters
 from harness.fleet import copy_example
 from harness.scenario import hosts, scenario
 from tests.cli.test_commands import codes
@@ -187,12 +187,12 @@ def test_a_link_in_an_archive_is_reported(fleet: None, kind: str) -> None:
     assert "[archive-link]" in page and link.name in page
 
 
-def own_pid(result: many.Result) -> many.Result:
+def own_pid(result: many_clusters.ClusterResult) -> many_clusters.ClusterResult:
     return replace(result, summary=str(os.getpid()))
 
 
 def test_no_process_lives_long_enough_to_fill_the_memory() -> None:
-    given = [many.Result(n, Path()) for n in range(1000)]
-    results = many._each(own_pid, given, 1, "")
+    given = [many_clusters.ClusterResult(n, Path()) for n in range(1000)]
+    results = many_clusters.run_for_each_cluster(own_pid, given, 1, "")
     assert [r.number for r in results] == list(range(1000))
     assert max(Counter(r.summary for r in results).values()) <= 200

@@ -13,14 +13,14 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.cli import recover, recover_questions, recover_text
+from etcd_renumber.cli import recover, recover_questions
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files
 from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import survey
 from etcd_renumber.recovery.folders import Recovery
-from etcd_renumber.recovery.hosts import Missing, Survey
+from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 from tests.support import moved_cluster
 from tests.support.checked_example import EXAMPLE
 from tests.support.cluster_facts import NODES, VIP, moved
@@ -50,10 +50,10 @@ class World:
             raise Refused(moved_cluster.unreachable(target))
         return self.states[0].at(target)
 
-    def apply(self, recovery: Recovery, found: Survey, first: int, last: int, *options: str) -> int:
+    def apply(self, recovery: Recovery, found: RecoverySurvey, first: int, last: int, *options: str) -> int:
         hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
         self.runs.append((hosts, "repair" if first == 1 else "check"))
-        self.commands.append([*recover._run_sh(recovery, found), *options])
+        self.commands.append([*recover._run_sh_command(recovery, found), *options])
         status = self.statuses.pop(0) if self.statuses else 0
         log = recovery.folder / "evidence" / recovery.digest / "run.jsonl"
         log.parent.mkdir(parents=True, exist_ok=True)
@@ -81,7 +81,7 @@ class World:
 def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> World:
     made = World(tmp_path)
     monkeypatch.setattr(survey, "collect_at_new_address", made.collect)
-    monkeypatch.setattr(recover, "_apply", made.apply)
+    monkeypatch.setattr(recover, "_run_steps", made.apply)
     monkeypatch.setattr(recover, "authenticate_sudo", lambda: None)
     monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
@@ -329,7 +329,9 @@ def test_members_that_are_not_named_like_their_nodes_count_once(world: World) ->
         return text
 
     world.states = [recovered(THREE, edit=edit)]
-    assert [host.name for host in survey.survey([f"admin@{NEW}"])[0].hosts] == [f"etcd-{name}" for name in THREE]
+    assert [host.name for host in survey.survey_cluster([f"admin@{NEW}"])[0].hosts] == [
+        f"etcd-{name}" for name in THREE
+    ]
     world.without_ssh = tuple(moved(NODES[name]) for name in THREE[1:])
     assert world.recover(MASTER) == 0
 
@@ -359,7 +361,9 @@ def test_a_connected_node_that_is_not_ready_is_not_healthy(world: World) -> None
 def test_the_console_commands_replace_each_address_once() -> None:
     """The control plane node has the worker's old address."""
     worker = ip_address(NODES["worker1"])
-    _, command, _ = recover_text.worker_commands(Missing("worker1", worker, False), {ip_address(OLD): worker}, worker)
+    _, command, _ = recover.worker_repair_commands(
+        MissingNode("worker1", worker, False), {ip_address(OLD): worker}, worker
+    )
     script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'
     ran = subprocess.run(["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True)
     assert ran.stdout == f"{worker}\n10.9.9.9\n"

@@ -77,7 +77,7 @@ def test_an_interrupted_rehearsal_exits_with_130(tmp_path: Path, monkeypatch: py
     def interrupt(*arguments: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("etcd_renumber.cli.folder_commands.rehearse_of", interrupt)
+    monkeypatch.setattr("etcd_renumber.cli.rehearse.rehearse_with_etcd_only", interrupt)
     monkeypatch.setattr("signal.signal", lambda number, handler: None)
     assert command(130, "rehearse", tmp_path).codes == ["rehearsal-interrupted"]
 

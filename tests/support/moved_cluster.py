@@ -6,14 +6,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcd_renumber.cli.checked import planned
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import Files
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery.addresses import candidates
+from etcd_renumber.recovery.addresses import candidate_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import write_input
-from etcd_renumber.recovery.hosts import Host, Survey
+from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 from harness import scenario
 from tests.support.cluster_facts import HAPROXY, KEEPALIVED, NODES, VIP, facts, file_facts, moved
 from tests.support.unit_shapes import SHAPES
@@ -69,15 +69,17 @@ class MovedCluster:
                 return self.files(name)
         raise Refused(unreachable(target))
 
-    def survey(self, *names: str) -> Survey:
-        return Survey(tuple(Host(f"admin@{self.address(name)}", self.files(name)) for name in names or self.names))
+    def survey(self, *names: str) -> RecoverySurvey:
+        return RecoverySurvey(
+            tuple(SurveyedHost(f"admin@{self.address(name)}", self.files(name)) for name in names or self.names)
+        )
 
     def diagnosis(self, *names: str) -> Diagnosis:
         survey = self.survey(*names)
-        return diagnose(survey, {host.name: candidates(survey, host)[0] for host in survey.hosts}, None)
+        return diagnose(survey, {host.name: candidate_addresses(survey, host)[0] for host in survey.hosts}, None)
 
     def change(self, directory: Path) -> Change:
-        return planned(write_input(directory, self.diagnosis()), None)[0]
+        return load_validated_change(write_input(directory, self.diagnosis()), None)[0]
 
     def _host_text(self, name: str) -> str:
         server = f"{self.vip}:8443" if self.vip else f"{self.in_files('master1')}:6443"

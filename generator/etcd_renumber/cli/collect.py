@@ -1,4 +1,4 @@
-"""`etcd-renumber collect`: the facts of every host, over ssh."""
+"""`etcd-renumber collect`: collects the facts of every host over SSH."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Annotated
 
 import typer
 
-from etcd_renumber.cli.output import complain, say, status
+from etcd_renumber.cli.terminal import format_count, print_problems, print_text, show_status
 from etcd_renumber.inputs.collect import Files, fetch, hosts_of, passwords_in, write
 from etcd_renumber.inputs.collect_script import script
 from etcd_renumber.inputs.collected_mapping import Destination, complete_draft, is_host_address, open_draft
@@ -22,10 +22,10 @@ from etcd_renumber.inputs.scaffold import begin
 from etcd_renumber.model.mapping_types import NAME
 from etcd_renumber.model.problem import Problem, Refused, refusing
 
-COLLECTING = "collecting facts over SSH"
+COLLECT_STATUS = "collecting facts over SSH"
 
 
-def collect(
+def collect_command(
     mapping: Annotated[
         Path | None, typer.Argument(metavar="MAPPING", help="The mapping.yaml file, or the folder that contains it.")
     ] = None,
@@ -52,7 +52,7 @@ def collect(
     change: Annotated[
         str | None, typer.Option("--change", metavar="ID", help="The ID of the change ticket, for the new mapping.")
     ] = None,
-    is_script: Annotated[
+    print_script: Annotated[
         bool, typer.Option("--script", help="Print the script that runs on each host, for sites without ssh.")
     ] = False,
 ) -> None:
@@ -61,28 +61,29 @@ def collect(
     Reads manifests, a public certificate, addresses and versions. Of other configuration files it reads only checksums
     and addresses. Does not copy keys, tokens or kubeconfig files, and changes nothing on the hosts.
     """
-    destination = _destination(to, gateway)
+    destination = _parse_destination(to, gateway)
     if not hosts and (to, change) != (None, None):
         raise typer.BadParameter("--to and --change are for a new mapping, so they need --host")
     if change is not None and not NAME.fullmatch(change):
         hint = "use at most 63 letters, digits, dots, underscores and hyphens"
         raise typer.BadParameter(f"{change!r} is not a valid ID; {hint}", param_hint="--change")
 
-    if is_script:
-        say(script().rstrip("\n"))
+    if print_script:
+        print_text(script().rstrip("\n"))
     elif hosts:
         folder = mapping or Path()
-        _begin(folder.parent if folder.name == FILE else folder, hosts, destination, change or "")
+        _create_mapping(folder.parent if folder.name == FILE else folder, hosts, destination, change or "")
     elif mapping:
-        _refresh(mapping)
+        _refresh_facts(mapping)
     else:
         raise typer.BadParameter("give a MAPPING, or a host of the cluster with --host")
 
 
-def _destination(to: str | None, gateway: str | None) -> Destination | None:
+def _parse_destination(to: str | None, gateway: str | None) -> Destination | None:
+    """Return the values of --to and --gateway, or None without --to."""
     if to is None:
         if gateway is not None:
-            raise typer.BadParameter("it needs --to", param_hint="--gateway")
+            raise typer.BadParameter("this option needs --to", param_hint="--gateway")
         return None
     try:
         subnet = ip_network(to)
@@ -102,79 +103,89 @@ def _destination(to: str | None, gateway: str | None) -> Destination | None:
     return Destination(subnet, address)
 
 
-def _refresh(mapping: Path) -> None:
-    """Collect the facts of the hosts in a mapping."""
+def _refresh_facts(mapping: Path) -> None:
+    """Collect the facts of the hosts in an existing mapping."""
     hosts = hosts_of(mapping)
-    with status(COLLECTING):
-        found, problems = fetch(hosts.targets, hosts.members, hosts.workers)
-    _store(hosts.facts, found, hosts.workers)
-    _finish(problems + passwords_in(found, hosts.facts), f"etcd-renumber plan {mapping}")
+    with show_status(COLLECT_STATUS):
+        files_by_host, problems = fetch(hosts.targets, hosts.members, hosts.workers)
+    _store_facts(hosts.facts, files_by_host, hosts.workers)
+    problems = problems + passwords_in(files_by_host, hosts.facts)
+    _print_outcome(problems, f"etcd-renumber plan {mapping}")
 
 
-def _begin(folder: Path, targets: list[str], destination: Destination | None, change: str) -> None:
-    """Find the cluster of these hosts, and write its mapping and its facts."""
+def _create_mapping(folder: Path, targets: list[str], destination: Destination | None, change_id: str) -> None:
+    """Discover the cluster of these hosts, and write its mapping and its facts."""
     if os.path.lexists(folder / FILE):
         hint = f"to collect its facts again, run `etcd-renumber collect {folder}`. For a new mapping, remove it first"
         raise Refused(Problem("this file already exists", str(folder / FILE), hint=hint, code="file-exists"))
-    with status(COLLECTING):
-        found, problems, of_discovered = discover(targets)
-    if not found.members:
-        complain(problems)
+    with show_status(COLLECT_STATUS):
+        cluster, problems, discovered_host_problems = discover(targets)
+    if not cluster.members:
+        print_problems(problems)
         raise typer.Exit(1)
 
     if destination:
-        draft = complete_draft(cluster_name(folder), change, found, destination)
+        draft = complete_draft(cluster_name(folder), change_id, cluster, destination)
     else:
-        draft = open_draft(cluster_name(folder), change, found)
-        of_discovered = [replace(problem, severity="warning") for problem in of_discovered]
+        draft = open_draft(cluster_name(folder), change_id, cluster)
+        discovered_host_problems = [replace(problem, severity="warning") for problem in discovered_host_problems]
     begin(folder, {FILE: mapping_text(draft).encode()})
-    files = {host.name: host.files for host in found.hosts if host.files}
-    _store(folder / "facts", files, {worker.name for worker in found.workers})
-    say(f"{folder / FILE}: " + "\n  ".join(_summary(draft)))
+    files_by_host = {host.name: host.files for host in cluster.hosts if host.files}
+    _store_facts(folder / "facts", files_by_host, {worker.name for worker in cluster.workers})
+    print_text(f"{folder / FILE}: " + "\n  ".join(_summarize_draft(draft)))
 
-    if destination and change:
-        next_step = f"read the mapping, then run etcd-renumber render {folder}"
+    missing_values = []
+    if not destination:
+        missing_values.append("the new addresses")
+    if not change_id:
+        missing_values.append("the change ID")
+    if missing_values:
+        next_step = f"fill in {' and '.join(missing_values)}, then run etcd-renumber plan {folder}"
     else:
-        missing = [*([] if destination else ["the new addresses"]), *([] if change else ["the change ID"])]
-        next_step = f"fill in {' and '.join(missing)}, then run etcd-renumber plan {folder}"
-    problems += [*of_discovered, *passwords_in(files, folder / "facts")]
-    _finish(problems, next_step, f"etcd-renumber collect {folder}")
+        next_step = f"read the mapping, then run etcd-renumber render {folder}"
+    problems += [*discovered_host_problems, *passwords_in(files_by_host, folder / "facts")]
+    _print_outcome(problems, next_step, retry_command=f"etcd-renumber collect {folder}")
 
 
-def _summary(draft: Draft) -> Iterator[str]:
-    yield f"found {_count(len(draft.members), 'member')} and {_count(len(draft.workers), 'worker')}"
+def _summarize_draft(draft: Draft) -> Iterator[str]:
+    """Yield the lines that describe a new mapping."""
+    yield f"found {format_count(len(draft.members), 'member')} and {format_count(len(draft.workers), 'worker')}"
     if not draft.networks:
         return
+    network = draft.networks[0]
     hosts = (*draft.members, *draft.workers)
-    moving = sum(host.old != host.new for host in hosts)
-    yield f"{draft.networks[0].old} -> {draft.networks[0].new}: {moving} of {_count(len(hosts), 'node')}"
+    moving_count = sum(host.old != host.new for host in hosts)
+    yield f"{network.old} -> {network.new}: {moving_count} of {format_count(len(hosts), 'node')}"
     if draft.api_address:
         yield f"API address: {draft.api_address.old} -> {draft.api_address.new}"
-    yield ". ".join(
-        filter(None, (f"host_network: {draft.settings['host_network']}", draft.comments.get("host_network")))
-    )
+    setting = f"host_network: {draft.settings['host_network']}"
+    comment = draft.comments.get("host_network")
+    yield f"{setting}. {comment}" if comment else setting
 
 
-def _store(facts: Path, found: dict[str, Files], workers: Collection[str]) -> None:
+def _store_facts(facts: Path, files_by_host: dict[str, Files], workers: Collection[str]) -> None:
     """Write the files of each host. Print one line for each member, and one for all workers."""
-    changed = {}
-    for name, files in found.items():
+    worker_count = 0
+    changed_worker_count = 0
+    for name, files in files_by_host.items():
         with refusing(facts / name):
-            changed[name] = write(facts / name, files)
-        if name not in workers:
-            say(f"{facts / name}: {len(files)} files, {changed[name]} new or changed")
-    if of_workers := [count for name, count in changed.items() if name in workers]:
-        say(f"{facts}: host.txt of {_count(len(of_workers), 'worker')}, {sum(map(bool, of_workers))} new or changed")
+            changed_file_count = write(facts / name, files)
+        if name in workers:
+            worker_count += 1
+            if changed_file_count:
+                changed_worker_count += 1
+        else:
+            print_text(f"{facts / name}: {len(files)} files, {changed_file_count} new or changed")
+    if worker_count:
+        all_workers = format_count(worker_count, "worker")
+        print_text(f"{facts}: host.txt of {all_workers}, {changed_worker_count} new or changed")
 
 
-def _finish(problems: list[Problem], next_step: str, retry: str = "") -> None:
-    complain(problems)
+def _print_outcome(problems: list[Problem], next_step: str, retry_command: str = "") -> None:
+    """Print the problems and the next step. Exit with status 1 if there is an error."""
+    print_problems(problems)
     if any(problem.severity == "error" for problem in problems):
-        if retry:
-            say(f"next: correct the errors above, then run {retry}")
+        if retry_command:
+            print_text(f"next: correct the errors above, then run {retry_command}")
         raise typer.Exit(1)
-    say(f"next: {next_step}")
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"
+    print_text(f"next: {next_step}")

@@ -1,17 +1,19 @@
 """`etcd-renumber recover`: repairs a cluster whose addresses have already changed.
 
-The API lists the workers only once the control plane is back. So the command looks at the cluster again after each
-recovery, and may render a second one. The final checks of both run at the end.
+The API lists the workers only once the control plane is back. The command therefore surveys the cluster again
+after each recovery, and may render a second one. The final checks of all recoveries run at the end.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, NoReturn
 
@@ -19,32 +21,34 @@ import typer
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import find_unsafe_values
-from etcd_renumber.cli import recover_text
-from etcd_renumber.cli.checked import planned
-from etcd_renumber.cli.output import complain, say, status
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
+from etcd_renumber.cli.terminal import MAX_WORKERS_SHOWN, format_table, print_problems, print_text, show_status
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import THIS_MACHINE
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.change import Address, Change
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
-from etcd_renumber.recovery.folders import Recovery, read_recovery, unfinished_recoveries, write_input
-from etcd_renumber.recovery.hosts import Missing, Survey
-from etcd_renumber.recovery.survey import survey
+from etcd_renumber.recovery.folders import Recovery, find_unfinished_recoveries, read_recovery, write_input
+from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
+from etcd_renumber.recovery.survey import survey_cluster
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.markdown import listed
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
-# One for the control plane, one for the nodes that the API lists, and one for the nodes that the user names then.
-MOST_RECOVERIES = 3
+# The files in which a worker has addresses. The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
+KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/[ds]*/kubelet"
+# One recovery for the control plane, one for the nodes that the API lists, and one for those that the user then names.
+MAX_RECOVERIES = 3
 # How long run.sh retries a step that is not ready.
 WAIT_SECONDS = 120
-NOT_AS_REVIEWED = 4
+# The exit status of run.sh if a host is not in the state for which the change was rendered.
+EXIT_NOT_AS_REVIEWED = 4
 
 
-def recover(
+def recover_command(
     hosts: Annotated[
         list[str] | None,
         typer.Option(
@@ -76,19 +80,19 @@ def recover(
 ) -> None:
     """Repair a cluster whose IP addresses have already changed.
 
-    Needs no mapping and no running API. Prints what it has found, writes a change folder, asks, runs it and checks the
-    cluster. After an interruption, run it again in the same directory.
+    Needs no mapping and no running API. Prints its findings, writes a change folder, asks for confirmation, runs the
+    steps and checks the cluster. After an interruption, run it again in the same directory.
     """
     targets = list(hosts or ())
     if not targets or os.path.lexists(KUBELET_CONF):
         authenticate_sudo()
         targets.insert(0, THIS_MACHINE)
-    questions = Questions(assume_yes, [_address(text, "--address") for text in addresses or ()])
-    new_api_address = _address(api_address, "--api-address") if api_address else None
-    Session(targets, questions, new_api_address, without or [], out, render_only).run()
+    questions = Questions(assume_yes, [_parse_address(text, "--address") for text in addresses or ()])
+    new_api_address = _parse_address(api_address, "--api-address") if api_address else None
+    RecoverySession(targets, questions, new_api_address, without or [], out, render_only).run()
 
 
-def _address(text: str, option: str) -> Address:
+def _parse_address(text: str, option: str) -> Address:
     address = address_or_none(text)
     if address is None or "/" in text:
         raise typer.BadParameter(f"{text!r} is not an IP address", param_hint=option)
@@ -96,221 +100,317 @@ def _address(text: str, option: str) -> Address:
 
 
 @dataclass
-class Session:
-    """One run of the command.
-
-    `applied` are the recoveries whose final checks have not run yet. `blocked` has the reasons why a worker that was
-    found after the first repair cannot be recovered.
-    """
+class RecoverySession:
+    """One run of the command."""
 
     targets: list[str]
     questions: Questions
     api_address: Address | None
-    gone: list[str]
+    # The values of --without.
+    removed_members: list[str]
     out: Path
     render_only: bool
+    # The recoveries whose repair steps have been started. Their final checks run at the end.
     applied: list[Recovery] = field(default_factory=list)
-    blocked: dict[str, list[Problem]] = field(default_factory=dict)
-    reported: set[Problem] = field(default_factory=set)
+    # The workers that were found after the first repair and cannot be recovered, each with the reasons.
+    blocked_workers: dict[str, list[Problem]] = field(default_factory=dict)
+    printed_warnings: set[Problem] = field(default_factory=set)
 
     def run(self) -> None:
-        """Repair the cluster until it uses no former address, then check it. Exits with status 1 if it does not work."""
-        found = self._survey(is_first=True)
-        if not self.render_only and self._resume(found):
-            found = self._survey()
-        for count in range(MOST_RECOVERIES + 1):
-            diagnosis = diagnose(found, self.questions.addresses(found), self.api_address)
+        """Repair the cluster until it uses no former address, then check it. Exit with status 1 if that fails."""
+        survey = self._survey(is_first=True)
+        if not self.render_only and self._resume_unfinished(survey):
+            survey = self._survey()
+        for recovery_count in range(MAX_RECOVERIES + 1):
+            diagnosis = diagnose(survey, self.questions.choose_addresses(survey), self.api_address)
             if not diagnosis.has_former_addresses:
                 break
-            say(recover_text.findings(found, diagnosis))
-            if count == MOST_RECOVERIES:
-                fact = f"these old addresses are still in use after {count} recoveries"
-                self._fail(Problem(fact, hint="replace them by hand", code="old-address-remains"))
-            recovery = self._render(found, diagnosis)
+            print_text(_format_findings(survey, diagnosis))
+            if recovery_count == MAX_RECOVERIES:
+                message = f"these old addresses are still in use after {recovery_count} recoveries"
+                _fail(Problem(message, hint="replace them manually", code="old-address-remains"))
+            recovery = self._render(survey, diagnosis)
             if self.render_only:
-                say(f"next: read {recovery.folder}/RUNBOOK.md, then run {shlex.join(_run_sh(recovery, found))}")
+                command = shlex.join(_run_sh_command(recovery, survey))
+                print_text(f"next: read {recovery.folder}/RUNBOOK.md, then run {command}")
                 return
             self._confirm("Recover the cluster?")
-            self._require_success(self._repair(recovery, found))
-            found = self._survey()
-        self._conclude(found, diagnosis)
+            self._require_success(self._repair(recovery, survey))
+            survey = self._survey()
 
-    def _survey(self, is_first: bool = False) -> Survey:
-        """Collect the facts, and ask for the nodes that are not found. Raises Refused."""
+        # The kubeconfig may have an address that no recovery has replaced, because no node used it any more.
+        api_moves = self._all_api_moves(survey, diagnosis)
+        self._update_kubeconfig(survey, api_moves)
+        self._require_all_nodes(survey, diagnosis, api_moves)
+        self._run_final_checks(survey)
+        self._print_success(survey)
+
+    def _survey(self, is_first: bool = False) -> RecoverySurvey:
+        """Collect the facts, and ask the user for the nodes that are not found. Raises Refused."""
         while True:
-            with status("collecting facts"):
-                found, unreached = survey(self.targets, self.questions.chosen)
-            # Otherwise a typing error in --host would make the command work on this machine's cluster.
-            reached = {host.target for host in found.hosts} & set(self.targets)
-            if is_first and unreached and reached <= {THIS_MACHINE}:
-                raise Refused(*unreached)
+            with show_status("collecting facts"):
+                survey, ssh_problems = survey_cluster(self.targets, self.questions.chosen_addresses)
+            # Without this check, a typing error in --host would make the command work on this machine's cluster.
+            reached = {host.target for host in survey.hosts} & set(self.targets)
+            if is_first and ssh_problems and reached <= {THIS_MACHINE}:
+                raise Refused(*ssh_problems)
             is_first = False
-            self._warn(replace(problem, severity="warning") for problem in unreached)
-            found = self._without_blocked_workers(found)
-            self.targets = [host.target for host in found.hosts]
-            if not (named := self.questions.targets(found, self._lost(found))):
-                return found
-            self.targets += named
+            self._warn(replace(problem, severity="warning") for problem in ssh_problems)
+            survey = self._exclude_blocked_workers(survey)
+            self.targets = [host.target for host in survey.hosts]
+            new_targets = self.questions.ask_for_targets(survey, self._lost_nodes(survey))
+            if not new_targets:
+                return survey
+            self.targets += new_targets
 
-    def _without_blocked_workers(self, found: Survey) -> Survey:
-        """Raise Refused for causes other than an address. After a repair, one worker must not hold up the others."""
-        problems = {host: list(obstacles.of_host(host)) for host in found.hosts}
-        every = [problem for some in problems.values() for problem in some]
-        if every and (not self.applied or any(problems[member] for member in found.members)):
-            raise Refused(*every)
-        self.blocked |= {host.name: some for host, some in problems.items() if some}
-        return replace(found, hosts=tuple(host for host in found.hosts if not problems[host]))
+    def _exclude_blocked_workers(self, survey: RecoverySurvey) -> RecoverySurvey:
+        """Return the survey without the workers that have a fault which no address change explains.
 
-    def _lost(self, found: Survey) -> list[Missing]:
-        """Return the nodes that are cut off for an unknown reason."""
-        return [
-            node for node in found.missing if not node.is_connected and node.name not in (*self.gone, *self.blocked)
-        ]
+        Before the first repair, such a fault on any node raises Refused. After it, only a fault on a member does,
+        because one worker must not delay the others.
+        """
+        problems_by_host = {host: list(obstacles.find_host_faults(host)) for host in survey.hosts}
+        all_problems = list(chain.from_iterable(problems_by_host.values()))
+        if all_problems and (not self.applied or any(problems_by_host[member] for member in survey.members)):
+            raise Refused(*all_problems)
+        self.blocked_workers |= {host.name: problems for host, problems in problems_by_host.items() if problems}
+        return replace(survey, hosts=tuple(host for host in survey.hosts if not problems_by_host[host]))
 
-    def _resume(self, found: Survey) -> bool:
-        """Repeat the steps of unfinished recoveries. A reboot may have undone some, and the others change nothing."""
-        unfinished = unfinished_recoveries(self.out, found, self.api_address)
-        # While the API is down, only the folders know the workers.
-        if more := [one.targets[name] for one in unfinished for name in _absent(one, found)]:
-            self.targets += more
-            found = self._survey()
+    def _lost_nodes(self, survey: RecoverySurvey) -> list[MissingNode]:
+        """Return the nodes that are disconnected for an unknown reason."""
+        explained = {*self.removed_members, *self.blocked_workers}
+        return [node for node in survey.missing if not node.is_connected and node.name not in explained]
+
+    def _resume_unfinished(self, survey: RecoverySurvey) -> bool:
+        """Repeat the steps of unfinished recoveries, and return whether there were any.
+
+        A reboot may have undone some of the steps. The others change nothing when they are repeated.
+        """
+        unfinished = find_unfinished_recoveries(self.out, survey, self.api_address)
+        # While the API is down, the workers are listed only in the folders.
+        new_targets = []
         for recovery in unfinished:
-            say(f"{recovery.folder} is unfinished. To abandon it, move it to another directory.")
+            new_targets += [recovery.targets[name] for name in _unreached_nodes(recovery, survey)]
+        if new_targets:
+            self.targets += new_targets
+            survey = self._survey()
+        for recovery in unfinished:
+            print_text(f"{recovery.folder} is unfinished. To abandon it, move it to another directory.")
             self._confirm("Continue it?")
-            exit_status = self._repair(recovery, found)
-            if exit_status == NOT_AS_REVIEWED:
-                say("The hosts have changed since that recovery was rendered, so it is left as it is.")
+            exit_status = self._repair(recovery, survey)
+            if exit_status == EXIT_NOT_AS_REVIEWED:
+                print_text("The hosts have changed since that recovery was rendered, so it is not continued.")
                 self.applied.remove(recovery)
             else:
                 self._require_success(exit_status)
         return bool(unfinished)
 
-    def _render(self, found: Survey, diagnosis: Diagnosis) -> Recovery:
+    def _render(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Recovery:
         """Write the mapping, the facts and the change folder. Raises Refused."""
-        problems = list(obstacles.before_recovery(found, diagnosis, self.gone))
+        problems = list(obstacles.find_recovery_obstacles(survey, diagnosis, self.removed_members))
         if any(problem.severity == "error" for problem in problems):
             raise Refused(*problems)
-        folder = write_input(self.out, diagnosis)
-        change, warnings = planned(folder, None)
+        input_folder = write_input(self.out, diagnosis)
+        change, warnings = load_validated_change(input_folder, None)
         self._warn(problem for problem in (*problems, *warnings) if problem.severity == "warning")
         files = render(change)
         # ShellCheck would prolong the outage by seconds. It has checked the templates, and `review` runs it.
         if unsafe := find_unsafe_values(files):
             raise Refused(*unsafe)
-        folder = folder / "out" / change.cluster.mapping.cluster
+        folder = input_folder / "out" / change.cluster.mapping.cluster
         write_folder(folder, files, change.digest)
-        say(f"{recover_text.impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
+        print_text(f"{_format_impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
         return read_recovery(folder)
 
-    def _repair(self, recovery: Recovery, found: Survey) -> int:
+    def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
+        """Run the steps before the final checks, and return the exit status of run.sh."""
         self.applied.append(recovery)
-        exit_status = _apply(recovery, found, 1, recovery.first_check - 1)
+        exit_status = _run_steps(recovery, survey, 1, recovery.first_check - 1)
+        # The user needs a working kubectl even if a later recovery fails or is declined.
         if exit_status == 0:
-            self._update_kubeconfig(found, recovery.api_moves)
+            self._update_kubeconfig(survey, recovery.api_moves)
         return exit_status
 
-    def _conclude(self, found: Survey, diagnosis: Diagnosis) -> None:
-        """Report the nodes that are still cut off, or run the final checks."""
-        moves = self._api_moves(found, diagnosis)
-        self._update_kubeconfig(found, moves)
-        lost = self._lost(found)
-        if lost or self.blocked:
-            if not self.applied:
-                say("No changed address was found on the nodes that were reached.")
-            complain([*(one for some in self.blocked.values() for one in some), *map(recover_text.unreached, lost)])
-            for node in (node for node in lost if not node.is_member):
-                commands = recover_text.worker_commands(node, moves, diagnosis.nodes[0].address)
-                say(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
-            say("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
-            raise typer.Exit(1)
-
-        for recovery in self.applied:
-            # A worker that an earlier recovery does not know may have a member's old address. The last one checks that.
-            options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
-            self._require_success(_apply(recovery, found, recovery.first_check, recovery.last_step, *options))
-        # These facts are from before the final checks, which have waited for the Nodes.
-        faults = [p for p in obstacles.other_faults(found) if not self.applied or p.code not in obstacles.TRANSIENT]
-        if faults:
-            self._fail(*faults)
-        if names := [node.name for node in found.missing if node.is_connected]:
-            fact = f"these nodes are connected, but their files were not checked: {listed(names, 5)}"
-            hint = "add --host for each to check them, and that reconnect.sh is off there"
-            self._warn([Problem(fact, hint=hint, severity="warning", code="node-not-checked")])
-        if not self.applied:
-            where = " on the nodes that were checked" if names else ""
-            say(
-                f"The cluster is healthy. Every Node is Ready, reconnect.sh is off, and no old address is in use{where}."
-            )
-            return
-        say("\nThe cluster is recovered.")
-        for recovery in self.applied:
-            say(f'See "After the change" in {recovery.folder}/RUNBOOK.md. That folder also has the evidence.')
-
-    def _api_moves(self, found: Survey, diagnosis: Diagnosis) -> dict[Address, Address]:
-        """Return the present address for each one at which the API used to be."""
-        members = [node for node in diagnosis.nodes if node.host.is_member]
-        moves = {old: node.address for node in members for old in possible_former_addresses(found, node.host)}
+    def _all_api_moves(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> dict[Address, Address]:
+        """Return the present address for each former address of the API."""
+        moves = {}
+        for node in diagnosis.nodes:
+            if node.host.is_member:
+                for former in possible_former_addresses(survey, node.host):
+                    moves[former] = node.address
         for recovery in self.applied:
             moves |= recovery.api_moves
         return moves
 
-    def _update_kubeconfig(self, found: Survey, moves: dict[Address, Address]) -> None:
+    def _update_kubeconfig(self, survey: RecoverySurvey, moves: Mapping[Address, Address]) -> None:
+        """Replace former API addresses in the user's kubeconfig. If no recovery has run, only print a warning."""
         path = kubeconfig.own_kubeconfig()
-        text = kubeconfig.repaired_text(path, found.members[0].about.state.cluster_ca, moves)
+        text = kubeconfig.renumber_servers(path, survey.members[0].about.state.cluster_ca, moves)
         if text is None:
             return
-        hint = f"in its `server:`, replace {listed([f'{old} with {new}' for old, new in moves.items()])}"
-        fact = f"{path} may have an old address of the API"
+        if not self.applied:
+            self._warn([_kubeconfig_warning(f"{path} may have an old address of the API", moves)])
+            return
+        try:
+            backup = kubeconfig.replace_with_backup(path, text, self.applied[0].mapping.change)
+        except OSError as error:
+            message = f"{path} has an old address of the API, and cannot be written: {error.strerror}"
+            self._warn([_kubeconfig_warning(message, moves)])
+            return
+        print_text(f"{path} now has the API's new address. Its backup is {backup}.")
+
+    def _require_all_nodes(
+        self, survey: RecoverySurvey, diagnosis: Diagnosis, api_moves: Mapping[Address, Address]
+    ) -> None:
+        """If nodes are still disconnected, print how to repair them and exit with status 1."""
+        lost_nodes = self._lost_nodes(survey)
+        if not lost_nodes and not self.blocked_workers:
+            return
+        if not self.applied:
+            print_text("No changed address was found on the nodes that were reached.")
+        print_problems([*chain.from_iterable(self.blocked_workers.values()), *map(_lost_node_error, lost_nodes)])
+        for node in lost_nodes:
+            if not node.is_member:
+                commands = worker_repair_commands(node, api_moves, diagnosis.nodes[0].address)
+                print_text(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
+        print_text("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
+        raise typer.Exit(1)
+
+    def _run_final_checks(self, survey: RecoverySurvey) -> None:
+        """Run the last steps of each recovery, and search for other faults. Exit with status 1 if there is one."""
+        for recovery in self.applied:
+            # A worker that is not in an earlier recovery may have a member's old address. The last one checks that.
+            options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
+            self._require_success(_run_steps(recovery, survey, recovery.first_check, recovery.last_step, *options))
+        faults = list(obstacles.find_other_faults(survey))
+        # The survey is older than the steps above, which have waited for the API and the Nodes.
         if self.applied:
-            try:
-                backup = kubeconfig.replace_with_backup(path, text, self.applied[0].mapping.change)
-            except OSError as error:
-                fact = f"{path} has an old address of the API, and cannot be written: {error.strerror}"
-            else:
-                say(f"{path} has the API's new address. Its former version is {backup}.")
-                return
-        self._warn([Problem(fact, hint=hint, severity="warning", code="own-kubeconfig-has-old-address")])
+            faults = [fault for fault in faults if fault.code not in obstacles.TRANSIENT_CODES]
+        if faults:
+            _fail(*faults)
+
+    def _print_success(self, survey: RecoverySurvey) -> None:
+        """Print that the cluster works, with a warning for the nodes whose files were not checked."""
+        unchecked = [node.name for node in survey.missing if node.is_connected]
+        if unchecked:
+            message = f"these nodes are connected, but their files were not checked: {listed(unchecked, 5)}"
+            hint = "add --host for each of them, to check their files and that reconnect.sh is off"
+            self._warn([Problem(message, hint=hint, severity="warning", code="node-not-checked")])
+        if not self.applied:
+            scope = " on the nodes that were checked" if unchecked else ""
+            print_text(
+                "The cluster is healthy. Every Node is Ready, reconnect.sh is off, "
+                f"and no old address is in use{scope}."
+            )
+            return
+        print_text("\nThe cluster is recovered.")
+        for recovery in self.applied:
+            print_text(f'See "After the change" in {recovery.folder}/RUNBOOK.md. That folder also has the evidence.')
 
     def _confirm(self, question: str) -> None:
-        if not self.questions.agrees(question):
-            say("Stopped without a further change. To go on without this question, add --yes.")
+        if not self.questions.confirm(question):
+            print_text("Stopped without a further change. To continue without this question, add --yes.")
             raise typer.Exit(1)
 
     def _require_success(self, exit_status: int) -> None:
         if exit_status:
-            fact = f"the cluster is not recovered: run.sh exited with status {exit_status}"
+            message = f"the cluster is not recovered: run.sh exited with status {exit_status}"
             hint = "fix the cause above, then run this command again. It continues where it stopped"
-            self._fail(Problem(fact, str(self.applied[-1].folder), hint=hint, code="recovery-failed"))
+            _fail(Problem(message, str(self.applied[-1].folder), hint=hint, code="recovery-failed"))
 
     def _warn(self, problems: Iterable[Problem]) -> None:
-        new = [problem for problem in problems if problem not in self.reported]
-        self.reported.update(new)
-        complain(new)
-
-    def _fail(self, *problems: Problem) -> NoReturn:
-        complain(problems)
-        raise typer.Exit(1)
+        """Print the warnings that have not been printed before."""
+        new_problems = [problem for problem in problems if problem not in self.printed_warnings]
+        self.printed_warnings.update(new_problems)
+        print_problems(new_problems)
 
 
-def _absent(recovery: Recovery, found: Survey) -> list[str]:
-    """Return the nodes of this recovery that are not reached any more."""
-    reached = {host.name for host in found.hosts}
+def _fail(*problems: Problem) -> NoReturn:
+    print_problems(problems)
+    raise typer.Exit(1)
+
+
+def _unreached_nodes(recovery: Recovery, survey: RecoverySurvey) -> list[str]:
+    """Return the names of this recovery's nodes that the survey has not reached."""
+    reached = {host.name for host in survey.hosts}
     return [name for name in recovery.targets if name not in reached]
 
 
-def _run_sh(recovery: Recovery, found: Survey) -> list[str]:
+def _run_sh_command(recovery: Recovery, survey: RecoverySurvey) -> list[str]:
     """Return the command that runs the steps."""
-    words = ["bash", str(recovery.folder / "run.sh"), "apply", "--known-hosts", str(recovery.known_hosts)]
-    for host in found.hosts:
+    command = ["bash", str(recovery.folder / "run.sh"), "apply", "--known-hosts", str(recovery.known_hosts)]
+    for host in survey.hosts:
         if host.target == THIS_MACHINE and host.name in recovery.targets:
-            words += ["--local", host.name]
-    for name in _absent(recovery, found):
-        words += ["--without", name]
-    return words
+            command += ["--local", host.name]
+    for name in _unreached_nodes(recovery, survey):
+        command += ["--without", name]
+    return command
 
 
-def _apply(recovery: Recovery, found: Survey, first: int, last: int, *more: str) -> int:
-    """Run these steps, and return the exit status of run.sh."""
+def _run_steps(recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *extra_options: str) -> int:
+    """Run the steps from `first` to `last`, and return the exit status of run.sh."""
     sys.stdout.flush()
-    options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS), *more]
-    return subprocess.run([*_run_sh(recovery, found), *options], check=False).returncode
+    options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS), *extra_options]
+    return subprocess.run([*_run_sh_command(recovery, survey), *options], check=False).returncode
+
+
+def _format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
+    """Return a table of the addresses, and the kinds of locations that still contain old ones."""
+    nodes = sorted(diagnosis.nodes, key=lambda node: (not node.host.is_member, not node.stale))
+    shown = nodes[: len(survey.members) + MAX_WORKERS_SHOWN]
+    rows = [("NODE", "ROLE", "OLD ADDRESS", "NEW ADDRESS")]
+    for node in shown:
+        role = "control plane" if node.host.is_member else "worker"
+        if node.former:
+            rows.append((node.host.name, role, ", ".join(map(str, node.former)), str(node.address)))
+        else:
+            rows.append((node.host.name, role, str(node.address), "unchanged"))
+    if hidden_count := len(nodes) - len(shown):
+        rows.append((f"({hidden_count} more)", "worker", "", ""))
+    if api := diagnosis.api_address:
+        rows.append(("the API", "endpoint", str(api.old), f"{api.new} (to choose another, add --api-address)"))
+
+    locations = list(dict.fromkeys(reference.location for node in nodes for reference in node.stale))
+    api_state = "The API does not answer." if survey.api.nodes is None else "The API answers."
+    return f"\n{format_table(rows)}\n\n{api_state} Old addresses were found in {listed(locations or ['kubeconfigs'])}."
+
+
+def _format_impact(change: Change) -> str:
+    """Return what the recovery restarts."""
+    sentences = []
+    restarted = [name for name, files in change.manifests.items() if any(file.changes for file in files)]
+    if restarted:
+        sentences.append(f"The control plane restarts on {listed(restarted)}, after etcd's data has been copied.")
+    sentences.append("On each node that is cut off, kubelet, kube-proxy and the network plugin restart.")
+    return " ".join(sentences)
+
+
+def _kubeconfig_warning(message: str, moves: Mapping[Address, Address]) -> Problem:
+    replacements = listed([f"{old} with {new}" for old, new in moves.items()])
+    hint = f"in its `server:`, replace {replacements}"
+    return Problem(message, hint=hint, severity="warning", code="own-kubeconfig-has-old-address")
+
+
+def _lost_node_error(node: MissingNode) -> Problem:
+    """Return the error for a node that is still disconnected."""
+    last_address = f" (last known address: {node.address})" if node.address else ""
+    message = f"{node.name}{last_address} was not reached, and is not connected to the cluster"
+    hint = "if it is switched off, start it. Otherwise run this command again with --host USER@ADDRESS for that node"
+    if node.is_member:
+        hint += ". If it is permanently lost, remove it with `etcdctl member remove` and `kubectl delete node`"
+    else:
+        hint += f", or run the commands below. If it is permanently lost, run `kubectl delete node {node.name}`"
+    return Problem(message, hint=hint, code="node-not-recovered")
+
+
+def worker_repair_commands(node: MissingNode, moves: Mapping[Address, Address], api: Address) -> Iterator[str]:
+    """Yield the commands that repair a worker at its console. `moves` are the former addresses of the API."""
+    replacements: dict[Address, object] = dict(moves)
+    if node.address and node.address not in replacements:
+        yield f"new=$(ip -o route get {api} | sed 's/.* src //; s/ .*//')"
+        replacements[node.address] = "$new"
+    if replacements:
+        # "t" ends the script after a replacement, because a new address may be another node's old one.
+        script = "; t; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in replacements.items())
+        yield f'sudo sed -i.old "{script}" {KUBELET_FILES}'
+    yield "sudo reboot"

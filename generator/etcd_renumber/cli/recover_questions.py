@@ -1,4 +1,4 @@
-"""What `etcd-renumber recover` asks the user. Without a terminal, the options must give the answers."""
+"""The prompts of `etcd-renumber recover`. Without a terminal, the options must give the answers."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from dataclasses import replace
 
 import typer
 
-from etcd_renumber.cli.output import say
+from etcd_renumber.cli.terminal import print_text
 from etcd_renumber.inputs.discovery import as_same_user
 from etcd_renumber.model.change import Address
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery.addresses import candidates
-from etcd_renumber.recovery.hosts import Host, Missing, Survey
+from etcd_renumber.recovery.addresses import candidate_addresses
+from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey, SurveyedHost
 
 
 class Questions:
@@ -26,60 +26,69 @@ class Questions:
     def __init__(self, assume_yes: bool, addresses: Sequence[Address]) -> None:
         self.assume_yes = assume_yes
         self._can_ask = has_terminal() and not assume_yes
-        self.chosen = list(addresses)
-        self._asked_for: set[str] = set()
+        self.chosen_addresses = list(addresses)
+        self._prompted_nodes: set[str] = set()
 
-    def agrees(self, question: str) -> bool:
-        """Return whether the user agrees."""
+    def confirm(self, question: str) -> bool:
+        """Return whether the user agrees. Without a terminal, only --yes counts as agreement."""
         return self.assume_yes or (self._can_ask and typer.confirm(question))
 
-    def addresses(self, survey: Survey) -> dict[str, Address]:
-        """Return the address of each node from now on. Raises Refused for all that cannot be decided."""
-        survey = replace(survey, chosen=frozenset(self.chosen))
-        found, problems = {}, []
+    def choose_addresses(self, survey: RecoverySurvey) -> dict[str, Address]:
+        """Return the address that each node will use. Raises Refused with every node for which that is unclear."""
+        survey = replace(survey, chosen=frozenset(self.chosen_addresses))
+        addresses = {}
+        problems = []
         for host in survey.hosts:
-            choices = candidates(survey, host)
+            choices = candidate_addresses(survey, host)
             if len(choices) == 1:
-                found[host.name] = choices[0]
+                addresses[host.name] = choices[0]
             elif choices and self._can_ask:
-                found[host.name] = self._choose(host, choices)
+                addresses[host.name] = self._ask_for_address(host, choices)
             elif choices:
-                fact = f"{host.name} has several addresses: {', '.join(map(str, choices))}"
+                message = f"{host.name} has several addresses: {', '.join(map(str, choices))}"
                 hint = "add --address with the one on which the other nodes reach it"
-                problems.append(Problem(fact, host.place, hint=hint, code="several-addresses"))
+                problems.append(Problem(message, host.place, hint=hint, code="several-addresses"))
             else:
-                fact = f"{host.name} has no IPv{survey.version} address"
-                problems.append(Problem(fact, host.place, hint="connect it to its network", code="no-address"))
+                message = f"{host.name} has no IPv{survey.version} address"
+                problems.append(Problem(message, host.place, hint="connect it to its network", code="no-address"))
         if problems:
             raise Refused(*problems)
-        return found
+        return addresses
 
-    def _choose(self, host: Host, choices: Sequence[Address]) -> Address:
-        say(f"{host.name} has several addresses:")
-        for own, device in host.about.interfaces:
-            if own.ip in choices:
-                say(f"  {own.ip} on {device}")
-        while (address := address_or_none(typer.prompt("On which one do the other nodes reach it?"))) not in choices:
-            say("Type one of the addresses above.")
-        assert address is not None
-        self.chosen.append(address)
-        return address
+    def _ask_for_address(self, host: SurveyedHost, choices: Sequence[Address]) -> Address:
+        print_text(f"{host.name} has several addresses:")
+        for interface, device in host.about.interfaces:
+            if interface.ip in choices:
+                print_text(f"  {interface.ip} on {device}")
+        while True:
+            address = address_or_none(typer.prompt("On which one do the other nodes reach it?"))
+            if address is not None and address in choices:
+                self.chosen_addresses.append(address)
+                return address
+            print_text("Type one of the addresses above.")
 
-    def targets(self, survey: Survey, missing: Sequence[Missing]) -> list[str]:
+    def ask_for_targets(self, survey: RecoverySurvey, nodes: Sequence[MissingNode]) -> list[str]:
         """Return the SSH targets that the user gives for these nodes."""
+        if not self._can_ask:
+            return []
         targets = []
-        for node in missing if self._can_ask else ():
-            if node.name in self._asked_for:
+        for node in nodes:
+            if node.name in self._prompted_nodes:
                 continue
-            self._asked_for.add(node.name)
-            question = f"{node.name} was not found. Its new address as [USER@]HOST, or nothing to go on without it"
-            while (answer := typer.prompt(question, "", show_default=False).strip()) and not SSH_TARGET.fullmatch(
-                answer
-            ):
-                say("Type an address such as admin@192.0.2.10.")
-            if answer:
+            self._prompted_nodes.add(node.name)
+            if answer := _ask_for_target(node):
                 targets.append(answer if "@" in answer else as_same_user(survey.login, answer))
         return targets
+
+
+def _ask_for_target(node: MissingNode) -> str:
+    """Return a valid SSH target for this node, or "" if the user gives none."""
+    question = f"{node.name} was not found. Type its new address as [USER@]HOST, or press Enter to continue without it"
+    while True:
+        answer: str = typer.prompt(question, "", show_default=False).strip()
+        if not answer or SSH_TARGET.fullmatch(answer):
+            return answer
+        print_text("Type an address such as admin@192.0.2.10.")
 
 
 def has_terminal() -> bool:
@@ -92,8 +101,9 @@ def authenticate_sudo() -> None:
     if os.geteuid() == 0:
         return
     hint = "run this command as root, or as a user who may use sudo. For another machine, add --host"
+    command = ["sudo", "true"] if has_terminal() else ["sudo", "-n", "true"]
     try:
-        status = subprocess.run(["sudo", *([] if has_terminal() else ["-n"]), "true"], check=False).returncode
+        status = subprocess.run(command, check=False).returncode
     except OSError as error:
         raise Refused(Problem(f"cannot run sudo: {error.strerror}", hint=hint, code="not-root")) from None
     if status:

@@ -1,1 +1,1 @@
-"""Finds out how the addresses of a cluster have changed, for `etcd-renumber recover`."""
+"""Determines how the addresses of a cluster have changed, for `etcd-renumber recover`."""

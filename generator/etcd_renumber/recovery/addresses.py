@@ -1,12 +1,12 @@
-"""Which address each node has now, and which addresses the members had before."""
+"""The present address of each node, and the former addresses of the members."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from ipaddress import ip_network
 
 from etcd_renumber.model.change import Address
-from etcd_renumber.model.mapping_types import Subnet
-from etcd_renumber.recovery.hosts import Host, Survey
+from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 # An address is taken to be from the same site as another if they share a prefix of this length.
 SITE_PREFIX = {4: 16, 6: 48}
@@ -15,85 +15,108 @@ PRIVATE_NETWORKS = tuple(
 )
 
 
-def candidates(survey: Survey, host: Host) -> list[Address]:
-    """Return the addresses of which one is the node's address from now on. If there are several, the user chooses."""
+def candidate_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
+    """Return the addresses that the node could use from now on. If there are several, the user must choose address."""
     possible = _possible_addresses(survey, host)
     return [address for address in possible if address in survey.chosen] or possible
 
 
-def _possible_addresses(survey: Survey, host: Host) -> list[Address]:
+def _possible_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
     interfaces = survey.interfaces_of(host)
-    own = [interface.ip for interface, _ in interfaces]
-    in_use = [host.peer_address] if host.is_member else [*node_ips(survey, host), *api_addresses(survey, host)][:1]
-    kept = [(interface.ip, device) for interface, device in interfaces if interface.ip in in_use]
+    own_addresses = [interface.ip for interface, _ in interfaces]
+    configured = _configured_address(survey, host)
+    configured_device = next((device for interface, device in interfaces if interface.ip == configured), None)
     # reconnect.sh of earlier releases does not mark the old address that it adds to lo.
-    if kept and not (kept[0][1] == "lo" and host.about.state.is_reconnected):
-        return [kept[0][0]]
+    is_from_reconnect = configured_device == "lo" and host.about.state.is_reconnected
+    if configured is not None and configured_device is not None and not is_from_reconnect:
+        return [configured]
     # Without --node-ip, kubelet takes the first address on the interface of the default route.
     if not host.is_member and not node_ips(survey, host) and (route := host.about.default_route(survey.version)):
-        return [interface.ip for interface, device in interfaces if device == route.interface][:1] or own
-    return own
+        return [interface.ip for interface, device in interfaces if device == route.interface][:1] or own_addresses
+    return own_addresses
 
 
-def node_ips(survey: Survey, host: Host) -> list[Address]:
+def _configured_address(survey: RecoverySurvey, host: SurveyedHost) -> Address | None:
+    """Return the address with which a member's etcd, or a worker's kubelet, is configured."""
+    if host.is_member:
+        return host.peer_address
+    addresses = [*node_ips(survey, host), *api_addresses(survey, host)]
+    return addresses[0] if addresses else None
+
+
+def node_ips(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
     """Return the addresses in kubelet's settings."""
     addresses = [*host.about.state.configured_node_ips, host.about.kubelet_address]
-    return [one for one in addresses if one and one.version == survey.version and _is_routable(one)]
+    return _routable_addresses(survey, addresses)
 
 
-def api_addresses(survey: Survey, host: Host) -> list[Address]:
+def api_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
     """Return the address of the host's Node, and then those of its network plugin. The API must be up."""
-    nodes = (node for node in survey.api.nodes or () if node.name == host.about.node_name)
-    return [one for node in nodes for one in (*node.addresses, *node.tunnels) if one.version == survey.version]
+    addresses: list[Address] = []
+    for node in survey.api.nodes or ():
+        if node.name == host.about.node_name:
+            addresses += [*node.addresses, *node.tunnels]
+    return [address for address in addresses if address.version == survey.version]
 
 
-def certified_addresses(host: Host) -> list[Address]:
+def certified_addresses(host: SurveyedHost) -> list[Address]:
     """Return the addresses in the certificates of the host's etcd. They keep every address that it has had."""
     certificates = dict(host.about.certificates)
-    paths = (host.etcd_flags.get(flag, "") for flag in ("peer-cert-file", "cert-file"))
-    return list(dict.fromkeys(one for path in paths for one in certificates.get(path, ()) if _is_routable(one)))
+    addresses: list[Address] = []
+    for flag in ("peer-cert-file", "cert-file"):
+        addresses += certificates.get(host.etcd_flags.get(flag, ""), ())
+    return [address for address in dict.fromkeys(addresses) if _is_routable(address)]
 
 
-def possible_former_addresses(survey: Survey, member: Host) -> list[Address]:
-    """Return the addresses that this member may have had. Nothing needs to use them any more."""
+def possible_former_addresses(survey: RecoverySurvey, member: SurveyedHost) -> list[Address]:
+    """Return the addresses that this member may have had. They need not be in use anywhere."""
     known = [member.peer_address, *survey.registered.get(member.name, ())]
     # Some installers put the addresses of all members, and the VIP, into each certificate.
-    of_others = {*survey.vips}
+    shared_addresses = {*survey.vips}
     for other in survey.members:
         if other is not member:
-            of_others.update(certified_addresses(other))
-    of_others.update(one for name, some in survey.registered.items() if name != member.name for one in some)
-    certified = [one for one in certified_addresses(member) if one not in of_others]
+            shared_addresses.update(certified_addresses(other))
+    for name, addresses in survey.registered.items():
+        if name != member.name:
+            shared_addresses.update(addresses)
+    certified = [address for address in certified_addresses(member) if address not in shared_addresses]
     # A public address in the certificate of a private member is that of a NAT, and may still work.
     if member.peer_address and _is_private(member.peer_address):
-        certified = [one for one in certified if _is_private(one)]
-    own = {interface.ip for interface, _ in survey.interfaces_of(member)}
-    found = (one for one in (*known, *certified) if one and one.version == survey.version and _is_routable(one))
-    return [one for one in dict.fromkeys(found) if one not in own]
+        certified = [address for address in certified if _is_private(address)]
+    own_addresses = {interface.ip for interface, _ in survey.interfaces_of(member)}
+    possible = _routable_addresses(survey, [*known, *certified])
+    return [address for address in dict.fromkeys(possible) if address not in own_addresses]
 
 
-def member_subnets(survey: Survey) -> list[Subnet]:
-    """Return the subnets in which the members are now."""
-    return [own.network for member in survey.members for own, _ in survey.interfaces_of(member)]
+def is_in_member_subnet(survey: RecoverySurvey, address: Address) -> bool:
+    """Return whether the address is in a subnet in which a member is now."""
+    interfaces = (interface for member in survey.members for interface, _ in survey.interfaces_of(member))
+    return any(address in interface.network for interface in interfaces)
 
 
-def same_host_part(survey: Survey, address: Address) -> Address | None:
+def same_host_part(survey: RecoverySurvey, address: Address) -> Address | None:
     """If the members have left the subnet of this address, return the same host part in their new subnet."""
-    subnets = member_subnets(survey)
-    if any(address in subnet for subnet in subnets):
+    if is_in_member_subnet(survey, address):
         return None
     for member in survey.members:
-        left = [one for one in possible_former_addresses(survey, member) if not any(one in net for net in subnets)]
-        choices = candidates(survey, member)
-        if len(choices) == 1 and any(is_same_site(address, former) for former in left):
-            subnet = next(own.network for own, _ in survey.interfaces_of(member) if own.ip == choices[0])
+        nearby = [former for former in possible_former_addresses(survey, member) if is_same_site(address, former)]
+        choices = candidate_addresses(survey, member)
+        if len(choices) == 1 and not all(is_in_member_subnet(survey, former) for former in nearby):
+            subnet = next(
+                interface.network for interface, _ in survey.interfaces_of(member) if interface.ip == choices[0]
+            )
             return subnet.network_address + (int(address) & int(subnet.hostmask))
     return None
 
 
-def is_same_site(one: Address, other: Address) -> bool:
+def is_same_site(address: Address, other: Address) -> bool:
     """Return whether two addresses are close to each other. The prefix length of a subnet that is gone is unknown."""
-    return one in ip_network((other, SITE_PREFIX[other.version]), strict=False)
+    return address in ip_network((other, SITE_PREFIX[other.version]), strict=False)
+
+
+def _routable_addresses(survey: RecoverySurvey, addresses: Iterable[Address | None]) -> list[Address]:
+    """Return those of the addresses that are routable and have the cluster's IP version."""
+    return [address for address in addresses if address and address.version == survey.version and _is_routable(address)]
 
 
 def _is_private(address: Address) -> bool:

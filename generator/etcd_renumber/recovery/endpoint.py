@@ -1,4 +1,4 @@
-"""Works out whether the API's own address, a VIP or a load balancer, has been left behind in the old network."""
+"""Determines whether the API's interface address, a VIP or a load balancer, is still in the old network."""
 
 from __future__ import annotations
 
@@ -6,74 +6,92 @@ from collections.abc import Collection
 
 from etcd_renumber.model.change import Address, ApiAddress
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery.addresses import member_subnets, same_host_part
-from etcd_renumber.recovery.hosts import Survey
+from etcd_renumber.recovery.addresses import is_in_member_subnet, same_host_part
+from etcd_renumber.recovery.hosts import RecoverySurvey
 from etcd_renumber.recovery.references import server_references, working_servers
 
 OPTION = "--api-address"
 
 
-def api_address_move(survey: Survey, of_nodes: Collection[Address], given: Address | None) -> ApiAddress | None:
-    """Return the old and the new address, or None if it stays. `of_nodes` are the nodes' present and former addresses.
+def find_api_address_move(
+    survey: RecoverySurvey, node_addresses: Collection[Address], given: Address | None
+) -> ApiAddress | None:
+    """Return the old and the new address of the API, or None if it does not change.
 
+    `node_addresses` are the nodes' present and former addresses. `given` is the value of --api-address.
     Raises Refused if the user must name the new address.
     """
-    endpoints = _endpoints(survey, of_nodes)
+    endpoints = _find_endpoints(survey, node_addresses)
     if given:
-        return _to_given_address(endpoints, given)
+        return _move_to_given_address(endpoints, given)
     working = working_servers(survey)
     for old in endpoints:
-        if old in working or not (shifted := same_host_part(survey, old)):
+        if old in working:
+            continue
+        shifted = same_host_part(survey, old)
+        if not shifted:
             continue
         # Somebody, or an earlier recovery, may already have chosen the new address.
-        chosen = [one for one in endpoints if one != old and _could_be_new_address(survey, one)]
+        chosen = [address for address in endpoints if address != old and _could_be_new_address(survey, address)]
         if len(chosen) == 1:
             return ApiAddress(old, chosen[0])
         if old in survey.vips and _is_free(survey, shifted):
             return ApiAddress(old, shifted)
-        fact = f"the API's address {old} is in the network that the nodes have left"
+        message = f"the API's address {old} is in the network that the nodes have left"
         hint = f"add {OPTION} with its new address. If it still works, add {OPTION} {old}"
-        raise Refused(Problem(fact, hint=hint, code="api-address-unknown"))
+        raise Refused(Problem(message, hint=hint, code="api-address-unknown"))
     return None
 
 
-def _could_be_new_address(survey: Survey, address: Address) -> bool:
-    """Any other endpoint, such as a public one, is a further way to the API."""
-    if any(address in subnet for subnet in member_subnets(survey)):
+def _could_be_new_address(survey: RecoverySurvey, address: Address) -> bool:
+    """Return whether an endpoint could replace the old address.
+
+    Any other endpoint, such as a public address, is only an additional route to the API.
+    """
+    if is_in_member_subnet(survey, address):
         return True
     return address in survey.vips and not same_host_part(survey, address)
 
 
-def _endpoints(survey: Survey, of_nodes: Collection[Address]) -> list[Address]:
-    on_hosts = {
-        own.ip for host in survey.hosts for own, _ in survey.interfaces_of(host) if own.network.num_addresses > 1
-    }
-    not_endpoints = {*of_nodes, *on_hosts, *(one for addresses in survey.registered.values() for one in addresses)}
+def _find_endpoints(survey: RecoverySurvey, node_addresses: Collection[Address]) -> list[Address]:
+    """Return the API addresses in kubeconfigs and ConfigMaps that do not belong to a node."""
+    not_endpoints = set(node_addresses)
+    for host in survey.hosts:
+        not_endpoints.update(
+            interface.ip for interface, _ in survey.interfaces_of(host) if interface.network.num_addresses > 1
+        )
+    for addresses in survey.registered.values():
+        not_endpoints.update(addresses)
     servers = dict.fromkeys(reference.address for reference in server_references(survey))
     return [
-        one for one in servers if one.version == survey.version and not one.is_loopback and one not in not_endpoints
+        address
+        for address in servers
+        if address.version == survey.version and not address.is_loopback and address not in not_endpoints
     ]
 
 
-def _to_given_address(endpoints: list[Address], given: Address) -> ApiAddress | None:
+def _move_to_given_address(endpoints: list[Address], given: Address) -> ApiAddress | None:
+    """Return the move from the only other endpoint to the given address. Raises Refused if that is ambiguous."""
     others = [address for address in endpoints if address != given]
     if len(others) == 1 and others[0].version == given.version:
         return ApiAddress(others[0], given)
     if given in endpoints and not others:
         return None
-    found = ", ".join(map(str, others)) or "no address other than those of nodes"
-    fact = f"it is not clear which address {given} replaces: the kubeconfigs have {found}"
-    hint = f"{OPTION} is for one VIP or load balancer. Leave it out if clients connect to a node's own address"
-    raise Refused(Problem(fact, OPTION, hint=hint, code="api-address-unclear"))
+    in_kubeconfigs = ", ".join(map(str, others)) or "no address other than those of nodes"
+    message = f"it is not clear which address {given} replaces: the kubeconfigs have {in_kubeconfigs}"
+    hint = (
+        f"{OPTION} is for address VIP or load balancer. Leave it out if clients connect to a node's interface address"
+    )
+    raise Refused(Problem(message, OPTION, hint=hint, code="api-address-unclear"))
 
 
-def _is_free(survey: Survey, address: Address) -> bool:
+def _is_free(survey: RecoverySurvey, address: Address) -> bool:
     """Return whether the facts show no other use of the address. `preflight` also tests it on the network."""
-    for about in (host.about for host in survey.hosts):
-        for own, _ in about.interfaces:
-            reserved = (own.network.network_address, own.network.broadcast_address)
-            if address in (own.ip, *reserved) and address not in survey.vips:
+    for host in survey.hosts:
+        for interface, _ in host.about.interfaces:
+            reserved = (interface.network.network_address, interface.network.broadcast_address)
+            if address in (interface.ip, *reserved) and address not in survey.vips:
                 return False
-        if any(route.gateway == address for route in about.default_routes):
+        if any(route.gateway == address for route in host.about.default_routes):
             return False
     return True

@@ -21,7 +21,7 @@ from etcd_renumber.model.mapping import from_json_data
 from etcd_renumber.model.problem import refusing
 from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
-from etcd_renumber.recovery.hosts import Survey
+from etcd_renumber.recovery.hosts import RecoverySurvey
 
 PREFIX = "recovery-"
 KNOWN_HOSTS = "known_hosts"
@@ -35,7 +35,8 @@ class Recovery:
     digest: str
     mapping: Mapping
     ca_fingerprint: str
-    first_check: int  # the steps from this one on change nothing
+    # The number of the first step of the final checks. They change nothing.
+    first_check: int
     last_step: int
 
     @property
@@ -51,13 +52,13 @@ class Recovery:
 
     @property
     def api_moves(self) -> dict[Address, Address]:
-        """The present address for each one at which the API used to be."""
+        """The present address for each former address of the API."""
         api = self.mapping.api_address
         return self.mapping.moves() | ({api.old: api.new} if api else {})
 
 
 def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
-    """Write the mapping, the facts and the hosts' keys into a new folder below `parent`, and return it. Raises Refused."""
+    """Write the mapping, the facts and the host keys to a new folder in `parent`, and return it. Raises Refused."""
     change = f"{PREFIX}{datetime.now(timezone.utc):%Y%m%d-%H%M%S}"
     while os.path.lexists(parent / change):
         change += "a"
@@ -65,25 +66,25 @@ def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
     draft = Draft(
         cluster=diagnosis.nodes[0].host.name,
         change=change,
-        members=tuple(_entry(node) for node in diagnosis.nodes if node.host.is_member),
-        workers=tuple(_entry(node) for node in diagnosis.nodes if not node.host.is_member),
+        members=tuple(_draft_host_of(node) for node in diagnosis.nodes if node.host.is_member),
+        workers=tuple(_draft_host_of(node) for node in diagnosis.nodes if not node.host.is_member),
         api_address=DraftAddress(api.old, api.new) if api else None,
         settings={"method": RECOVER.name, "objects": "kubeadm", "hosts_file": True},
     )
-    begin(parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _known_hosts(diagnosis).encode()})
+    begin(parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _format_known_hosts(diagnosis).encode()})
     for node in diagnosis.nodes:
         with refusing(parent / change):
             collect.write(parent / change / "facts" / node.host.name, node.host.files)
     return parent / change
 
 
-def _entry(node: NodeFinding) -> DraftHost:
+def _draft_host_of(node: NodeFinding) -> DraftHost:
     old, *earlier = node.former or [node.address]
-    return DraftHost(node.host.name, old, node.address, _target(node), earlier=tuple(earlier))
+    return DraftHost(node.host.name, old, node.address, _ssh_target_of(node), earlier=tuple(earlier))
 
 
-def _target(node: NodeFinding) -> str:
-    """A VIP is no SSH target, because it can move to another host at any time."""
+def _ssh_target_of(node: NodeFinding) -> str:
+    """Return the SSH target of a node. It is never a VIP, because a VIP can move to another host at any time."""
     host = node.host
     if host.target == collect.THIS_MACHINE:
         return str(node.address)
@@ -91,10 +92,16 @@ def _target(node: NodeFinding) -> str:
     return as_same_user(host.target, node.address) if is_at_vip else host.target
 
 
-def _known_hosts(diagnosis: Diagnosis) -> str:
-    """Return each host's keys under its new target. The hosts have sent them over a connection that ssh has verified."""
-    names = ((_target(node).rpartition("@")[2], node.host.about.state.ssh_keys) for node in diagnosis.nodes)
-    return "".join(f"{name},[{name}]:* {key}\n" for name, keys in names for key in keys)
+def _format_known_hosts(diagnosis: Diagnosis) -> str:
+    """Return a known_hosts file with each host's keys under its new target.
+
+    The hosts have sent their keys over a connection that ssh has verified.
+    """
+    lines = []
+    for node in diagnosis.nodes:
+        name = _ssh_target_of(node).rpartition("@")[2]
+        lines += [f"{name},[{name}]:* {key}\n" for key in node.host.about.state.ssh_keys]
+    return "".join(lines)
 
 
 def read_recovery(folder: Path) -> Recovery:
@@ -106,10 +113,10 @@ def read_recovery(folder: Path) -> Recovery:
     return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
 
 
-def unfinished_recoveries(parent: Path, survey: Survey, api_address: Address | None) -> list[Recovery]:
+def find_unfinished_recoveries(parent: Path, survey: RecoverySurvey, api_address: Address | None) -> list[Recovery]:
     """Return the recoveries of this cluster that have begun since the last one that ended, the oldest first."""
     ca = fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
-    found: list[Recovery] = []
+    unfinished: list[Recovery] = []
     for folder in sorted(parent.glob(f"{PREFIX}*/out/*"), reverse=True):
         with suppress(OSError, ValueError, LookupError, TypeError):
             recovery = read_recovery(folder)
@@ -118,15 +125,15 @@ def unfinished_recoveries(parent: Path, survey: Survey, api_address: Address | N
                 continue
             if _has_ended(recovery):
                 break
-            if _still_fits(recovery, survey, api_address):
-                found.insert(0, recovery)
-    return found
+            if _is_still_valid(recovery, survey, api_address):
+                unfinished.insert(0, recovery)
+    return unfinished
 
 
 def _trusted_users() -> set[int]:
-    """Return root, this user, and the user who has called sudo."""
-    caller = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
-    return {0, os.geteuid(), int(caller) if caller.isdecimal() else 0}
+    """Return root, this user, and the user who ran sudo."""
+    sudo_uid = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
+    return {0, os.geteuid(), int(sudo_uid) if sudo_uid.isdecimal() else 0}
 
 
 def _has_ended(recovery: Recovery) -> bool:
@@ -141,17 +148,22 @@ def _has_ended(recovery: Recovery) -> bool:
     return False
 
 
-def _still_fits(recovery: Recovery, survey: Survey, api_address: Address | None) -> bool:
-    """Return whether no address has changed again or is chosen differently, and no further member has been found."""
+def _is_still_valid(recovery: Recovery, survey: RecoverySurvey, api_address: Address | None) -> bool:
+    """Return whether an unfinished recovery can be continued.
+
+    It cannot if an address has changed again, if the user has chosen another address, or if a further member was found.
+    """
     mapping = recovery.mapping
     if api_address and (not mapping.api_address or mapping.api_address.new != api_address):
         return False
-    planned = {member.name: member.new for member in mapping.members}
-    if any(member.name not in planned for member in survey.members):
+    new_addresses = {member.name: member.new for member in mapping.members}
+    if any(member.name not in new_addresses for member in survey.members):
         return False
-    planned |= {worker.name: worker.new for worker in mapping.workers if worker.new}
-    for host in (host for host in survey.hosts if host.name in planned):
+    new_addresses |= {worker.name: worker.new for worker in mapping.workers if worker.new}
+    for host in survey.hosts:
+        if host.name not in new_addresses:
+            continue
         chosen = [address for address in survey.chosen if host.about.interface_of(address)]
-        if not host.about.interface_of(planned[host.name]) or (chosen and planned[host.name] not in chosen):
+        if not host.about.interface_of(new_addresses[host.name]) or (chosen and new_addresses[host.name] not in chosen):
             return False
     return True

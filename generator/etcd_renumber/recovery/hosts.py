@@ -21,7 +21,7 @@ POD_DEVICE = re.compile(
 
 
 @dataclass(frozen=True, eq=False)
-class Host:
+class SurveyedHost:
     """A machine and its facts. `target` is [USER@]HOST, or THIS_MACHINE."""
 
     target: str
@@ -29,7 +29,7 @@ class Host:
 
     @cached_property
     def about(self) -> AboutHost:
-        """Its host.txt."""
+        """The parsed host.txt of this host."""
         return about_of(self.files)
 
     @cached_property
@@ -49,7 +49,7 @@ class Host:
 
     @property
     def place(self) -> str:
-        """Its target, for a message."""
+        """The name of this host in messages."""
         return "this machine" if self.target == THIS_MACHINE else self.target
 
     @property
@@ -59,27 +59,28 @@ class Host:
 
 
 @dataclass(frozen=True)
-class Missing:
+class MissingNode:
     """A member or a Node that was not reached. `address` is the last one that the cluster knows."""
 
     name: str
     address: Address | None
     is_member: bool
-    is_connected: bool = False  # its kubelet renews its Lease
+    # Whether its kubelet renews its Lease.
+    is_connected: bool = False
 
 
 @dataclass(frozen=True)
-class Survey:
+class RecoverySurvey:
     """The hosts of one cluster. There is at least one member, and the members come first.
 
     `chosen` are the addresses that the user has chosen for nodes with several.
     """
 
-    hosts: tuple[Host, ...]
+    hosts: tuple[SurveyedHost, ...]
     chosen: frozenset[Address] = frozenset()
 
     @cached_property
-    def members(self) -> tuple[Host, ...]:
+    def members(self) -> tuple[SurveyedHost, ...]:
         """The hosts with an etcd member."""
         return tuple(host for host in self.hosts if host.is_member)
 
@@ -101,48 +102,50 @@ class Survey:
 
     @cached_property
     def vips(self) -> frozenset[Address]:
-        """The addresses that keepalived or kube-vip is configured to hold."""
+        """The addresses that keepalived or kube-vip is configured to announce."""
         return frozenset(vip for host in self.hosts for vip, _ in host.about.vips)
 
     @cached_property
     def registered(self) -> dict[str, list[Address]]:
         """The addresses of each member, as a running etcd lists them, or else as the databases contain them."""
-        listed = [pair for member in self.members for pair in member.about.members]
+        running = [pair for member in self.members for pair in member.about.members]
+        stored = [pair for member in self.members for pair in member.about.state.stored_members]
         addresses: dict[str, list[Address]] = {}
-        for name, url in listed or [pair for member in self.members for pair in member.about.state.stored_members]:
+        for name, url in running or stored:
             known = addresses.setdefault(name, [])
-            if (address := url_of(url).address) and address not in known:
+            address = url_of(url).address
+            if address and address not in known:
                 known.append(address)
         return addresses
 
     @cached_property
-    def missing(self) -> tuple[Missing, ...]:
+    def missing(self) -> tuple[MissingNode, ...]:
         """The members and the Nodes that are not among the hosts."""
-        names = {name for host in self.hosts for name in (host.name, host.about.node_name)}
-        nodes = {node.name: node for node in self.api.nodes or () if node.name not in names}
-        found = []
+        reached_names = {name for host in self.hosts for name in (host.name, host.about.node_name)}
+        nodes = {node.name: node for node in self.api.nodes or () if node.name not in reached_names}
+        missing_nodes = []
         for name, addresses in self.registered.items():
-            if not name or name in names:
+            if not name or name in reached_names:
                 continue
             # KubeKey and Kubespray do not name a member like its Node.
             at_address = (node.name for node in nodes.values() if set(node.addresses) & set(addresses))
             node_name = name if name in nodes else next(at_address, name)
             nodes.pop(node_name, None)
-            found.append(Missing(name, next(iter(addresses), None), True, self.is_connected(node_name)))
+            missing_nodes.append(MissingNode(name, next(iter(addresses), None), True, self.is_connected(node_name)))
         for node in nodes.values():
-            address = next((one for one in node.addresses if one.version == self.version), None)
-            found.append(Missing(node.name, address, False, self.is_connected(node.name)))
-        return tuple(found)
+            address = next((ip for ip in node.addresses if ip.version == self.version), None)
+            missing_nodes.append(MissingNode(node.name, address, False, self.is_connected(node.name)))
+        return tuple(missing_nodes)
 
     def is_connected(self, node_name: str) -> bool:
         """Return whether this Node's kubelet is known to reach the API."""
         return node_name in (self.api.connected_nodes or ())
 
-    def interfaces_of(self, host: Host) -> list[tuple[Interface, str]]:
+    def interfaces_of(self, host: SurveyedHost) -> list[tuple[Interface, str]]:
         """Return the addresses that could be this node's own, each with its device."""
-        not_own = {*self.vips, *host.about.state.reconnect_addresses}
+        excluded = {*self.vips, *host.about.state.reconnect_addresses}
         return [
-            (own, device)
-            for own, device in host.about.interfaces
-            if own.version == self.version and own.ip not in not_own and not POD_DEVICE.fullmatch(device)
+            (interface, device)
+            for interface, device in host.about.interfaces
+            if interface.version == self.version and interface.ip not in excluded and not POD_DEVICE.fullmatch(device)
         ]

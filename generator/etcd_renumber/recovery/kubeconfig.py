@@ -19,13 +19,13 @@ from etcd_renumber.model.checksums import fingerprint
 
 
 def own_kubeconfig() -> Path:
-    """Return the path of ~/.kube/config. Under sudo, it is that of the user who has called sudo."""
+    """Return the path of ~/.kube/config. Under sudo, it is that of the user who ran sudo."""
     user = os.environ.get("SUDO_USER", "") if os.geteuid() == 0 else ""
     return Path(os.path.expanduser(f"~{user}/.kube/config"))
 
 
-def repaired_text(path: Path, cluster_ca: str, moves: Mapping[Address, Address]) -> str | None:
-    """Return the file with the new address in this cluster's entries, or None if there is nothing to change.
+def renumber_servers(path: Path, cluster_ca: str, moves: Mapping[Address, Address]) -> str | None:
+    """Return the file's text with the new address in this cluster's entries, or None if there is nothing to change.
 
     Another cluster may now have the old address, so an entry counts only if it has this cluster's CA.
     """
@@ -35,12 +35,12 @@ def repaired_text(path: Path, cluster_ca: str, moves: Mapping[Address, Address])
     except (OSError, ValueError, RecursionError, yaml.YAMLError):
         return None
     spans = set()
-    entries = _child(document, "clusters")
+    entries = _value_of(document, "clusters")
     for entry in entries.value if isinstance(entries, yaml.SequenceNode) else ():
-        cluster = _child(entry, "cluster")
-        server = _child(cluster, "server")
+        cluster = _value_of(entry, "cluster")
+        server = _value_of(cluster, "server")
         is_stale = isinstance(server, yaml.ScalarNode) and url_of(server.value).address in moves
-        if is_stale and _ca_of(cluster, path.parent) == cluster_ca:
+        if is_stale and _ca_fingerprint_of(cluster, path.parent) == cluster_ca:
             spans.add((server.start_mark.index, server.end_mark.index))
     for start, end in sorted(spans, reverse=True):
         text = text[:start] + renumber(text[start:end], moves) + text[end:]
@@ -48,9 +48,10 @@ def repaired_text(path: Path, cluster_ca: str, moves: Mapping[Address, Address])
 
 
 def replace_with_backup(path: Path, text: str, suffix: str) -> Path:
-    """Write the file, and return the path of its former version. Both have its owner and mode. Raises OSError."""
+    """Write the file, and return the path of its backup. Both keep its owner and mode. Raises OSError."""
     path = path.resolve()
-    backup, staged = (path.with_name(f"{path.name}.{ending}") for ending in (f"before-{suffix}", "etcd-renumber"))
+    backup = path.with_name(f"{path.name}.before-{suffix}")
+    staged = path.with_name(f"{path.name}.etcd-renumber")
     if not backup.exists():
         _write_like(path, backup, path.read_bytes())
     _write_like(path, staged, text.encode())
@@ -58,26 +59,29 @@ def replace_with_backup(path: Path, text: str, suffix: str) -> Path:
     return backup
 
 
-def _write_like(model: Path, path: Path, content: bytes) -> None:
-    """The file contains a key, so it is created for its owner alone."""
+def _write_like(original: Path, path: Path, content: bytes) -> None:
+    """Write a file with the owner and the mode of `original`."""
     path.unlink(missing_ok=True)
+    # The file contains a key, so at first only its owner can read it.
     with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
         if os.geteuid() == 0:
-            os.fchown(file.fileno(), model.stat().st_uid, model.stat().st_gid)
-        shutil.copymode(model, path)
+            os.fchown(file.fileno(), original.stat().st_uid, original.stat().st_gid)
+        shutil.copymode(original, path)
 
 
-def _child(node: Any, key: str) -> Any:
+def _value_of(node: Any, key: str) -> Any:
+    """Return the value of a key in a YAML mapping node, or None."""
     pairs = node.value if isinstance(node, yaml.MappingNode) else ()
     return next((value for name, value in pairs if name.value == key), None)
 
 
-def _ca_of(cluster: Any, directory: Path) -> str:
+def _ca_fingerprint_of(cluster: Any, directory: Path) -> str:
     """Return the fingerprint of an entry's CA, or "" if it has none."""
-    data, file = _child(cluster, "certificate-authority-data"), _child(cluster, "certificate-authority")
+    data = _value_of(cluster, "certificate-authority-data")
+    file = _value_of(cluster, "certificate-authority")
     with suppress(OSError, ValueError, TypeError):
         if data is not None:
             return fingerprint(base64.b64decode(re.sub(r"\s", "", data.value)).decode())

@@ -1,4 +1,4 @@
-"""What `recover` cannot repair: before a recovery, and in a cluster that has no former address left."""
+"""The faults that `recover` cannot repair. They are checked before a recovery, and when no former address is left."""
 
 from __future__ import annotations
 
@@ -6,49 +6,60 @@ from collections.abc import Collection, Iterator
 from ipaddress import ip_network
 
 from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.model.change import Address
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
-from etcd_renumber.recovery.hosts import Host, Survey
+from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 from etcd_renumber.recovery.references import hosts_file_references
-from etcd_renumber.recovery.survey import hosts_at
+from etcd_renumber.recovery.survey import find_hosts_at
 from etcd_renumber.validation.entries import format_list
 from etcd_renumber.validation.hosts import check_node_state
 
-# The codes of faults that pass by themselves after a restart.
-TRANSIENT = ("api-not-ready", "node-not-ready")
+# The codes of faults that clear by themselves after a restart.
+TRANSIENT_CODES = ("api-not-ready", "node-not-ready")
 
 
-def of_host(host: Host) -> Iterator[Problem]:
-    """Yield the causes that no address change explains. A cluster can be down for these alone."""
+def find_host_faults(host: SurveyedHost) -> Iterator[Problem]:
+    """Yield the faults of a host that no address change explains. Any of them can keep a cluster down."""
     yield from check_node_state(host.name, host.about, host.place)
 
 
-def before_recovery(survey: Survey, diagnosis: Diagnosis, gone: Collection[str]) -> Iterator[Problem]:
-    """Yield what would keep the cluster down after this recovery. `gone` are the members of --without."""
-    missing = [one.name for one in survey.missing if one.is_member and one.name not in gone]
+def find_recovery_obstacles(
+    survey: RecoverySurvey, diagnosis: Diagnosis, removed: Collection[str]
+) -> Iterator[Problem]:
+    """Yield what would keep the cluster down after this recovery. `removed` are the members of --without."""
+    missing = [node.name for node in survey.missing if node.is_member and node.name not in removed]
     if missing and len(survey.members) <= len(missing):
-        fact = f"etcd needs more than half of its members, and these were not reached: {format_list(missing)}"
+        message = f"etcd needs more than half of its members, and these were not reached: {format_list(missing)}"
         hint = (
             "add --host USER@NEW-ADDRESS for each. If etcd no longer has such a member, add --without NAME. If their "
             "data is lost, only `method: restore` can help"
         )
-        yield Problem(fact, hint=hint, code="no-majority")
-    yield from _running_originals(survey, diagnosis)
-    yield from _kubelets_in_other_networks(survey, diagnosis)
-    yield from _names_in_dns(survey, diagnosis)
+        yield Problem(message, hint=hint, code="no-majority")
+    yield from _check_clones(survey, diagnosis)
+    yield from _check_kubelet_networks(survey, diagnosis)
+    yield from _check_dns_names(survey, diagnosis)
+    yield from _check_network_configuration(diagnosis)
+
+
+def _check_network_configuration(diagnosis: Diagnosis) -> Iterator[Problem]:
+    """Yield a warning for each network configuration file that has a former address but not the present one."""
     for node in diagnosis.nodes:
         for file in node.host.about.files:
             in_file = {address for line in file.lines for address, _ in addresses_in(line)}
             if file.kind in NETWORK_KINDS and node.address not in in_file and in_file.intersection(node.former):
-                fact = f"{file.path} on {node.host.name} has an old address, which may come back at the next boot"
+                message = f"{file.path} on {node.host.name} has an old address, which may come back at the next boot"
                 hint = f"write {node.address} into that file. A recovery does not change the network configuration"
-                yield Problem(fact, node.host.place, "", hint, "warning", code="old-address-in-network-config")
+                yield Problem(message, node.host.place, "", hint, "warning", code="old-address-in-network-config")
 
 
-def _running_originals(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
-    """If a member is a clone, the nodes that have kept their addresses belong to the original's cluster."""
+def _check_clones(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
+    """Yield an error for each cloned member whose original is still running.
+
+    The nodes that have kept their addresses then belong to the original's cluster.
+    """
     unmoved = [
         node.host.name
         for node in diagnosis.nodes
@@ -56,83 +67,102 @@ def _running_originals(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem
     ]
     if not unmoved:
         return
-    formers = [address for node in diagnosis.nodes if node.host.is_member for address in node.former]
+    former_addresses = [address for node in diagnosis.nodes if node.host.is_member for address in node.former]
     if api := diagnosis.api_address:
-        formers.append(api.old)
+        former_addresses.append(api.old)
     present = {node.host.about.node_name: node for node in diagnosis.nodes}
-    for original in hosts_at(survey, formers):
+    for original in find_hosts_at(survey, former_addresses):
         clone = present.get(original.about.node_name)
         if clone and not original.about.interface_of(clone.address):
-            fact = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
+            message = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
             hint = (
                 f"a recovery would take {format_list(unmoved)} away from the original's cluster. Switch the original off, "
                 "or give the copy a network from which it cannot reach that cluster"
             )
-            yield Problem(fact, hint=hint, code="node-on-two-hosts")
+            yield Problem(message, hint=hint, code="node-on-two-hosts")
 
 
-def _kubelets_in_other_networks(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
-    """A recovery gives each node one address, so it would move such a kubelet into etcd's network."""
-    for node in (node for node in diagnosis.nodes if node.host.peer_address == node.address):
-        others = [own for own, _ in survey.interfaces_of(node.host) if node.address not in own.network]
+def _check_kubelet_networks(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
+    """Yield an error for each kubelet that has a former address in another network than etcd.
+
+    A recovery gives each node one address, so it would move such a kubelet into etcd's network.
+    """
+    for node in diagnosis.nodes:
+        if node.host.peer_address != node.address:
+            continue
+        others = [
+            interface for interface, _ in survey.interfaces_of(node.host) if node.address not in interface.network
+        ]
         for former in set(node_ips(survey, node.host)).intersection(node.former):
-            for own in (own for own in others if former in own.network):
-                fact = f"kubelet on {node.host.name} has the old address {former}, in another network than etcd"
-                hint = f"set its --node-ip to {own.ip} and restart it. Then run this command again"
-                yield Problem(fact, node.host.place, hint=hint, code="kubelet-in-other-network")
+            for interface in others:
+                if former not in interface.network:
+                    continue
+                message = f"kubelet on {node.host.name} has the old address {former}, in another network than etcd"
+                hint = f"set its --node-ip to {interface.ip} and restart it. Then run this command again"
+                yield Problem(message, node.host.place, hint=hint, code="kubelet-in-other-network")
 
 
-def _names_in_dns(survey: Survey, diagnosis: Diagnosis) -> Iterator[Problem]:
+def _check_dns_names(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
+    """Yield an error for each name of the API that DNS still resolves to a former address."""
     moves = {old: node.address for node in diagnosis.nodes if node.host.is_member for old in node.former}
     if api := diagnosis.api_address:
         moves[api.old] = api.new
     in_hosts_file = hosts_file_references(survey)
-    resolved = {(name, one) for host in survey.hosts for name, some in host.about.server_names for one in some}
+    resolved: set[tuple[str, Address]] = set()
+    for host in survey.hosts:
+        for name, addresses in host.about.server_names:
+            resolved.update((name, address) for address in addresses)
     for name, address in sorted(resolved, key=str):
         if address in moves and all(entry.address != address for entry in in_hosts_file.get(name.lower(), ())):
-            fact = f"the API's name {name} still resolves to {address}, and is not in /etc/hosts"
+            message = f"the API's name {name} still resolves to {address}, and is not in /etc/hosts"
             hint = f"point the name to {moves[address]} in DNS, then run this command again"
-            yield Problem(fact, hint=hint, code="api-name-has-old-address")
+            yield Problem(message, hint=hint, code="api-name-has-old-address")
 
 
-def other_faults(survey: Survey) -> Iterator[Problem]:
+def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
     """Yield why a cluster is not healthy although none of its hosts uses a former address."""
     if names := [host.name for host in survey.hosts if host.about.state.is_reconnected]:
-        fact = f"reconnect.sh is still on, but no changed address was found: {format_list(names)}"
+        message = f"reconnect.sh is still on, but no changed address was found: {format_list(names)}"
         hint = "run `sudo bash reconnect.sh off` there, then run this command again"
-        yield Problem(fact, hint=hint, code="reconnect-is-on")
+        yield Problem(message, hint=hint, code="reconnect-is-on")
     if survey.api.nodes is None:
-        reasons = (reason for one in survey.members for query, reason in one.about.not_checked if query == "api")
-        fact = f"no changed address was found, but the API does not answer: {next(reasons, 'the Nodes cannot be read')}"
+        failed_queries = (entry for member in survey.members for entry in member.about.not_checked)
+        reason = next((error for query, error in failed_queries if query == "api"), "the Nodes cannot be read")
+        message = f"no changed address was found, but the API does not answer: {reason}"
         hint = (
             "after a boot, wait a minute. Otherwise read the logs on a control plane node: `journalctl -u kubelet`, "
             "`crictl ps -a` and `crictl logs ID`. If a VIP or a load balancer has changed, add --api-address"
         )
-        yield Problem(fact, hint=hint, code="api-not-ready")
+        yield Problem(message, hint=hint, code="api-not-ready")
         return
     ready = {node.name for node in survey.api.nodes if node.is_ready and survey.is_connected(node.name)}
     connected = (node.name for node in survey.api.nodes if survey.is_connected(node.name))
     expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts), *connected))
     if names := [name for name in expected if name not in ready]:
-        fact = f"no changed address was found, but these Nodes are not Ready: {format_list(names)}"
+        message = f"no changed address was found, but these Nodes are not Ready: {format_list(names)}"
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
-        yield Problem(fact, hint=hint, code="node-not-ready")
-    yield from _node_ports(survey)
+        yield Problem(message, hint=hint, code="node-not-ready")
+    yield from _check_node_ports(survey)
 
 
-def _node_ports(survey: Survey) -> Iterator[Problem]:
+def _check_node_ports(survey: RecoverySurvey) -> Iterator[Problem]:
+    """Yield an error if no node has an address in kube-proxy's nodePortAddresses."""
     ranges = survey.api.kube_proxy.node_port_addresses if survey.api.kube_proxy else ()
     try:
         subnets = [ip_network(text, strict=False) for text in ranges]
-    except ValueError:  # "primary" follows the Node
+    except ValueError:
+        # The value "primary" is not a subnet. It follows the address of the Node.
         return
-    addresses = (own.ip for host in survey.hosts for own, _ in host.about.interfaces)
-    if subnets and not any(one in subnet for one in addresses for subnet in subnets):
-        if all(subnet.is_loopback for subnet in subnets):
-            return
-        fact = f"no NodePort answers, because no node has an address in kube-proxy's nodePortAddresses: {format_list(ranges)}"
-        hint = (
-            "put the new subnet there with `kubectl -n kube-system edit configmap kube-proxy`, then run "
-            "`kubectl -n kube-system rollout restart daemonset/kube-proxy`"
-        )
-        yield Problem(fact, hint=hint, code="node-ports-in-old-subnet")
+    if all(subnet.is_loopback for subnet in subnets):
+        return
+    addresses = (interface.ip for host in survey.hosts for interface, _ in host.about.interfaces)
+    if any(address in subnet for address in addresses for subnet in subnets):
+        return
+    message = (
+        f"no NodePort answers, because no node has an address in kube-proxy's nodePortAddresses: {format_list(ranges)}"
+    )
+    hint = (
+        "put the new subnet there with `kubectl -n kube-system edit configmap kube-proxy`, then run "
+        "`kubectl -n kube-system rollout restart daemonset/kube-proxy`"
+    )
+    yield Problem(message, hint=hint, code="node-ports-in-old-subnet")

@@ -1,69 +1,79 @@
-"""Where the facts of a cluster name the address of a node or of the API."""
+"""The references to the address of a node or of the API in the facts of a cluster."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import addresses_in, url_of
 from etcd_renumber.model.change import Address
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
-from etcd_renumber.recovery.hosts import Host, Survey
+from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 
 @dataclass(frozen=True)
 class Reference:
-    """An address, and the kind of place that has it, such as "kubeconfigs"."""
+    """An address, and the kind of location that contains it, such as "kubeconfigs"."""
 
     address: Address
-    place: str
+    location: str
 
 
-def server_references(survey: Survey) -> Iterator[Reference]:
+def server_references(survey: RecoverySurvey) -> Iterator[Reference]:
     """Yield each address at which a node, or one of kubeadm's ConfigMaps, expects the API."""
     for host in survey.hosts:
         for _, server in host.about.servers:
             yield from (Reference(address, "kubeconfigs") for address in addresses_of_server(host, server))
     api = survey.api
     urls = (api.kube_proxy and api.kube_proxy.server, api.cluster_info_server, f"//{api.control_plane_endpoint or ''}")
-    yield from (Reference(address, "ConfigMaps") for url in urls if url and (address := url_of(url).address))
+    for url in urls:
+        if url and (address := url_of(url).address):
+            yield Reference(address, "ConfigMaps")
 
 
-def addresses_of_server(host: Host, server: str) -> tuple[Address, ...]:
+def addresses_of_server(host: SurveyedHost, server: str) -> tuple[Address, ...]:
     """Return the addresses to which the URL in a kubeconfig leads on this host."""
     url = url_of(server)
     return (url.address,) if url.address else dict(host.about.server_names).get(url.host, ())
 
 
-def hosts_file_references(survey: Survey) -> dict[str, list[Reference]]:
+def hosts_file_references(survey: RecoverySurvey) -> dict[str, list[Reference]]:
     """Return the addresses that /etc/hosts on any node gives to each name."""
-    lines = {line for host in survey.hosts for file in host.about.files if file.kind == "hosts" for line in file.lines}
-    found: dict[str, list[Reference]] = {}
-    for line in sorted(lines):
+    references_by_name: dict[str, list[Reference]] = {}
+    for _, line in sorted(_distinct_lines(survey, ("hosts",))):
         first, *names = line.lower().split()
         if address := address_or_none(first):
             for name in names:
-                found.setdefault(name, []).append(Reference(address, "/etc/hosts"))
-    return found
+                references_by_name.setdefault(name, []).append(Reference(address, "/etc/hosts"))
+    return references_by_name
 
 
-def balancer_references(survey: Survey) -> Iterator[Reference]:
+def balancer_references(survey: RecoverySurvey) -> Iterator[Reference]:
     """Yield each address in the configuration of a load balancer or a VIP."""
-    files = (file for host in survey.hosts for file in host.about.files if file.kind in (*BALANCER_KINDS, *VIP_KINDS))
-    for kind, line in dict.fromkeys((file.kind, line) for file in files for line in file.lines):
+    for kind, line in _distinct_lines(survey, (*BALANCER_KINDS, *VIP_KINDS)):
         yield from (Reference(address, f"the configuration of {kind}") for address, _ in addresses_in(line))
 
 
-def working_servers(survey: Survey) -> set[Address]:
+def working_servers(survey: RecoverySurvey) -> set[Address]:
     """Return the addresses through which a kubelet reaches the API without reconnect.sh, such as a public one."""
-    return {
-        address
-        for host in survey.hosts
-        if survey.is_connected(host.about.node_name) and not host.about.state.is_reconnected
-        for file, server in host.about.servers
-        if file.endswith("/kubelet.conf")
-        for address in addresses_of_server(host, server)
-        # A host can still reach a VIP that it holds itself.
-        if not host.about.interface_of(address)
-    }
+    addresses: set[Address] = set()
+    for host in survey.hosts:
+        if not survey.is_connected(host.about.node_name) or host.about.state.is_reconnected:
+            continue
+        for path, server in host.about.servers:
+            if path.endswith("/kubelet.conf"):
+                # A host can always reach a VIP on one of its own interfaces, so that proves nothing.
+                reached = addresses_of_server(host, server)
+                addresses.update(address for address in reached if not host.about.interface_of(address))
+    return addresses
+
+
+def _distinct_lines(survey: RecoverySurvey, kinds: Collection[str]) -> list[tuple[str, str]]:
+    """Return each distinct line in the files of these kinds on any node, together with the kind."""
+    lines = []
+    for host in survey.hosts:
+        for file in host.about.files:
+            if file.kind in kinds:
+                lines += [(file.kind, line) for line in file.lines]
+    return list(dict.fromkeys(lines))

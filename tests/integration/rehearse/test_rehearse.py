@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.cli.messages import rehearsed
+from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.lab.process import child_pids, wait_for_exit
@@ -49,11 +49,11 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
         )
         assert console == []
         assert (brightness(seen.page) < 60 and brightness(seen.text) > 180) is dark
-    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-passed"
+    assert check_rehearsal(last_rehearsal(folder), folder).code == "rehearsal-passed"
     with (folder / "RUNBOOK.md").open("a") as runbook:
         runbook.write("One more word.\n")
     hash_again(folder)
-    assert rehearsed(last_rehearsal(folder), folder).code == "rehearsal-outdated"
+    assert check_rehearsal(last_rehearsal(folder), folder).code == "rehearsal-outdated"
 
 
 @pytest.mark.slow
@@ -101,7 +101,7 @@ def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_
     assert "2, prepare on master1" in run.faults[0]
     assert run.faults[0] in said and run.faults[0] in (folder / "rehearsal" / "REPORT.md").read_text()
     assert run.lines[-1].what == "prepare", "nothing is carried out after it"
-    assert rehearsed(run, folder).code == "rehearsal-failed"
+    assert check_rehearsal(run, folder).code == "rehearsal-failed"
 
 
 def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
+from etcd_renumber.cli.init import format_imported_hosts
 from etcd_renumber.cli.main import app
-from etcd_renumber.cli.messages import understood
 from etcd_renumber.importers.draft import draft_of
 from etcd_renumber.importers.read import read_table
 from etcd_renumber.inputs.mapping import load_mapping
@@ -65,7 +65,7 @@ COMPLETE = {
     "a VIP without a name": PLAN.replace("api,vip", ",API VIP"),
     "hosts that are not nodes": PLAN + "files,nfs,10.2.0.40,10.3.0.40\nlb1,lb,10.2.0.41,\n",
     "a member that is also a worker": PLAN + "cp1,worker,10.2.0.10,10.3.0.10\n",
-    "the output of init": understood(read_table(PLAN)),
+    "the output of init": format_imported_hosts(read_table(PLAN)),
 }
 
 

@@ -12,7 +12,7 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from etcd_renumber.cli import messages
+from etcd_renumber.cli import terminal
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.collect import unpacked
@@ -53,13 +53,13 @@ def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def reported(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
     """The problems that the command line prints during the test."""
     problems: list[Problem] = []
-    format_problem = messages.problem
+    format_problem = terminal.format_problem
 
     def record(problem: Problem) -> str:
         problems.append(problem)
         return format_problem(problem)
 
-    monkeypatch.setattr(messages, "problem", record)
+    monkeypatch.setattr(terminal, "format_problem", record)
     return problems
 
 

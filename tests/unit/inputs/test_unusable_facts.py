@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.cli.checked import planned
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.model.problem import Problem, Refused
@@ -65,7 +65,7 @@ def test_a_manifest_that_is_no_pod_is_refused(case: str, file: str, tmp_path: Pa
 def test_another_file_that_is_no_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
     text, expected = NO_PODS[case]
     said(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
-    change, problems = planned(tmp_path / "e", None)
+    change, problems = load_validated_change(tmp_path / "e", None)
     assert [(p.code, p.severity) for p in problems] == [(expected.code, "warning")] * 3
     # `preflight` refuses every file in the host's directory that is not in this list.
     assert "/etc/kubernetes/manifests/README\n" in render(change)["hosts/master1/reviewed.sha256"]

@@ -13,7 +13,7 @@ import yaml
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.cli.checked import planned
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.manifests.secrets import PLACEHOLDER, mask_secrets
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import sha256
@@ -117,14 +117,14 @@ def test_the_manifests_of_kubeadm_have_no_secret() -> None:
 
 
 def test_the_change_folder_does_not_depend_on_a_password(tmp_path: Path) -> None:
-    change, problems = planned(cluster_with(tmp_path, pods(PASSWORD)), None)
+    change, problems = load_validated_change(cluster_with(tmp_path, pods(PASSWORD)), None)
     files = render(change)
     assert [name for name, text in files.items() if CANARY in text] == []
     assert CANARY not in repr(problems)
     assert [problem.key for problem in problems if problem.code == "password-masked"] == list(pods(PASSWORD))
     assert PLACEHOLDER in files["RUNBOOK.md"].partition("## Before you begin")[0]
     # So no checksum in it can confirm a guess.
-    assert render(planned(cluster_with(tmp_path, pods("other")), None)[0]) == files
+    assert render(load_validated_change(cluster_with(tmp_path, pods("other")), None)[0]) == files
 
     write_folder(tmp_path / "out", files, change.digest)
     assert [problem for problem in review(tmp_path / "out") if problem.severity != "note"] == []
@@ -132,7 +132,7 @@ def test_the_change_folder_does_not_depend_on_a_password(tmp_path: Path) -> None
 
 def test_a_move_of_members_alone_keeps_complete_manifests(tmp_path: Path) -> None:
     only_members = dict.fromkeys(("host_network", "networks", "api_address", "workers"))
-    change, problems = planned(cluster_with(tmp_path, pods(PASSWORD), **only_members), None)
+    change, problems = load_validated_change(cluster_with(tmp_path, pods(PASSWORD), **only_members), None)
     files = render(change)
     assert files["hosts/master1/manifests/agent.yaml"] == pods(PASSWORD)["agent.yaml"].replace(OLD, NEW)
     assert [name for name in files if "/masked/" in name] == []
@@ -141,7 +141,7 @@ def test_a_move_of_members_alone_keeps_complete_manifests(tmp_path: Path) -> Non
 
 def test_a_placeholder_in_the_facts_masks_a_secret_with_any_name(tmp_path: Path) -> None:
     text = pod("agent", LOGIN=PLACEHOLDER)
-    change, _ = planned(cluster_with(tmp_path, {"agent.yaml": text}), None)
+    change, _ = load_validated_change(cluster_with(tmp_path, {"agent.yaml": text}), None)
     assert render(change)["hosts/master1/masked/agent.yaml"] == text
 
 
@@ -150,7 +150,7 @@ def test_secrets_that_cannot_be_masked_are_refused(tmp_path: Path) -> None:
     etcd = tmp_path / "facts/master2/manifests/etcd.yaml"
     etcd.write_text(etcd.read_text().replace("    image:", f"    env: [{{name: TOKEN, value: {CANARY}}}]\n    image:"))
     with pytest.raises(Refused) as refused:
-        planned(mapping, None)
+        load_validated_change(mapping, None)
     errors = [problem.code for problem in refused.value.problems if problem.severity == "error"]
     assert errors == ["address-in-masked-value", "password-in-etcd-configuration"]
     assert CANARY not in repr(refused.value.problems)
@@ -186,7 +186,7 @@ class Host:
 
 @pytest.fixture
 def host(tmp_path: Path) -> Host:
-    change, _ = planned(cluster_with(tmp_path, pods(PASSWORD)), None)
+    change, _ = load_validated_change(cluster_with(tmp_path, pods(PASSWORD)), None)
     write_folder(tmp_path / "out", render(change), change.digest)
     (tmp_path / "host").mkdir()
     made = Host(tmp_path, change)

@@ -14,8 +14,8 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from etcd_renumber.cli.checked import planned
 from etcd_renumber.cli.main import app
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.mapping import load_mapping, raw
 from etcd_renumber.inputs.mapping_schema import SCHEMA_FILE, SCHEMA_LINE, schema_text
 from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
@@ -245,7 +245,7 @@ def test_plan_notes_text_that_a_comment_cuts_off(tmp_path: Path) -> None:
         data = yaml.safe_load(example()["mapping.yaml"])
         yaml.safe_dump({key: data[key] for key in ("cluster", "change", "members")}, file)
         file.write("method: rolling #default\nnotes: a # comment\ncontacts:\n  on_call: team in #sre, +1 555\n")
-    notes = [problem for problem in planned(tmp_path, None)[1] if problem.code == "text-ends-at-comment"]
+    notes = [problem for problem in load_validated_change(tmp_path, None)[1] if problem.code == "text-ends-at-comment"]
     assert notes == [Expected("text-ends-at-comment", severity="note", key="contacts.on_call")]
 
 

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.cli.messages import order
+from etcd_renumber.cli.plan import format_steps
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.apiserver import rewrite_etcd_servers, servers_of, verify_etcd_servers
 from etcd_renumber.model.problem import Problem, Refused
@@ -38,7 +38,7 @@ Change = Callable[[dict[str, object]], None]
 def test_apiservers_widen_before_the_first_member_moves_and_switch_after_the_last(tmp_path: Path) -> None:
     made = external(tmp_path)
     assert [f"{n.host} {n.phase or n.action}" for n in made.change.order] == ORDER
-    assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in order(made.change)
+    assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in format_steps(made.change)
 
 
 def test_where_an_address_is_replaced_they_widen_before_the_first_leave(tmp_path: Path) -> None:

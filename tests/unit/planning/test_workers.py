@@ -11,7 +11,7 @@ import pytest
 
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.assets import folder
-from etcd_renumber.cli.messages import order
+from etcd_renumber.cli.plan import format_steps
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import from_json
@@ -56,7 +56,7 @@ def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
     assert from_json(made.change.json) == made.change or from_json(made.change.json).digest == made.change.digest
     assert json.loads(made.change.json)["mapping"]["workers"][0] == {"name": "worker1", "calls": "master1", "ssh": []}
     assert [p for p in review(made.folder) if p.severity != "note"] == []
-    assert f"{step_number(made, 'worker2', 'move')}  worker2  bash runbook.sh apply move" in order(made.change)
+    assert f"{step_number(made, 'worker2', 'move')}  worker2  bash runbook.sh apply move" in format_steps(made.change)
 
 
 def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.cli.checked import planned
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import obstacles
-from etcd_renumber.recovery.addresses import candidates
+from etcd_renumber.recovery.addresses import candidate_addresses
 from etcd_renumber.recovery.diagnosis import diagnose
 from etcd_renumber.recovery.folders import write_input
 from tests.support.cluster_facts import NODES, VIP, file_facts, moved
@@ -122,7 +122,7 @@ def test_a_second_change_leaves_out_the_address_that_nothing_uses() -> None:
 
 def test_a_recovered_cluster_has_nothing_to_repair() -> None:
     cluster = recovered(tuple(NODES), vip=moved(VIP))
-    assert found(cluster) == {} and list(obstacles.other_faults(cluster.survey())) == []
+    assert found(cluster) == {} and list(obstacles.find_other_faults(cluster.survey())) == []
 
 
 def test_a_cluster_in_which_a_worker_has_the_members_former_address_is_healthy() -> None:
@@ -164,13 +164,13 @@ def test_the_address_of_reconnect_does_not_count_as_the_hosts_own() -> None:
 )
 def test_several_addresses_are_a_question(lines: tuple[str, ...], count: int) -> None:
     survey = MovedCluster(ALONE, more={"master1": lines}).survey()
-    assert len(candidates(survey, survey.hosts[0])) == count
+    assert len(candidate_addresses(survey, survey.hosts[0])) == count
 
 
 @pytest.mark.parametrize(("gone", "codes"), [([], ["no-majority"]), (["master2", "master3"], [])])
 def test_one_of_three_members_is_no_majority(gone: list[str], codes: list[str]) -> None:
     cluster = MovedCluster(THREE)
-    problems = obstacles.before_recovery(cluster.survey("master1"), cluster.diagnosis("master1"), gone)
+    problems = obstacles.find_recovery_obstacles(cluster.survey("master1"), cluster.diagnosis("master1"), gone)
     assert [problem.code for problem in problems] == codes
 
 
@@ -178,7 +178,7 @@ def test_one_of_three_members_is_no_majority(gone: list[str], codes: list[str]) 
 def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, codes: list[str]) -> None:
     lines = ("server | /etc/kubernetes/admin.conf | https://lb.local:6443", f"server-name | lb.local | {OLD}")
     cluster = MovedCluster(ALONE, more={"master1": (*lines, f"line | /etc/hosts | {hosts_line or '::1 localhost'}")})
-    assert [p.code for p in obstacles.before_recovery(cluster.survey(), cluster.diagnosis(), [])] == codes
+    assert [p.code for p in obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), [])] == codes
 
 
 @pytest.mark.parametrize(
@@ -191,7 +191,7 @@ def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, 
 )
 def test_a_cluster_without_old_addresses_can_have_other_faults(line: str, code: str) -> None:
     survey = recovered(more={"master1": (line,)}).survey()
-    assert [problem.code for problem in obstacles.other_faults(survey)] == [code]
+    assert [problem.code for problem in obstacles.find_other_faults(survey)] == [code]
 
 
 @pytest.mark.parametrize(
@@ -207,7 +207,7 @@ def test_an_edited_mapping_is_checked(tmp_path: Path, old: str, new: str, code: 
     mapping = write_input(tmp_path, MovedCluster().diagnosis()) / "mapping.yaml"
     mapping.write_text(mapping.read_text().replace(old, new))
     with pytest.raises(Refused) as refused:
-        planned(mapping, None)
+        load_validated_change(mapping, None)
     assert [problem.code for problem in refused.value.problems if problem.severity == "error"] == [code]
 
 
@@ -215,5 +215,5 @@ def test_only_a_recovery_takes_earlier_addresses(tmp_path: Path) -> None:
     mapping = write_input(tmp_path, MovedCluster(ALONE).diagnosis()) / "mapping.yaml"
     mapping.write_text(mapping.read_text().replace(f"new: {NEW}", f"new: {NEW}, earlier: [192.168.90.10]"))
     with pytest.raises(Refused) as refused:
-        planned(mapping, "bridge")
+        load_validated_change(mapping, "bridge")
     assert "key-of-other-method" in {problem.code for problem in refused.value.problems}

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcd_renumber.cli.messages import rehearsed
+from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
@@ -60,7 +60,7 @@ def test_a_report_of_a_second_rendering_never_says_that_these_bytes_were_run(tmp
     run = made_up(control_plane=replace(PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
     text, html = render_rehearsal_pages(run)["REPORT.md"], render_rehearsal_pages(run)["REPORT.html"]
     assert "files that were run" not in text and "**not its files**" in text and "not its files" in html
-    assert rehearsed(run, tmp_path).code == "rehearsal-passed-with-other-files"
+    assert check_rehearsal(run, tmp_path).code == "rehearsal-passed-with-other-files"
     assert rehearsal_verdict(run) != rehearsal_verdict(replace(run, control_plane=PLANE))
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.cli.messages import rehearsed
+from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.run import Done, Load, Moved, Run, Seat, from_json, to_json
@@ -136,7 +136,7 @@ def test_the_picture_in_letters_has_a_row_a_host() -> None:
 
 def about(run: Run | None, tmp_path: Path) -> Problem:
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
-    return rehearsed(run, tmp_path)
+    return check_rehearsal(run, tmp_path)
 
 
 def test_review_says_whether_these_bytes_were_rehearsed_and_how_that_ended(tmp_path: Path) -> None:

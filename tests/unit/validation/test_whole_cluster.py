@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import yaml
 
-from etcd_renumber.cli import messages
-from etcd_renumber.cli.checked import planned
+from etcd_renumber.cli.plan import format_plan, format_steps
+from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
 from tests.support.checked_example import EXAMPLE, pod
@@ -133,7 +133,7 @@ def result(tmp: Path, *edits: Edit) -> tuple[Change | None, list[Problem]]:
             path.unlink(missing_ok=True)
     (tmp / "mapping.yaml").write_text(yaml.safe_dump(given.mapping))
     try:
-        return planned(tmp, None)
+        return load_validated_change(tmp, None)
     except Refused as refused:
         return None, list(refused.problems)
 
@@ -326,17 +326,17 @@ def test_a_subnet_must_not_overlap_the_service_range(tmp_path: Path) -> None:
 def test_plan_prints_every_step_once_and_a_batch_in_one_row(edits: tuple[Edit, ...], tmp_path: Path) -> None:
     change, _ = result(tmp_path, *edits)
     assert change is not None
-    spans = [row.split()[0].split("-") for row in messages.order(change).splitlines()]
+    spans = [row.split()[0].split("-") for row in format_steps(change).splitlines()]
     assert [n for span in spans for n in range(int(span[0]), int(span[-1]) + 1)] == [line.line for line in change.order]
     assert {int(span[0]) for span in spans if len(span) == 2} == {line.batch for line in change.order} - {0}
-    words = {word.strip(",") for word in messages.plan(change).split()}
+    words = {word.strip(",") for word in format_plan(change).split()}
     assert {*NODES, *map(str, change.cluster.mapping.all_moves().values())} <= words
 
 
 def test_a_batch_of_address_steps_does_not_show_the_address_of_one_host(tmp_path: Path) -> None:
     change, _ = result(tmp_path, MANUAL)
     assert change is not None
-    assert "192.168.110.10" not in messages.order(change)
+    assert "192.168.110.10" not in format_steps(change)
 
 
 # --- Mappings in which only the members move ---
