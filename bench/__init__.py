@@ -1,1 +1,1 @@
-"""Figures, side by side in one run; never a test. `make bench` prints the tables of docs/reference/benchmarks.md."""
+"""Benchmarks, which are not tests. `make bench` prints the tables of docs/reference/benchmarks.md."""

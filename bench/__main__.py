@@ -1,4 +1,4 @@
-"""Prints all tables, or those that are named, and how busy the machine was: figures of a busy one say little."""
+"""Prints all tables or the named ones, and the load of the machine. Results from a busy machine are unreliable."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ TABLES = {
 
 
 def main(names: list[str]) -> None:
-    """`python -m bench [TABLE...]`."""
+    """Run `python -m bench [TABLE...]`."""
     for name in names or TABLES:
         print(f"{name}; load average before: {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores.\n")
         for row in TABLES[name]():

@@ -1,4 +1,4 @@
-"""A whole change of a real control plane under load: `rolling`, and `bridge` after everything was killed."""
+"""Measures a complete change of a real control plane under load: `rolling`, and `bridge` after a crash."""
 
 from __future__ import annotations
 
@@ -14,12 +14,14 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
 from harness.lab_change import Real, sums
 from harness.versions import NOW, OLD
 
-PAUSE = float(os.environ.get("PAUSE", "0.1"))  # of each writer; with 0.02 the load alone can fill two cores
-BOOT = 30  # seconds after the boot: every kubelet has tried its pods, and backs off
+# Seconds between the writes of each writer. With 0.02, the load alone can fill two cores.
+PAUSE = float(os.environ.get("PAUSE", "0.1"))
+# Seconds to wait after the boot. By then, every kubelet has tried its pods and is backing off.
+BOOT = 30
 
 
 def killed_and_reconnected(real: Real, load: ApiLoad) -> dict[str, str]:
-    """Every master dies and comes up with its new address; `reconnect.sh on` on one host after another, the worker last."""
+    """Boot each control plane node on its new address, then run `reconnect.sh on` host by host, the worker last."""
     hosts = [real[node.name] for node in real.cluster.spec.machines]
     for host in hosts:
         host.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
@@ -35,7 +37,7 @@ def killed_and_reconnected(real: Real, load: ApiLoad) -> dict[str, str]:
 
 
 def measured(version: str, method: str) -> dict[str, str]:
-    """Title to cell. Times and failures of the lines count from the first `preflight` on."""
+    """Return one row, by column header. The times and failures of the steps count from the first `preflight`."""
     row = {"Kubernetes": version}
     spec = ClusterSpec(version, workers=(worker(1),) if method == "bridge" else ())
     with tempfile.TemporaryDirectory() as tmp, running_cluster(spec) as cluster:
@@ -61,7 +63,7 @@ def measured(version: str, method: str) -> dict[str, str]:
 
 
 def table() -> Iterator[str]:
-    """Markdown: a table a method, a row a version."""
+    """Yield a Markdown table for each method, with a row for each version."""
     for method in ("rolling", "bridge"):
         rows = [measured(version, method) for version in (NOW, OLD)]
         yield f"{method}\n\n| {' | '.join(rows[0])} |\n|{'---|' * len(rows[0])}"

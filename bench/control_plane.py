@@ -1,9 +1,13 @@
-"""A real control plane gets new addresses under four writers of its API: three ways beside each other.
+"""Compares three procedures that give a real control plane new addresses while four clients write to its API.
 
-*runbook*: RUNBOOK.md from the first `move` to its last line. *snapshot and restore*: a snapshot, every etcd and
-kube-apiserver stopped, data and manifests exchanged on all hosts, everything started. *remove and join*: each host is reset
-by kubeadm, its Node deleted, its address changed, and joined again. Certificates that hold both addresses are made before,
-in the first two ways; from there the clock runs.
+*runbook* follows RUNBOOK.md from the first `move` to its last step.
+
+*snapshot and restore* takes a snapshot and stops every etcd and kube-apiserver. It replaces the data and the manifests
+on all hosts, and starts everything again.
+
+*remove and join* resets each host with kubeadm, deletes its Node, changes its address and joins it again.
+
+The first two procedures need certificates with both addresses. These are issued before the clock starts.
 """
 
 from __future__ import annotations
@@ -27,7 +31,7 @@ PATIENCE = 300  # seconds until the API has to take writes again
 
 @dataclass(frozen=True)
 class Figures:
-    """Of one way: seconds in all, the longest time without an acknowledged write, failed requests, time-outs, lost writes."""
+    """One procedure's total seconds, longest gap between writes, failed requests, timeouts and lost writes."""
 
     whole: float
     gap: float
@@ -37,7 +41,7 @@ class Figures:
 
 
 def runbook(real: Real) -> None:
-    """The lines of RUNBOOK.md from the first `move` on; `verify move` before each old address goes."""
+    """Run the steps of RUNBOOK.md from the first `move`, with `verify move` before each old address is removed."""
     real.follow_the_order(start=f"{real.planned_members[0].name} move")
 
 
@@ -49,12 +53,12 @@ WAYS: dict[str, Callable[[Real], None]] = {
 
 
 def all_are_ready(load: ApiLoad) -> bool:
-    """While one API takes writes, another may not have read its roles yet, and forbids everything."""
+    """Check every API server. While one accepts writes, another may not have read its roles and forbids everything."""
     return "no" not in {who: what for kind, _, who, what in list(load.changes) if kind == "ready"}.values()
 
 
 def measured(version: str, way: str) -> Figures:
-    """One cluster of its own, one way."""
+    """Measure one procedure on a new cluster."""
     with tempfile.TemporaryDirectory() as tmp, running_cluster(ClusterSpec(version=version)) as cluster:
         real = Real(cluster, Path(tmp))
         for member in real.planned_members:
@@ -75,7 +79,7 @@ def measured(version: str, way: str) -> Figures:
 
 
 def table() -> Iterator[str]:
-    """Markdown, a row a version and way as it is measured."""
+    """Yield a Markdown table, with a row for each version and procedure as soon as it is measured."""
     yield from (
         "| Kubernetes | way | without API writes | in all | failed requests | of them time-outs | lost |",
         "|---|---|---|---|---|---|---|",

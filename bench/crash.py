@@ -1,4 +1,4 @@
-"""All members killed under sixteen writers, all addresses changed: what each way back loses, needs and changes."""
+"""Compares recovery procedures after all members are killed under sixteen writers and all addresses change."""
 
 from __future__ import annotations
 
@@ -9,12 +9,13 @@ from collections.abc import Iterator
 
 from harness.paths import ROOT
 
-CASES = ((20, "3.4"), (20, "3.5"), (200, "3.5"))  # mebibytes before the crash, etcd
+# The size of the database in MiB, and the etcd version.
+CASES = ((20, "3.4"), (20, "3.5"), (200, "3.5"))
 WAYS = ("copy one database", "restore", "reconnect")
 
 
 def table() -> Iterator[str]:
-    """Markdown: a row a way, for each size."""
+    """Yield a Markdown table with a row for each procedure and database size."""
     yield "| data | etcd | way | acknowledged | lost | first new write after | commands | files changed |"
     yield "|---|---|---|---|---|---|---|---|"
     for size, version in CASES:
@@ -23,7 +24,7 @@ def table() -> Iterator[str]:
 
 
 def measured(way: str, version: str, mebibytes: int) -> list[str]:
-    """Return the figures of crash_alone.py."""
+    """Return the results of crash_alone.py."""
     words = [sys.executable, "-m", "bench.crash_alone", way, version, str(mebibytes)]
     ran = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
     acked, lost, back, commands, files = json.loads(ran.stdout.splitlines()[-1])

@@ -1,9 +1,10 @@
-"""One way back after a crash, measured once.
+"""Measures one recovery procedure once.
 
     python -m bench.crash_alone WAY ETCD MEBIBYTES
 
-All members are killed under sixteen writers at a random moment and every address changes; then begins the first command. Prints
-JSON: acknowledged, lost, seconds to the first new write, commands, files of kubelet and the control plane that have changed.
+All members are killed at a random moment under sixteen writers, and every address changes. Then the procedure starts.
+The output is JSON. It has the acknowledged and the lost writes, the seconds to the first new write, the number of
+commands, and the changed files of kubelet and the control plane.
 """
 
 from __future__ import annotations
@@ -27,18 +28,18 @@ MEBIBYTE = 2**20
 
 
 class Counting(Rig):
-    """It knows how many commands were carried out."""
+    """A simulated change that counts the commands which it runs."""
 
     count = 0
 
     def apply(self, host: str, phase: str, *words: str, expect: int = 0):  # type: ignore[no-untyped-def]
-        """A phase, as always."""
+        """Apply a phase, and count it."""
         ran = super().apply(host, phase, *words, expect=expect)
         self.count += len(printed_commands(ran))
         return ran
 
     def must(self, name: str, *words: str) -> None:
-        """A command of a person."""
+        """Run a command that an operator would type, and count it."""
         self[name].run_or_fail([*words], timeout=300)
         self.count += 1
 
@@ -66,14 +67,17 @@ def copy_one_database(rig: Counting) -> None:
 
 
 def reconnect(rig: Counting) -> None:
-    """`bash reconnect.sh on` on each host."""
+    """Run `bash reconnect.sh on` on each host."""
     for member in rig.made.members:
         said = rig[member.name].run_or_fail(["bash", "/root/change/reconnect.sh", "on"])
         rig.count += sum(line.startswith("# ") for line in said.splitlines())
 
 
 def restore(rig: Counting) -> None:
-    """As in docs/guides/restore.md: each killed etcd runs once more, with its old address on loopback, to complete its database."""
+    """Follow docs/guides/restore.md.
+
+    Each killed etcd runs once more, with its old address on loopback, to complete its database.
+    """
     for member in rig.made.members:
         rig.must(member.name, "ip", "address", "add", f"{member.old}/32", "dev", "lo")
         rig.must(member.name, "systemctl", "restart", "kubelet")
@@ -93,11 +97,12 @@ WAYS: dict[str, tuple[dict[str, object], Callable[[Counting], None]]] = {
 
 
 def main(way: str, version: str, mebibytes: int) -> None:
-    """Prints the figures of one cluster."""
+    """Measure one cluster and print the results."""
     mapping, go = WAYS[way]
     with tempfile.TemporaryDirectory() as tmp:
         made = scenario(Path(tmp), hosts(3), ca_pem(), version, **mapping)
-        with Counting(made, version, wide=go is copy_one_database) as rig:  # that way reissues no certificate
+        # copy_one_database reissues no certificate, so both addresses must be in them already.
+        with Counting(made, version, wide=go is copy_one_database) as rig:
             fill(rig, mebibytes)
             with rig.writer(WRITERS, RATE) as writer:
                 writer.wait_for(100)
@@ -114,7 +119,7 @@ def main(way: str, version: str, mebibytes: int) -> None:
 
 
 def sums(rig: Rig) -> dict[str, str]:
-    """Host and file to its hash."""
+    """Return the checksum of each file on each host."""
     lines = [
         (m.name, line) for m in rig.made.members for line in rig[m.name].run_or_fail(["bash", "-c", FILES]).splitlines()
     ]
@@ -122,7 +127,7 @@ def sums(rig: Rig) -> dict[str, str]:
 
 
 def fill(rig: Rig, mebibytes: int) -> None:
-    """So much data, a mebibyte a key."""
+    """Write this much data, one mebibyte for each key."""
     host, pki = rig["master1"], "/etc/kubernetes/pki/etcd"
     host.run_or_fail(["bash", "-c", f"head -c {MEBIBYTE * 3 // 4} /dev/urandom | base64 -w 0 >/root/value"])
     ctl = f"ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert={pki}/ca.crt --cert={pki}/server.crt"

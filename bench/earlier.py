@@ -1,4 +1,4 @@
-"""An earlier commit of this checkout, for tables that put it beside today's."""
+"""Unpacks an earlier commit of this checkout, for tables that compare it with the current code."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from harness.paths import ROOT
 
 
 def unpacked(commit: str, folder: Path) -> Path | None:
-    """Its files, in a folder of their own below this one; None where git does not have it."""
+    """Unpack the commit into a new subfolder and return that. Return None if git does not have the commit."""
     packed = subprocess.run(["git", "-C", ROOT, "archive", f"--output={folder}/before.tar", commit], check=False)
     if packed.returncode:
         return None

@@ -1,4 +1,4 @@
-"""What else people do with a kubeadm control plane whose addresses must change, carried out as it is written."""
+"""The usual manual procedures that change the addresses of a kubeadm control plane, for comparison."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ DATA = "/var/lib/etcd"
 
 
 def snapshot_and_restore(real: Real) -> None:
-    """One snapshot for all; everything down; restored with the new initial cluster; the new manifests in."""
+    """Take one snapshot, stop everything, restore with the new initial cluster, and install the new manifests."""
     cluster, names = real.cluster, [member.name for member in real.planned_members]
     first = cluster[names[0]]
     kept = Path(first.path("/root/snapshot.db"))
@@ -49,7 +49,7 @@ def _running(cluster: LabCluster, name: str) -> bool:
 
 
 def remove_and_join(real: Real) -> None:
-    """As every other guide says it: reset, delete the Node, change the address, join."""
+    """Reset each host, delete its Node, change its address and join it again, as most guides describe."""
     cluster = real.cluster
     cluster.upload_certificates()
     for node in cluster.spec.nodes:

@@ -1,4 +1,4 @@
-"""How long each phase takes on a host: every method once, from `preflight` to its end, by the runbooks."""
+"""Measures how long each phase takes on a host. Each method runs once, from `preflight` to its end."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ METHODS = ("rolling", "bridge", "restore")
 
 
 def measured(method: str) -> dict[str, list[float]]:
-    """Phase to its seconds on each of three hosts, in the order of the plan; bridge after a crash, restore with quorum."""
+    """Return the seconds of each phase on each of three hosts, in the order of the plan.
+
+    `bridge` runs after a crash, and `restore` runs with quorum.
+    """
     took: dict[str, list[float]] = {}
     with tempfile.TemporaryDirectory() as tmp:
         made = scenario(Path(tmp), hosts(3), ca_pem(), "3.5", method=method)
@@ -27,7 +30,7 @@ def measured(method: str) -> dict[str, list[float]]:
 
 
 def table() -> Iterator[str]:
-    """Markdown: a row a phase, smallest to largest of the three hosts."""
+    """Yield a Markdown table with a row for each phase, from the fastest to the slowest of the three hosts."""
     yield "| method | phase | seconds a host |"
     yield "|---|---|---|"
     for method in METHODS:

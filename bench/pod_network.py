@@ -1,4 +1,4 @@
-"""What pods and Services notice when the control plane of the complete cluster moves."""
+"""Measures the disruption of pods and Services while the control plane of the complete cluster moves."""
 
 from __future__ import annotations
 

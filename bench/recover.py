@@ -1,4 +1,4 @@
-"""`etcd-renumber recover` beside a plain reboot of the same cluster."""
+"""Compares `etcd-renumber recover` with a plain reboot of the same cluster."""
 
 from __future__ import annotations
 

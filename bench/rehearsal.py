@@ -1,4 +1,4 @@
-"""How long a rehearsal takes, from the command to its report: three members, every method as it is meant to go."""
+"""Measures a rehearsal of three members from the command to its report, for each method."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ VERSIONS = ("3.4", "3.5")
 
 
 def measured(method: str, crash: bool, version: str) -> tuple[float, float, int]:
-    """Seconds of the whole, seconds of the order alone, writes acknowledged. Raises AssertionError when it does not pass."""
+    """Return the total seconds, the seconds of the steps alone, and the number of acknowledged writes.
+
+    Raises AssertionError if the rehearsal does not pass.
+    """
     with tempfile.TemporaryDirectory() as tmp:
         folder = scenario(Path(tmp), hosts(3), version=version, method=method).folder
         began = time.monotonic()
@@ -28,7 +31,7 @@ def measured(method: str, crash: bool, version: str) -> tuple[float, float, int]
 
 
 def table() -> Iterator[str]:
-    """Markdown: a row a method and version."""
+    """Yield a Markdown table with a row for each method and version."""
     yield "| method | etcd | seconds | of them the order | acknowledged | lost |"
     yield "|---|---|---|---|---|---|"
     for method, crash in CASES:

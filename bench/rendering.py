@@ -1,4 +1,7 @@
-"""A thousand clusters of three by one `etcd-renumber render`, beside 0.3.0 and ansible-core that templates two files a host."""
+"""Measures one `etcd-renumber render` of a thousand clusters with three members each.
+
+It is compared with release 0.3.0, and with ansible-core rendering two templates for each host.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,8 @@ from bench.earlier import unpacked
 from etcd_renumber.assets import folder
 from harness.fleet import copy_example
 
-CLUSTERS, BY_ANSIBLE = 1000, 10  # a thousand would take it half an hour
+# Ansible would need half an hour for a thousand clusters.
+CLUSTERS, BY_ANSIBLE = 1000, 10
 EXAMPLE = folder("examples") / "three-masters"
 BIN = Path(sys.executable).parent
 LAST_RELEASE = "23b425e"
@@ -30,7 +34,7 @@ PLAYBOOK = """- hosts: all
 
 
 def table() -> Iterator[str]:
-    """Markdown. Whole processes, from their start until everything is written."""
+    """Yield a Markdown table. Each time runs from the start of the process until everything is written."""
     yield "| | clusters | seconds | milliseconds a cluster | peak memory |"
     yield "|---|---|---|---|---|"
     with tempfile.TemporaryDirectory() as name:
@@ -44,7 +48,8 @@ def table() -> Iterator[str]:
         yield row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")
         yield row("the same with `-j 1`", CLUSTERS, tmp, *render, "-o", "third", "-j", "1")
         if before := unpacked(LAST_RELEASE, tmp):
-            for mapping in tmp.glob("c*/mapping.yaml"):  # without the key that it does not know
+            # Remove the key that the earlier release does not support.
+            for mapping in tmp.glob("c*/mapping.yaml"):
                 mapping.write_text(re.sub(r"(?ms)^notes:.*?(?=^contacts:)", "", mapping.read_text()))
             earlier = ["env", f"PYTHONPATH={before}/generator", sys.executable, "-m", "etcd_renumber", *render[1:]]
             yield row("0.3.0, the first time on a machine", CLUSTERS, tmp, *earlier, "-o", "fourth")
@@ -60,7 +65,7 @@ def table() -> Iterator[str]:
 
 
 def row(title: str, clusters: int, tmp: Path, *words: str | Path) -> str:
-    """One command, run in `tmp`."""
+    """Run one command in `tmp`, and return its row of the table."""
     env = {
         "XDG_CACHE_HOME": str(tmp / "cache"),
         "ANSIBLE_PIPELINING": "true",
@@ -80,8 +85,9 @@ def row(title: str, clusters: int, tmp: Path, *words: str | Path) -> str:
 
 
 def memory(pid: str) -> int:
-    """KiB of a process and all below it; pages that they share count once."""
-    with contextlib.suppress(OSError, IndexError):  # it has just ended
+    """Return the memory of a process and its descendants in KiB. Shared pages count once."""
+    # The process may have just exited.
+    with contextlib.suppress(OSError, IndexError):
         own = int(re.findall(r"Pss: +(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text())[0])
         return own + sum(
             memory(child) for p in Path(f"/proc/{pid}/task").glob("*/children") for child in p.read_text().split()

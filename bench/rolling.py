@@ -1,4 +1,4 @@
-"""Three members get new addresses under four writers: a restart before `member update`, beside the runbook."""
+"""Compares the runbook with a restart before `member update`, while three members move under four writers."""
 
 from __future__ import annotations
 
@@ -15,14 +15,21 @@ from harness.simulated_change import Rig, ca_pem
 
 ETCD = "/etc/kubernetes/manifests/etcd.yaml"
 CASES = (("3.4", "another subnet"), ("3.5", "another subnet"), ("3.5", "OLD's own subnet"))
-RATE = 200  # writes a second: at 60 the largest gap is the pause that the writers themselves make
-QUIET = 3  # seconds under load before the first change: the largest gap in them is the yardstick
-AFTER_REMOVAL = 200  # seconds that the writers get to find each other again
+# Writes per second. At 60, the longest gap would be the pause of the writers themselves.
+RATE = 200
+# Seconds under load before the first change. The longest gap in this time is the baseline.
+QUIET = 3
+# Seconds that the writers get to reconnect.
+AFTER_REMOVAL = 200
 
 
 @dataclass(frozen=True)
 class Figures:
-    """Of one way: largest gaps (s) before, while members move, while old addresses go; failed requests, terms, lost writes."""
+    """The result of one procedure.
+
+    It has the longest gaps between writes in seconds: before the change, while members move, and while old addresses
+    are removed. It also counts failed requests, raft terms and lost writes.
+    """
 
     quiet: float
     moving: float
@@ -33,7 +40,7 @@ class Figures:
 
 
 def restart_first(rig: Rig) -> None:
-    """Manifest edited, container killed, started again by kubelet, `member update` when it is up; the next one."""
+    """On each member in turn, edit the manifest, kill the container, and run `member update` after its restart."""
     for member in rig.made.members:
         host = rig[member.name]
         number = rig.members(member.name)[member.name][0]
@@ -48,13 +55,13 @@ def restart_first(rig: Rig) -> None:
 
 
 def runbook(rig: Rig) -> None:
-    """The same three moves, by the runbooks."""
+    """Make the same three moves with the runbooks."""
     for member in rig.made.members:
         rig.apply(member.name, "move")
 
 
 def addresses_go(rig: Rig, writer: WriteLoad) -> None:
-    """One host after another; then until writes have been acknowledged for five seconds without a pause."""
+    """Remove the old addresses host by host. Then wait until writes have succeeded for five seconds without a gap."""
     for member in rig.made.members:
         rig.remove_old(member.name)
         time.sleep(5)
@@ -67,7 +74,7 @@ def addresses_go(rig: Rig, writer: WriteLoad) -> None:
 
 
 def measured(version: str, network: str, way: Callable[[Rig], None]) -> Figures:
-    """One cluster of its own, one way."""
+    """Measure one procedure on a new cluster."""
     new = "192.168.110.{}" if network == "another subnet" else "192.168.100.1{}"
     with tempfile.TemporaryDirectory() as tmp, Rig(scenario(Path(tmp), hosts(3, new=new), ca_pem()), version) as rig:
         for member in rig.made.members:
@@ -89,13 +96,13 @@ def measured(version: str, network: str, way: Callable[[Rig], None]) -> Figures:
 
 
 def term(rig: Rig) -> int:
-    """The highest raft term that a member names."""
+    """Return the highest raft term that any member reports."""
     texts = [rig[m.name].etcdctl("endpoint", "status", "-w", "fields").out for m in rig.made.members]
     return max((int(t) for text in texts for t in re.findall(r'"RaftTerm" : (\d+)', text)), default=0)
 
 
 def table() -> Iterator[str]:
-    """Markdown, row by row as it is measured: a row a case and way, then the ratio of their largest gaps."""
+    """Yield a Markdown row for each case and procedure as it is measured, then the ratio of their longest gaps."""
     yield from (
         "| etcd | NEW in | way | largest gap before | moving | old addresses going | failed requests | terms | lost |",
         "|---|---|---|---|---|---|---|---|---|",

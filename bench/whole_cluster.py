@@ -1,4 +1,4 @@
-"""A move of the whole cluster: beside kubeadm's own way, and with 2 and 20 workers."""
+"""Measures a move of the whole cluster: against kubeadm's own procedure, and with 2 and 20 workers."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def row(title: str, runs: list[Run]) -> str:
 
 
 def _table(cases: dict[str, tuple[ClusterSpec, Way]], with_probes: bool) -> Iterator[str]:
-    """The cases take turns, so that a slow hour affects all of them."""
+    """Yield the table. The cases take turns, so that a period of high load affects all of them."""
     yield "| | time | failed connections | restarted pods | largest API gap | lost writes |\n|---|---|---|---|---|---|"
     runs: dict[str, list[Run]] = {title: [] for title in cases}
     for _ in range(RUNS):

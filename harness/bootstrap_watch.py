@@ -1,4 +1,4 @@
-"""Looks all the time that no etcd manifest lies beside an empty data folder: it would found a new, empty cluster."""
+"""Watches for an etcd manifest on a host with an empty data directory, which would bootstrap an empty cluster."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
 class Watch:
-    """`seen` are the hosts on which it was so; those in `excused` a test has put there itself."""
+    """The watcher. `seen` are the hosts that were in this state. A test has put those in `excused` there on purpose."""
 
     def __init__(self, hosts: list[LabHost]) -> None:
         self.hosts, self.seen, self.excused = hosts, list[str](), set[str]()
@@ -33,8 +33,11 @@ class Watch:
             self.looks += 1
 
     def _is_dangerous(self, host: LabHost, flags: Flags) -> bool:
-        """The manifest is looked at last: it must not have come while the data was looked for. Names, not paths: fifty looks a
-        second cost a tenth of a small machine otherwise."""
+        """Return whether the host has an etcd manifest but no data.
+
+        The manifest is checked last, because it must not have appeared during the search for the data. The code uses
+        strings, because fifty checks per second with Path objects take a tenth of a small machine.
+        """
         root, data = f"/proc/{host.namespaces.pid}/root", flags.data_dir
         wal = flags.get("wal-dir", f"{data}/member/wal")
         is_there = os.path.exists(f"{root}{data}/member/snap/db") and has_wal(f"{root}{wal}")

@@ -13,11 +13,12 @@ from harness.paths import TEMPLATES
 LISTENER, THERE, NOTES = Path(__file__).with_name("command_coverage.bash"), "/run/run_lines.bash", "/run/run_lines"
 ON_A_HOST = {"BASH_ENV": THERE, "RUN_LINES": NOTES}
 COMMAND = re.compile(r"run(_to_file|_and_ignore_failure)? ")
-seen: set[str] = set()  # of this process: lines of bash, as they stand in the parts
+# The lines of the bash library that the tests of this process have run.
+seen: set[str] = set()
 
 
 def bash(folder: Path, *words: str | Path, seconds: float) -> subprocess.CompletedProcess[str]:
-    """Run `bash WORDS` outside of any host. `folder` is for the notes."""
+    """Run bash with these arguments on this machine, outside any test host. The coverage notes go to `folder`."""
     notes = folder / "run_lines"
     env = os.environ | {"BASH_ENV": str(LISTENER), "RUN_LINES": str(notes)}
     # bash cannot trap a signal that was ignored when it started, as SIGHUP is under nohup.
@@ -49,7 +50,10 @@ def note(notes: Path) -> None:
 
 
 def joined(text: str) -> dict[int, str]:
-    """Number of a line, from 1 on, to the line; those that a backslash joins are one, under each of their numbers."""
+    """Return the lines by number, starting at 1.
+
+    Lines that a backslash joins appear whole under each of their numbers.
+    """
     found: dict[int, str] = {}
     begun: list[int] = []
     for number, line in enumerate(text.splitlines(), 1):

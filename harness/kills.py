@@ -1,4 +1,4 @@
-"""A line of the runbook that is killed again and again, each time a command later, until it ends by itself."""
+"""Kills a step of the runbook repeatedly, one command later each time, until it completes."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ MOST = 200
 def killed_at_every_command(
     replica: ChangeDriver, host: str, *words: str, then: Callable[[], None] = lambda: None
 ) -> tuple[int, CommandResult]:
-    """How often it was killed, and the run that ended well. `then` is what happens after each kill.
+    """Return the number of kills and the run that succeeded. `then` is called after each kill.
 
-    What a run does each time anew is let through: a run that begins as an earlier one did is killed one command later than that.
-    Two beginnings are the same where only numbers differ, of ports for example.
+    Some commands are repeated by every run. So a run that begins like an earlier one is killed one command later than
+    that one. Two first commands count as equal if they differ only in numbers, such as ports.
     """
     begun, through = Counter[str](), 1
     for times in range(MOST):

@@ -77,7 +77,10 @@ def operator_at_work(cluster: LabCluster, folder: Path) -> Iterator[None]:
 
 
 def sums(cluster: LabCluster) -> set[tuple[str, str]]:
-    """Host and line of sha256sum, for /etc and kubelet's folder. Not pods/ in it: each container that starts gets files there."""
+    """Return the host and the sha256sum line of each file in /etc and in kubelet's directory.
+
+    pods/ is left out, because each container that starts gets files there.
+    """
     find = "find /etc /var/lib/kubelet -xdev -path /var/lib/kubelet/pods -prune -o -type f -exec sha256sum {} +"
     return {
         (n.name, line) for n in cluster.spec.machines for line in cluster[n.name].run_or_fail(find.split()).splitlines()
@@ -85,9 +88,10 @@ def sums(cluster: LabCluster) -> set[tuple[str, str]]:
 
 
 class Real(KubeadmDriver):
-    """A change of a real cluster, from its own facts through the tool's own functions, its folders on the hosts.
+    """A change of a lab cluster, rendered from its facts by the tool's own functions and copied to its hosts.
 
-    `told` is what the hosts were told, in order: "HOST VERB PHASE", when that began on the monotonic clock, what came of it.
+    `told` lists the commands in order. Each entry has "HOST VERB PHASE", the start on the monotonic clock, and the
+    result.
     """
 
     def __init__(self, cluster: LabCluster, tmp: Path, **mapping: object) -> None:
@@ -109,7 +113,7 @@ class Real(KubeadmDriver):
     # --- the runbook ---
 
     def say(self, host: str, *words: str, expect: int = 0) -> CommandResult:
-        """One line of RUNBOOK.md, with the exit code that is expected; the output stands in the failure."""
+        """Run one command of RUNBOOK.md and require its exit status. A failure shows the output."""
         began = time.monotonic()
         ran = self.runbook(host, *words)
         self.told.append((f"{host} {' '.join(words[:2])}", began, ran))
@@ -119,11 +123,11 @@ class Real(KubeadmDriver):
         return ran
 
     def seconds(self) -> str:
-        """How long each line has taken, for people."""
+        """Return the duration of each step, as text for the test's output."""
         return "\n".join(f"{ran.seconds:6.1f} s  {words}" for words, _, ran in self.told)
 
     def apply(self, host: str, phase: str, expect: int = 0) -> CommandResult:
-        """With what the lines before have said, in a restore."""
+        """Apply a phase. In a restore, its arguments come from the output of earlier steps."""
         ran = self.say(host, *self.prepare_apply(phase, host), expect=expect)
         if not expect:
             self.after_phase(host, phase, ran)
@@ -136,7 +140,10 @@ class Real(KubeadmDriver):
         return self.say(host, "status").text
 
     def follow_the_order(self, until: str = "", start: str = "") -> None:
-        """Every line of the plan's order, what a person does included; from `start` to before `until`, each "HOST WHAT"."""
+        """Run the steps of the plan, including the operator's, from `start` to just before `until`.
+
+        Both have the form "HOST WHAT".
+        """
         doing = not start
         for line in self.change.order:
             host, what = line.host, line.phase or line.action
@@ -149,7 +156,7 @@ class Real(KubeadmDriver):
                 self.do_address_step(host, what)
 
     def do_address_step(self, host: str, action: str) -> None:
-        """What the network people do; before an old address goes, `verify` must hold."""
+        """Change an address as a network administrator would. `verify` must pass before an old address is removed."""
         if action == "remove":
             self.say(host, "verify", self.phase_to_verify)
         super().do_address_step(host, action)
@@ -163,14 +170,14 @@ class Real(KubeadmDriver):
     # --- kills ---
 
     def killed(self, host: str, verb: str, phase: str, after: int = 10000, before: str = "") -> CommandResult:
-        """Ended by SIGKILL after that many of its commands or before this one, or at its own end when it has no more."""
+        """Send SIGKILL after that many commands, or before the named one. A phase with fewer commands completes."""
         words = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
         ran = self.start_killed(host, *words, after=after, before=before).wait(300)
         assert ran.exit in (0, 137), ran.text
         return ran
 
     def killed_at_every_command(self, host: str, verb: str, phase: str) -> int:
-        """The same line again and again, each time killed a command later; how often."""
+        """Repeat a step and kill it one command later each time. Return the number of kills."""
         times, ran = killed_at_every_command(
             self, host, *(self.prepare_apply(phase, host) if verb == "apply" else (verb, phase))
         )
@@ -181,9 +188,9 @@ class Real(KubeadmDriver):
 
 @contextmanager
 def under_load(cluster: LabCluster, tmp: Path, until: str) -> Iterator[tuple[Real, ApiLoad]]:
-    """Everything before that line is done, under a load that lasts as long as the block; no write is lost.
+    """Run all steps before this one, and keep the cluster under load during the block.
 
-    The cluster must then pass the acceptance check, in the middle of its change.
+    No write may be lost. The cluster must then pass the acceptance check, in the middle of its change.
     """
     real = Real(cluster, tmp)
     with ApiLoad(cluster) as load:

@@ -1,4 +1,4 @@
-"""Change folders for the tests: kubeadm-shaped facts of any cluster, through the tool's own load, check, plan, render, write."""
+"""Renders change folders for tests from kubeadm-like facts, with the tool's own functions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ EXAMPLE = ROOT / "examples" / "three-masters" / "facts" / "master1" / "manifests
 
 @dataclass(frozen=True)
 class Host:
-    """One line of the mapping: name, old, new address as text; `new` equal to `old` means that it stays."""
+    """One member of the mapping, with its addresses as text. If `new` equals `old`, the member does not move."""
 
     name: str
     old: str
@@ -33,7 +33,7 @@ class Host:
 
 
 def hosts(count: int, old: str = "192.168.100.{}", new: str = "192.168.110.{}", first: int = 10) -> list[Host]:
-    """The article's names and addresses, as many as wanted."""
+    """Return this many hosts, with names and addresses like those of the example."""
     return [Host(f"master{i + 1}", old.format(first + i), new.format(first + i)) for i in range(count)]
 
 
@@ -42,10 +42,10 @@ def bracketed(address: str) -> str:
 
 
 def manifests(host: Host, every: list[Host], flags: tuple[str, ...] = (), version: str = "") -> dict[str, str]:
-    """What kubeadm would have written for this host: the example's files with other names and addresses.
+    """Return the manifests that kubeadm would write for this host: the example's, with other names and addresses.
 
-    `--initial-cluster` names everybody, so that the bed can found the cluster with these very files. `version` is the
-    minor in the image's tag, what a runbook goes by while no etcd runs; without it the tag says nothing.
+    `--initial-cluster` names all members, so that a simulated cluster can bootstrap from these files. `version` is the
+    minor version in the image's tag, which a runbook uses while no etcd runs. Without it, the tag has no version.
     """
     found = {}
     loopback = "127.0.0.1" if ip_address(host.old).version == 4 else "[::1]"
@@ -71,7 +71,7 @@ def manifests(host: Host, every: list[Host], flags: tuple[str, ...] = (), versio
 
 @dataclass
 class Scenario:
-    """A cluster on paper and its rendered change folder."""
+    """The description of a cluster, and its rendered change folder."""
 
     members: list[Host]
     folder: Path
@@ -80,7 +80,7 @@ class Scenario:
 
     @property
     def state(self) -> str:
-        """STATE: this change's folder on every host."""
+        """Return the state directory of this change, which is STATE in the runbooks."""
         return self.change.state_directory
 
     def host_folder(self, name: str) -> Path:
@@ -88,7 +88,7 @@ class Scenario:
 
 
 def scenario(tmp: Path, members: list[Host], ca_pem: str = "", version: str = "", **mapping: object) -> Scenario:
-    """Facts and mapping written, checked and rendered below `tmp`. `mapping` are further keys of mapping.yaml."""
+    """Write facts and a mapping in `tmp`, validate them and render the change. `mapping` adds keys to mapping.yaml."""
     facts = {h.name: manifests(h, members, version=version) for h in members}
     return rendered(tmp, members, facts, ca_pem, **mapping)
 
@@ -96,12 +96,13 @@ def scenario(tmp: Path, members: list[Host], ca_pem: str = "", version: str = ""
 def rendered(
     tmp: Path, members: list[Host], facts: dict[str, dict[str, str]], ca_pem: str = "", **mapping: object
 ) -> Scenario:
-    """The same for facts that a test has changed."""
+    """Render a change like `scenario`, from facts that the test supplies."""
     for name, files in facts.items():
         folder = tmp / "facts" / name / "manifests"
         folder.mkdir(parents=True, exist_ok=True)
         for file, text in files.items():
-            beside = file.endswith((".env", ".service"))  # of etcd's unit, where systemd runs it
+            # These files belong to etcd's systemd service.
+            beside = file.endswith((".env", ".service"))
             ((folder.parent if beside else folder) / file).write_text(text, encoding="utf-8")
         if ca_pem:
             (tmp / "facts" / name / "pki" / "etcd").mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""A bed with a rendered change folder on it: what the tests of the runbook handle."""
+"""Runs the runbooks of a rendered change folder on a simulated cluster."""
 
 from __future__ import annotations
 
@@ -25,16 +25,20 @@ from harness.command_audit import strange
 from harness.etcd import etcd_folder
 from harness.scenario import Scenario, bracketed
 
-# A `$(...)` that dies of it is empty, and empty often means "none": no exit code shows it.
+# A `$(...)` that fails with such an error is empty, which often means "none". No exit status shows the error.
 BROKEN = re.compile(r"unbound variable|syntax error|bad substitution|ambiguous redirect|division by 0")
 
 
 class Rig(ChangeDriver):
-    """A running cluster and the change folder that is for it.
+    """A running simulated cluster and its change folder.
 
-    `bits` is the prefix length of every address. `wide`: the certificates hold both addresses from the beginning, as
-    after an earlier try; preparing three hosts then costs no quarter of a minute of openssl. `endpoint` is HOST:PORT of the
-    API that admin.conf and kubelet.conf of every host name; without it each names itself.
+    `bits` is the prefix length of every address.
+
+    With `wide`, the certificates contain both addresses from the start, as after an earlier attempt. This saves about
+    15 seconds of openssl when three hosts are prepared.
+
+    `endpoint` is the HOST:PORT of the API in admin.conf and kubelet.conf on every host. Without it, each host uses its
+    own address.
     """
 
     lab: SimulatedCluster
@@ -91,7 +95,7 @@ class Rig(ChangeDriver):
             assert self.watch.looks > 0 and self.watch.seen == [], "an etcd manifest beside an empty data folder"
 
     def wait_for_apis(self) -> None:
-        """The first question of a test must not come before the API's port is open."""
+        """Wait until the API ports are open, so that a test's first query does not come too early."""
         for host in self.lab.members:
             if host.path("/etc/kubernetes/manifests/kube-apiserver.yaml").exists():
                 host.wait_for(lambda h=host: ":6443" in h.run_or_fail(["ss", "-Hltn"]), 60, "the API listens")
@@ -99,11 +103,11 @@ class Rig(ChangeDriver):
     # --- the runbook ---
 
     def start(self, host: str, *words: str, env: Mapping[str, str] | None = None) -> RunningCommand:
-        """Which of its lines change the host is noted, unless it is to be killed."""
+        """Start a runbook. Record which of its lines change the host, unless it is to be killed."""
         return super().start(host, *words, env={**command_coverage.ON_A_HOST, **(env or {})})
 
     def apply(self, host: str, phase: str, *words: str, expect: int = 0) -> CommandResult:
-        """A phase, with the exit code that is expected; the output stands in the failure. `took` has its seconds."""
+        """Apply a phase and require its exit status. A failure shows the output. `took` records the seconds."""
         began = time.monotonic()
         ran = self._expect(host, expect, "apply", phase, *words)
         self.took.append((phase, time.monotonic() - began))
@@ -126,14 +130,17 @@ class Rig(ChangeDriver):
         return ran
 
     def killed(self, host: str, phase: str, after: int = 10000, verb: str = "apply", before: str = "") -> CommandResult:
-        """`apply PHASE`, ended by SIGKILL after that many of its commands or before this one (or at its end)."""
+        """Run `apply PHASE` and kill it after that many commands or before the named one, unless it ends first."""
         words = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
         return self.start_killed(host, *words, after=after, before=before).wait(300)
 
     # --- the order of RUNBOOK.md ---
 
     def follow_the_order(self, until: str = "", start: str = "") -> None:
-        """Every line of the plan's order, what a person does included; from `start` to before `until`, each "HOST WHAT"."""
+        """Run the steps of the plan, including the operator's, from `start` to just before `until`.
+
+        Both have the form "HOST WHAT".
+        """
         doing = not start
         for line in self.made.change.order:
             what = line.phase or line.action
@@ -146,14 +153,14 @@ class Rig(ChangeDriver):
                 self.do_address_step(line.host, what)
 
     def carry_out(self, line: Line, *words: str) -> CommandResult:
-        """One line; of a restore with what its `stop`s and its `snapshot` have said, the file carried to every host."""
+        """Run one step. In a restore, use the output of the earlier steps and copy the snapshot to every host."""
         host = line.host
         ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host), *words)
         self.after_phase(host, line.phase, ran)
         return ran
 
     def everything_again_changes_nothing(self) -> None:
-        """Every phase once more after the end: no command, every predicate holds."""
+        """Apply every phase again after the change. No command may run, and every check must pass."""
         for line in self.made.change.order:
             if line.kind == "phase":
                 host = line.host
@@ -163,7 +170,7 @@ class Rig(ChangeDriver):
                 self.verify(host, line.phase)
 
     def do_address_step(self, host: str, action: str) -> None:
-        """What the network people do to a host's addresses; before an old one goes, `verify` must hold."""
+        """Change an address as a network administrator would. `verify` must pass before an old address is removed."""
         if action == "remove":
             self.verify(host, self.phase_to_verify)
         elif action == "replace" and self.change.cluster.mapping.addresses == "replace":
@@ -171,7 +178,7 @@ class Rig(ChangeDriver):
         super().do_address_step(host, action)
 
     def everybody_crashes(self, keeps: str = "") -> None:
-        """SIGKILL for every etcd, then every address has changed already, but for that of the host `keeps`."""
+        """Send SIGKILL to every etcd, and change the address of every host except `keeps`."""
         for m in self.made.members:
             self.lab[m.name].kill_etcd()
         for m in self.made.members:
@@ -186,27 +193,27 @@ class Rig(ChangeDriver):
         self.lab[host].remove_address(self.interface(self.member(host).new), self.device)
 
     def prepare_all(self) -> None:
-        """Preflight and prepare everywhere, and every new address on."""
+        """Run `preflight` and `prepare` on every host, and add every new address."""
         first = next(m.name for m in self.made.members if not m.stays)
         what = "move" if self.made.change.cluster.mapping.addresses == "both" else "leave"
         self.follow_the_order(until=f"{first} {what}")
 
     def put_default_route(self, host: LabHost) -> None:
-        """Where hosts reach each other through a router: the way through it, once the new address is there."""
+        """Add the default route for the new address, if the hosts reach each other through a router."""
         if self.non_members:
             subnets.add_routes(host, self.change)
         if self.gateway and self.has_address(host.name, self.member(host.name).new):
             way = ["via", self.gateway, "dev", self.device]
             host.run_or_fail(["ip", "route", "replace", "default", *way, "metric", "50"])
 
-    # --- what the cluster says ---
+    # --- the state of the cluster ---
 
     def writer(self, writers: int = 4, rate: float = 30) -> AbstractContextManager[WriteLoad]:
-        """Writers against every member's client addresses, those that come later too."""
+        """Return writers that use the client addresses of every member, including the future ones."""
         return self.lab.writer(writers, rate)
 
     def ids(self, host: str) -> dict[str, str]:
-        """Name to id, of members that are down too."""
+        """Return the ID of each member by name, including members that are down."""
         return {name: row[0] for name, row in self.members(host).items()}
 
     def cluster_id(self, host: str) -> str:
@@ -214,7 +221,7 @@ class Rig(ChangeDriver):
         return re.findall(r'"ClusterID" : (\d+)', text)[0]
 
     def leader(self) -> str:
-        """The name of the member that leads."""
+        """Return the name of the leader."""
         for m in self.made.members:
             text = self.lab[m.name].etcdctl("endpoint", "status", "-w", "fields").out
             own, lead = re.findall(r'"MemberID" : (\d+)', text), re.findall(r'"Leader" : (\d+)', text)
@@ -223,14 +230,14 @@ class Rig(ChangeDriver):
         return ""
 
     def hand_leadership_to(self, name: str) -> None:
-        """This member leads from now on."""
+        """Make this member the leader."""
         leader = self.leader()
         if leader != name:
             moved = self.lab[leader].etcdctl("move-leader", self.members(leader)[name][0])
             assert moved.exit == 0, moved.text
 
     def urls(self, which: str) -> dict[str, tuple[str, str]]:
-        """Name to (peer URL, client URL) when everybody is on the `old` or the `new` address."""
+        """Return the peer URL and client URL of each member by name, for the `old` or the `new` addresses."""
         return {
             m.name: tuple(f"https://{bracketed(getattr(m, which))}:{p}" for p in (2380, 2379))
             for m in self.made.members
@@ -238,5 +245,5 @@ class Rig(ChangeDriver):
 
 
 def ca_pem() -> str:
-    """The public CA of every bed of this process: what the facts hold."""
+    """Return the CA certificate that all simulated clusters of this process share, as the facts contain it."""
     return pki.authority("etcd-ca").crt

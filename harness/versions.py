@@ -1,4 +1,4 @@
-"""The two versions of Kubernetes that real control planes are tried with; `make real VERSIONS='1.37.2 1.24.3'` names others."""
+"""The two Kubernetes versions for tests on real control planes. `make real VERSIONS='1.37.2 1.24.3'` selects others."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""A real control plane that died under load and came up on new addresses: it answers again, then each host gets its new one."""
+"""A real control plane crashes under load and boots on new addresses. It is reconnected, and then each host moves."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SHAPES = [ClusterSpec(version, workers=(worker(1),)) for version in (NOW, OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_the_same_cluster_comes_back_with_everything_it_had(cluster: LabCluster, tmp_path: Path) -> None:
+def test_the_same_cluster_returns_with_all_its_data(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
     before = real.members("master1")
     with ApiLoad(cluster) as load:
@@ -55,8 +55,8 @@ def test_the_same_cluster_comes_back_with_everything_it_had(cluster: LabCluster,
     indirect=True,
     ids=named,
 )
-def test_a_worker_that_calls_the_old_address_of_its_master_comes_back(cluster: LabCluster, tmp_path: Path) -> None:
-    """By `on`, the line of the page for its kubelet.conf, and `off` once nothing there names the old address."""
+def test_a_worker_that_uses_an_old_control_plane_address_recovers(cluster: LabCluster, tmp_path: Path) -> None:
+    """Run `on`, the command that RUNBOOK.md gives for kubelet.conf, and `off` when no file has the old address."""
     real = Real(cluster, tmp_path, method="bridge")
     old, new = str(cluster.spec.nodes[0].old), str(cluster.spec.nodes[0].new)
     at = cluster["worker1"]

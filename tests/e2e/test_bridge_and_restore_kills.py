@@ -25,7 +25,7 @@ A_MINUTE = 60
 
 
 def everything_is_killed(real: Real, method: str, start: str = "", until: str = "") -> dict[str, int]:
-    """Every line of the order in its turn; how often each was killed."""
+    """Run each step of the plan with a kill at every command. Return the number of kills for each step."""
     doing, found = not start, {}
     for line in real.change.order:
         host, what = line.host, line.phase or line.action
@@ -42,7 +42,7 @@ def everything_is_killed(real: Real, method: str, start: str = "", until: str = 
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
+def test_bridge_resumes_after_each_kill_and_a_move_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
     with ApiLoad(cluster) as load:
         load.wait_for(200)
@@ -62,7 +62,7 @@ def test_bridge_goes_on_after_each_and_a_move_goes_back(cluster: LabCluster, tmp
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_restore_goes_on_after_each_and_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
+def test_restore_resumes_after_each_kill_and_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="restore")
     state.a_deployment_gets_its_pods(cluster)
     with ApiLoad(cluster) as load:

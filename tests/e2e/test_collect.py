@@ -1,76 +1,29 @@
-"""README's change through a real sshd, with no file edited but the mapping; and what collect.sh takes from real hosts."""
+"""The change of README.md on a real control plane under load, from `collect` to `report`."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from etcd_renumber.model.about_host import about_host
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from harness.lab_change import on_workstation, operator_at_work
-from harness.scenario import hosts
 from harness.versions import NOW
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster
-from tests.support.ssh import ADMIN, AS_ROOT
+from tests.support.readme_change import follow_readme
+from tests.support.ssh import AS_ROOT
 
 pytestmark = AS_ROOT
-CANARY = "canary-7c1f"
-PLANT = rf"""for file in $(grep -rlE 'PRIVATE KEY|client-key-data|token:' /etc/kubernetes /var/lib/kubelet/pki); do
-  printf '\n# {CANARY}\n' >>"$file" && cat "$file"
-done"""
-KEEPALIVED = """vrrp_instance api {
-  virtual_ipaddress
-  {
-    192.168.110.100/24 dev eth0
-    ! 192.168.100.100
-  }
-  unicast_peer {
-    192.168.100.99
-  }
-  virtual_ipaddress_excluded { 2001:db8::1 } authentication { auth_pass CANARY }
-}
-""".replace("CANARY", CANARY)
-
-
-def as_readme_says(bed, operator: Callable[..., str], address_command: str, tmp: Path, *commands: str) -> None:
-    """`operator` runs a command in `tmp`, with ssh access to the hosts, and returns its output."""
-    secrets = [CANARY]
-    for host in hosts(3):
-        bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
-        bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
-        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].run_or_fail(["bash", "-c", PLANT]))
-    operator("etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
-    brought = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
-    assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]
-    said = (tmp / "prod/facts/master2/host.txt").read_text()
-    print(said)
-    about = about_host(said)
-    assert about.members == tuple((host.name, f"https://{host.old}:2380") for host in hosts(3))
-    assert [address for address, _ in about.virtual] == ["192.168.110.100/24", "2001:db8::1"]
-    assert about.reached == "192.168.100.11" and about.etcd.startswith("3.") and about.servers and about.data
-    assert re.search(r"certificate\t.*peer.crt\t.*192.168.100.11", said) and "route\t192.168.100.0/24" in said
-
-    mapping = tmp / "prod/mapping.yaml"
-    text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())
-    mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {address_command}\n")
-    assert "warning" not in operator("etcd-renumber", "render", "prod")
-    for command in commands:
-        operator("etcd-renumber", command, "out/prod")
-    operator("bash", "out/prod/run.sh", "apply", "--yes", "--wait", "120", "--confirm", "check-balancers")
-    operator("etcd-renumber", "report", "out/prod")
 
 
 def test_a_real_control_plane_from_collect_to_the_report(tmp_path: Path) -> None:
     with lab_cluster(ClusterSpec(NOW)) as cluster:
         with ApiLoad(cluster) as load, operator_at_work(cluster, tmp_path / "out/prod"):
             operator = partial(on_workstation, cluster, tmp_path)
-            as_readme_says(cluster, operator, ADDRESS_COMMAND, tmp_path, "review", "rehearse")
+            follow_readme(cluster, operator, ADDRESS_COMMAND, tmp_path, "review", "rehearse")
             load.wait_for(100)
         print(load.summary())
         assert load.lost() == []

@@ -55,7 +55,7 @@ def test_every_text_gets_the_new_addresses_and_nothing_else_changes(tmp_path: Pa
     host.runbook("verify", "cluster")
 
 
-def test_a_member_that_has_not_moved_keeps_its_old_address_until_the_second_line(tmp_path: Path, api: Api) -> None:
+def test_a_member_that_has_not_moved_keeps_its_old_address_until_the_second_step(tmp_path: Path, api: Api) -> None:
     host = member(tmp_path, api, recorded="new old old")
     host.runbook("apply", "cluster")
     assert texts(api) == [moved(text, 0) for text in BEFORE]
@@ -67,7 +67,7 @@ def test_a_member_that_has_not_moved_keeps_its_old_address_until_the_second_line
     assert texts(api) == BEFORE and restarts(api) == 2
 
 
-def test_where_nothing_names_an_old_address_there_is_nothing_to_do(tmp_path: Path, api: Api) -> None:
+def test_nothing_changes_if_no_configmap_has_an_old_address(tmp_path: Path, api: Api) -> None:
     api.put(*INFO, {"kubeconfig": KUBECONFIG.partition("# another")[0] % "api.example.org"})
     api.put(*CONFIG, {"ClusterConfiguration": "kind: none\n"})
     api.forget(*PROXY)
@@ -82,7 +82,7 @@ def test_a_cluster_without_kube_proxy_may_have_its_configmap(tmp_path: Path, api
     assert NOTHING in host.runbook("apply", "cluster")
 
 
-def test_undo_sends_nobody_to_an_address_that_is_gone(tmp_path: Path, api: Api) -> None:
+def test_undo_does_not_restore_an_address_that_is_gone(tmp_path: Path, api: Api) -> None:
     host = member(tmp_path, api)
     assert NOTHING in host.runbook("undo", "cluster") and texts(api) == BEFORE
     host.runbook("apply", "cluster")
@@ -97,7 +97,7 @@ def test_undo_sends_nobody_to_an_address_that_is_gone(tmp_path: Path, api: Api) 
     assert not host.saved.exists() and NOTHING in host.runbook("undo", "cluster")
 
 
-def test_a_change_of_somebody_else_between_read_and_replace_is_refused_by_the_api(tmp_path: Path, api: Api) -> None:
+def test_a_concurrent_edit_is_refused_by_the_api(tmp_path: Path, api: Api) -> None:
     host = member(tmp_path, api)
     rival = tmp_path / "rival.json"
     rival.write_text(json.dumps({"data": {"ClusterConfiguration": OTHERS}}))
@@ -111,7 +111,7 @@ def test_a_change_of_somebody_else_between_read_and_replace_is_refused_by_the_ap
     assert texts(api) == [moved(OTHERS), *AFTER[1:]]
 
 
-def test_killed_after_any_command_and_run_again_it_ends_as_if_it_was_not(tmp_path: Path, api: Api) -> None:
+def test_the_phase_resumes_after_a_kill_at_any_command(tmp_path: Path, api: Api) -> None:
     host = member(tmp_path, api)
     for verb, wanted in (("apply", AFTER), ("undo", BEFORE), ("apply", AFTER)):
         began = restarts(api)
@@ -123,7 +123,7 @@ def test_killed_after_any_command_and_run_again_it_ends_as_if_it_was_not(tmp_pat
         assert NOTHING in host.runbook(verb, "cluster")
 
 
-def test_without_an_answer_of_the_api_nothing_is_changed(tmp_path: Path, api: Api) -> None:
+def test_nothing_changes_if_the_api_does_not_answer(tmp_path: Path, api: Api) -> None:
     with socket.socket() as closed:
         # It is bound but does not listen, so every connection is refused.
         closed.bind(("127.0.0.1", 0))

@@ -1,4 +1,4 @@
-"""Kubernetes 1.20 whose containers are Docker's, as in the article that this project began with."""
+"""A change of a Kubernetes 1.20 control plane whose container runtime is Docker."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SPEC = ClusterSpec(version="1.20.3", docker=True)
 
 
 @pytest.mark.parametrize("method", ["rolling", "restore"])
-def test_a_change_loses_nothing(method: str, tmp_path: Path) -> None:
+def test_a_change_loses_no_write(method: str, tmp_path: Path) -> None:
     with lab_cluster(SPEC) as cluster:
         real = Real(cluster, tmp_path, method=method, objects="kubeadm")
         with ApiLoad(cluster) as load:

@@ -1,4 +1,4 @@
-"""A real etcd on hosts of its own gets new addresses under load; two real apiservers widen before it moves, switch after."""
+"""A real external etcd gets new addresses under load. Two real API servers run `widen` before and `switch` after."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SHAPES = [
 
 
 def servers(cluster: LabCluster, host: str) -> set[str]:
-    """The members that the kube-apiserver which runs there calls, by its arguments."""
+    """Return the etcd servers in the arguments of the kube-apiserver that runs on this host."""
     (pid,) = cluster[host].processes("kube-apiserver")
     return set(re.findall(r"https://([0-9.]+):2379", Path(f"/proc/{pid}/cmdline").read_text()))
 
@@ -36,14 +36,17 @@ def addresses(cluster: LabCluster, *which: str) -> set[str]:
 
 
 def killed_and_carried_on(real: Real, host: str, phase: str) -> None:
-    """It dies at the rename, kubelet stopped; the same line goes on."""
+    """Kill the phase at the rename, while kubelet is stopped, and run it again."""
     ran = real.killed(host, "apply", phase, before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
     real.apply(host, phase)
 
 
 def signed_on_the_first(real: Real, host: str) -> None:
-    """kubeadm's documentation leaves the key of etcd's CA on the first host alone: `prepare` asks for what it cannot sign."""
+    """Sign on the first host the certificates that `prepare` requests.
+
+    kubeadm's documentation leaves the key of etcd's CA only on that host.
+    """
     said = real.say(host, "apply", "prepare", expect=3).text
     folders = sorted(real[host].path(f"{real.state}/reissue").iterdir())
     assert [folder.name for folder in folders if f"/{folder.name}/crt is missing" in said] == ["peer.crt", "server.crt"]
@@ -56,7 +59,7 @@ def signed_on_the_first(real: Real, host: str) -> None:
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_the_members_move_and_the_api_is_never_away(cluster: LabCluster, tmp_path: Path) -> None:
+def test_the_members_move_without_api_downtime(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, objects="kubeadm")
     before, without_key = real.members("etcd1"), ("etcd2", "etcd3")
     for host in without_key:

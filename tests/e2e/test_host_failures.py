@@ -1,4 +1,4 @@
-"""What goes wrong on a host of a real control plane in the middle of its `move`: power, kubelet, kube-apiserver."""
+"""Failures of the power, kubelet or kube-apiserver during `move`, on a host of a real control plane."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
 
 @pytest.fixture(scope="module")
 def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
-    """Everything before the move of HOST is done; each test leaves it so, and nothing acknowledged is lost in any."""
+    """Provide a cluster just before the move of HOST. Each test returns it to that state and loses no write."""
     with under_load(cluster, tmp_path_factory.mktemp("trouble"), f"{HOST} move") as (made, _):
         yield made
 
@@ -32,8 +32,8 @@ def goes_back(real: Real) -> None:
     assert state.files_with(real.cluster, "new", HOST) == []
 
 
-def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
-    """Up again on the old files: the member answers on its old address, and the same line goes on."""
+def test_power_failure_while_kubelet_is_stopped(real: Real) -> None:
+    """The host boots with the old files. The member answers on its old address, and the step can be run again."""
     assert real.killed(HOST, "apply", "move", before="kill -TERM").exit == 137
     assert "kubelet: not running" in real.status(HOST)
     real.cluster.reboot(HOST)
@@ -44,8 +44,8 @@ def test_the_power_goes_while_kubelet_is_stopped(real: Real) -> None:
     goes_back(real)
 
 
-def test_the_power_goes_when_everything_is_renamed(real: Real) -> None:
-    """Up again on the new files: the same line finds it done and asks the gates."""
+def test_power_failure_after_all_renames(real: Real) -> None:
+    """The host boots with the new files. The repeated step finds the work done and runs the health checks."""
     assert real.killed(HOST, "apply", "move", before=START).exit == 137
     real.cluster.reboot(HOST)
     real.cluster.wait_healthy(120)
@@ -54,8 +54,11 @@ def test_the_power_goes_when_everything_is_renamed(real: Real) -> None:
     goes_back(real)
 
 
-def test_the_power_goes_in_the_middle_of_the_renames(real: Real) -> None:
-    """Some files old and some new, each whole: with both addresses on the host everything runs, and the way back is open."""
+def test_power_failure_between_renames(real: Real) -> None:
+    """Some files are old and some are new, but each is complete.
+
+    With both addresses everything runs, and undo works.
+    """
     rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"  # that of kubelet may call a load balancer
     assert real.killed(HOST, "apply", "move", before=rename).exit == 137
     assert state.files_with(real.cluster, "new", HOST) and state.files_with(real.cluster, "old", HOST)
@@ -66,7 +69,7 @@ def test_the_power_goes_in_the_middle_of_the_renames(real: Real) -> None:
 
 
 def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> None:
-    """An unknown flag: kubelet ends at once. Nothing was stopped or recorded yet."""
+    """An unknown flag makes kubelet exit at once. etcd has not been stopped and its peer URL is unchanged."""
     machine = real[HOST]
     before = machine.read_text(FLAGS)
     machine.write_text(FLAGS, before.replace('="', '="--no-such-flag=yes '))
@@ -81,7 +84,7 @@ def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> Non
     goes_back(real)
 
 
-def test_so_is_one_whose_unit_was_broken_since_systemd_read_it(real: Real) -> None:
+def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(real: Real) -> None:
     machine, drop_in = real[HOST], "/etc/systemd/system/kubelet.service.d/99-broken.conf"
     pid = machine.etcd_pid()
     machine.write_text(drop_in, "[Service]\nEnvironment=KUBELET_CONFIG_ARGS=--no-such-flag=yes\n")
@@ -93,8 +96,8 @@ def test_so_is_one_whose_unit_was_broken_since_systemd_read_it(real: Real) -> No
     goes_back(real)
 
 
-def test_an_apiserver_that_cannot_start_leaves_the_way_back(real: Real) -> None:
-    """A certificate that it needs cannot be read: exit 5, and the way back is named and works."""
+def test_a_move_whose_api_server_cannot_start_can_be_undone(real: Real) -> None:
+    """One of its certificates is unreadable. The runbook exits with status 5 and names the undo, which works."""
     machine = real[HOST]
     ca = "/etc/kubernetes/pki/front-proxy-ca.crt"
     good = machine.read_text(ca)

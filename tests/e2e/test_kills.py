@@ -1,6 +1,7 @@
 """Kills `move` and its undo on a real control plane, in each state that matters to Kubernetes.
 
-test_plain_kills.py and test_kills_back.py kill them after every single command, on real etcd.
+test_kill_and_rerun.py and test_kill_and_undo.py in tests/integration/rolling/ kill them after every single command, on
+real etcd.
 """
 
 from __future__ import annotations
@@ -31,14 +32,14 @@ KILL_POINTS = [
 
 @pytest.fixture(scope="module")
 def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
-    """Everything before the move of HOST is done, and all is under load until the last kill."""
+    """Provide a cluster just before the move of HOST. It is under load until the last kill."""
     with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
         yield made
     assert load.unanswered == []
 
 
 def is_where(real: Real, verb: str) -> None:
-    """Everything on this host is as after a whole `move`, or as after a whole undo of it."""
+    """Check that this host is in the state after a complete `move`, or after a complete undo."""
     here, there = AT_THE_END[verb], AT_THE_END[OTHER[verb]]
     assert state.files_with(real.cluster, there, HOST) == []
     state.nodes_have(real.cluster, here, HOST)
@@ -46,7 +47,7 @@ def is_where(real: Real, verb: str) -> None:
 
 
 @pytest.mark.parametrize("command", KILL_POINTS)
-def test_a_killed_move_goes_on_or_back_and_so_does_its_undo(real: Real, command: str) -> None:
+def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(real: Real, command: str) -> None:
     for verb, then in (("apply", "undo"), ("apply", "apply"), ("undo", "undo")):
         assert real.killed(HOST, verb, "move", before=command).exit == 137
         assert "Next on " in real.status(HOST)
@@ -54,7 +55,7 @@ def test_a_killed_move_goes_on_or_back_and_so_does_its_undo(real: Real, command:
         is_where(real, then)
 
 
-def test_a_killed_undo_goes_forward_again(real: Real) -> None:
+def test_a_move_can_be_applied_after_a_killed_undo(real: Real) -> None:
     real.apply(HOST, "move")
     assert real.killed(HOST, "undo", "move", before=LAST_RENAME).exit == 137
     real.apply(HOST, "move")

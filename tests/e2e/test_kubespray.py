@@ -28,7 +28,7 @@ KUBELET_ARGS="--config={CONFIG} --kubeconfig=/etc/kubernetes/kubelet.conf"
 """
 
 
-def test_its_kubelet_follows_and_goes_back(cluster: LabCluster, tmp_path: Path) -> None:
+def test_kubelet_gets_the_new_address_and_undo_restores_its_files(cluster: LabCluster, tmp_path: Path) -> None:
     host = cluster["master1"]
     files = {FLAGS: ENV, CONFIG: host.read_text("/var/lib/kubelet/config.yaml") + f'address: "{OLD}"\n'}
     for path, text in {**files, "/etc/systemd/system/kubelet.service": UNIT}.items():

@@ -1,4 +1,4 @@
-"""Everything was killed, and a minority has lost its data: the others change without it, then it joins as RUNBOOK.md says."""
+"""After a crash, a minority has lost its data. The others move without it, and it rejoins as RUNBOOK.md describes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MANIFESTS = "/etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml"
 
 
 def blocks(page: str) -> list[list[str]]:
-    """The commands below *Replace a lost host*: those of a host that is well, then those of the lost one."""
+    """Return the commands under *Replace a lost host*: those for a healthy host, then those for the lost one."""
     section = page.partition("### Replace a lost host")[2].partition("\n### ")[0]
     return [found.split("\n    ") for found in re.findall(r"(?m)^    (.*(?:\n    .*)*)", section)]
 
@@ -27,7 +27,7 @@ def blocks(page: str) -> list[list[str]]:
 @pytest.mark.parametrize(
     "cluster", [ClusterSpec(NOW), ClusterSpec(OLD, nodes=moving_masters(1, 5))], indirect=True, ids=named
 )
-def test_it_joins_again_with_the_commands_of_the_page(cluster: LabCluster, tmp_path: Path) -> None:
+def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
     names = [m.name for m in real.planned_members]
     left, gone = names[: len(names) // 2 + 1], names[len(names) // 2 + 1 :]

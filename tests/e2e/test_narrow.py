@@ -1,4 +1,4 @@
-"""Real control planes that keep no old address: kubeadm's ConfigMaps and the certificates lose them, too."""
+"""Real control planes on which the old addresses are also removed from kubeadm's ConfigMaps and the certificates."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PEER, ADDRESS = "/etc/kubernetes/pki/etcd/peer", r"192\.168\.1[01]0\.[0-9]+"
 
 
 def shown(real: Real, host: str, port: int) -> list[str]:
-    """The addresses of both networks in the certificate that is served there, by openssl on the host itself."""
+    """Return the addresses of both networks in the served certificate, as openssl on the host reads them."""
     own = "" if port == 6443 else f"-cert {PEER}.crt -key {PEER}.key"
     ask = f"openssl s_client -connect {real.member(host).new}:{port} {own} </dev/null 2>/dev/null"
     return re.findall(
@@ -34,7 +34,7 @@ def shown(real: Real, host: str, port: int) -> list[str]:
 
 
 def containers(real: Real, host: str) -> dict[str, list[int]]:
-    """Who must not be restarted for it."""
+    """Return the containers that `narrow` must not restart."""
     return {name: real[host].processes(name) for name in ("etcd", "kube-apiserver", "kubelet")}
 
 

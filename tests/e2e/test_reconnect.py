@@ -1,4 +1,4 @@
-"""A real control plane that died under load, in the networks that people have: it answers again, then the change is made whole."""
+"""A real control plane crashes under load, in several networks. It is reconnected, and then the change is completed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def on(*specs: ClusterSpec) -> pytest.MarkDecorator:
 
 @contextmanager
 def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
-    """`die`, `on` on every host, the block, then the whole change; under load, of which nothing is lost."""
+    """Crash the cluster, run `on` on every host, run the block, and complete the change. No write may be lost."""
     cluster, spec = real.cluster, real.cluster.spec
     hosts = [cluster[node.name] for node in (*spec.nodes, *spec.workers)]
     for host in hosts:
@@ -61,8 +61,8 @@ def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
 
 
 @on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
-def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: LabCluster, tmp_path: Path) -> None:
-    """And `on` of one host, killed after each of its commands, with `off` before each."""
+def test_reconnect_across_a_router_with_only_iptables(cluster: LabCluster, tmp_path: Path) -> None:
+    """On one host, `on` is also killed after each of its commands, with `off` before each attempt."""
     three = cluster["master3"]
     for host in cluster.hosts.values():
         host.write_text("/usr/local/sbin/nft", "#!/bin/sh\nexit 1\n", 0o755)
@@ -84,8 +84,8 @@ def test_with_a_router_between_the_hosts_and_iptables_alone(cluster: LabCluster,
 
 
 @on(ClusterSpec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
-def test_five_hosts_in_their_old_subnet_where_an_old_address_is_taken(cluster: LabCluster, tmp_path: Path) -> None:
-    """The gateway takes that of master1."""
+def test_reconnect_five_hosts_in_their_old_subnet_with_a_taken_address(cluster: LabCluster, tmp_path: Path) -> None:
+    """The gateway takes the old address of master1."""
     real, stranger = Real(cluster, tmp_path, method="bridge"), cluster.gateway
 
     def die() -> None:
@@ -99,8 +99,8 @@ def test_five_hosts_in_their_old_subnet_where_an_old_address_is_taken(cluster: L
 
 
 @on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
-def test_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
-    """The others have quorum, so the method is `rolling`, whose `preflight` names the line that helps."""
+def test_reconnect_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
+    """The others have quorum, so the method is `rolling`. Its `preflight` names the command that helps."""
     real = Real(cluster, tmp_path)
 
     def die() -> None:
@@ -114,7 +114,7 @@ def test_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
 
 
 @on(ClusterSpec(NOW, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"))
-def test_with_ipv6(cluster: LabCluster, tmp_path: Path) -> None:
+def test_reconnect_with_ipv6(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="bridge")
     with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):
         assert "fd00:a::11" in cluster["master1"].run_or_fail(["ip", "-6", "address", "show", "lo"])

@@ -1,4 +1,4 @@
-"""`rehearse --control-plane` as a whole, on a real control plane."""
+"""Complete runs of `rehearse --control-plane` on a real control plane."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
 
 
 def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_path: Path) -> None:
-    """Everything that a mapping can ask for, on one host and one worker; nothing names an old address at the end."""
+    """Use every option of the mapping on one host and one worker. No reference to an old address remains."""
     made = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}], certificates="narrow", objects="kubeadm")
     words = ("rehearse", str(made.folder), "--control-plane", "--endpoint", "none")
     argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)
@@ -53,8 +53,8 @@ def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_
     assert run.control_plane.left == ()
 
 
-def test_an_etcd_on_hosts_of_its_own_has_both_kinds_of_hosts_there(tmp_path: Path) -> None:
-    """Members and apiservers are different hosts; only the members move, and only their certificates keep OLD."""
+def test_external_etcd_is_rehearsed_with_member_and_api_server_hosts(tmp_path: Path) -> None:
+    """Only the members move, and only their certificates keep the old addresses."""
     folder = external(tmp_path).folder
     words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
     argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)

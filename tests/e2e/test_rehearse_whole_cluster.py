@@ -1,4 +1,4 @@
-"""`rehearse` for a move of the whole cluster."""
+"""`rehearse` runs every step of a move of the whole cluster on a kubeadm lab cluster."""
 
 from __future__ import annotations
 

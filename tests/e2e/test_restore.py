@@ -1,4 +1,4 @@
-"""A real control plane with quorum is restored from one snapshot onto new addresses; what was made before behaves afterwards."""
+"""A real control plane with quorum is restored from one snapshot onto new addresses, and its objects still work."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_nothing_of_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: Path) -> None:
+def test_nothing_written_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, method="restore", objects="kubeadm")
     state.a_deployment_gets_its_pods(cluster)
     with ApiLoad(cluster) as load:
@@ -50,8 +50,8 @@ def test_nothing_of_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: P
 
 
 @pytest.mark.parametrize("version", [NOW, OLD])
-def test_the_one_host_that_still_has_data_gives_it_to_all(version: str, tmp_path: Path) -> None:
-    """Two of three disks are lost under load. What that host did not yet know to be committed may be missing."""
+def test_all_members_are_restored_from_the_only_host_with_data(version: str, tmp_path: Path) -> None:
+    """Two of three disks are lost under load. Writes that the third host had not seen committed may be missing."""
     with lab_cluster(ClusterSpec(version)) as made:
         real = Real(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
         with ApiLoad(made) as load:

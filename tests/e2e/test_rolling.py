@@ -1,4 +1,4 @@
-"""A kubeadm control plane of today gets new addresses under load, in RUNBOOK.md's order; then everything its owner does works."""
+"""A current kubeadm control plane gets new addresses under load, in the order of RUNBOOK.md, and works afterwards."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ GAP = 5.0  # seconds; what it is on a quiet machine `make real` and `make bench`
 
 
 def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
-    """`apply move` dies at the first rename, kubelet stopped; status says so, and the same line goes on."""
+    """Kill `apply move` at the first rename, while kubelet is stopped. Check the status, and run the step again."""
     ran = real.killed(host, "apply", "move", before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
     said = real.status(host)
@@ -27,7 +27,7 @@ def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
     real.apply(host, "move")
 
 
-def test_three_masters_get_new_addresses_and_their_owner_notices_nothing(cluster: LabCluster, tmp_path: Path) -> None:
+def test_three_control_plane_nodes_get_new_addresses_without_disruption(cluster: LabCluster, tmp_path: Path) -> None:
     state.a_virtual_ip_pod_runs(cluster, "master1")
     real = Real(cluster, tmp_path)
     # etcd drops what is proposed while it hands leadership over. Each of the busy writers may wait 7 s for such a request:

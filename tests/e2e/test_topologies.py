@@ -1,4 +1,4 @@
-"""Real control planes of other shapes get new addresses under load: an old version, one host, endpoints, no --node-ip."""
+"""Other real control planes get new addresses under load: an old version, one host, endpoints, no --node-ip."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ SHAPES = [
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
-def test_every_line_ends_well_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
+def test_every_step_succeeds_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
     spec, first = cluster.spec, cluster.spec.nodes[0]
     of_the_endpoint = {"endpoint": first.name} if spec.endpoint == "first" else {}
     real = Real(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)

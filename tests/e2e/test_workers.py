@@ -1,4 +1,7 @@
-"""A worker of a real cluster without an endpoint: it follows its only master, stays Ready, and its pods are not touched."""
+"""A worker in a real cluster without an endpoint follows its only control plane node.
+
+It stays Ready and keeps its pods.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ spec:
 
 
 def a_pod_runs_on_the_worker(made: LabCluster) -> str:
-    """The id of its container."""
+    """Run a pod on the worker, and return the ID of its container."""
     ran = made.kubectl("apply", "-f", "-", stdin=POD.format(image=made.programs.pause))
     assert ran.exit == 0, ran.text
     state.wait_for("a pod on the worker", 90, lambda: container(made) != "")
@@ -45,7 +48,7 @@ def container(made: LabCluster) -> str:
 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
-def test_it_follows_its_master_and_nothing_on_it_stops(cluster: LabCluster, tmp_path: Path) -> None:
+def test_a_worker_follows_its_control_plane_node_and_no_pod_stops(cluster: LabCluster, tmp_path: Path) -> None:
     real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     old, new = (str(getattr(cluster.spec.nodes[0], which)) for which in ("old", "new"))
     assert f"server: https://{old}:6443" in cluster[WORKER].read_text(CONF)
@@ -95,7 +98,7 @@ listen api
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: LabCluster, tmp_path: Path) -> None:
-    """As Kubespray and kubeasz have it: kubelet calls this host, where a haproxy has a list of control plane hosts."""
+    """As with Kubespray and kubeasz, kubelet connects to a local HAProxy that lists the control plane nodes."""
     worker1, (master,) = cluster[WORKER], cluster.spec.nodes
 
     def balance(*addresses: object) -> None:

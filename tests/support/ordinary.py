@@ -19,7 +19,7 @@ from harness.paths import ROOT
 NOBODY = 65534
 # setpriv itself looks for its program with root's rights still; the shell behind it has them no more.
 BECOME = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "sh", "-c", 'exec "$0" "$@"')
-NEEDED = ("generator", "templates", "tests", "examples", "pyproject.toml")
+NEEDED = ("generator", "templates", "tests", "harness", "examples", "pyproject.toml")
 PACKAGES = tuple(p for p in sys.path if p.endswith("site-packages"))
 
 

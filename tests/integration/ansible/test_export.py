@@ -1,10 +1,7 @@
-"""Many clusters by the command line: planned, rendered, reviewed, exported, and on one page."""
+"""An export of several clusters: its report in a browser, ansible-lint, and the playbooks before any login."""
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -12,16 +9,10 @@ import yaml
 
 from harness.fleet import copy_example
 from tests.support.browser import look
+from tests.support.command_line import run
 
 NAMES = ("c1", "c2", "c10")
 FOLDERS = [f"out/{name}" for name in NAMES]
-
-
-def run(program: str, *words: object, expect: int = 0) -> str:
-    env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
-    ran = subprocess.run([program, *map(str, words)], env=env, input="", capture_output=True, text=True, check=False)
-    assert ran.returncode == expect and "Traceback" not in ran.stderr, ran.stdout + ran.stderr
-    return ran.stderr + ran.stdout
 
 
 def tool(*words: object, expect: int = 0) -> str:
@@ -54,7 +45,7 @@ def fleet() -> None:
     (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
 
 
-def test_the_page_sorts_in_a_browser_light_and_dark(fleet: None, tmp_path: Path) -> None:
+def test_the_report_can_be_sorted_in_a_light_and_a_dark_browser(fleet: None, tmp_path: Path) -> None:
     tool("report", "fleet", expect=1)
     (light, said), (dark, more) = (
         look(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
@@ -64,7 +55,7 @@ def test_the_page_sorts_in_a_browser_light_and_dark(fleet: None, tmp_path: Path)
     assert light.sorted["state"][0][0] == light.sorted["findings"][1][0] == "c2"
 
 
-def test_ansible_lint_has_nothing_to_say(fleet: None, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_export_passes_ansible_lint(fleet: None, monkeypatch: pytest.MonkeyPatch) -> None:
     tool("report", "fleet", expect=1)
     monkeypatch.chdir("fleet")
     assert "0 failure(s), 0 warning(s)" in run("ansible-lint", "--offline", "--nocolor", "--profile", "production")

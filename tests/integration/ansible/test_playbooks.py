@@ -12,18 +12,12 @@ import pytest
 
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
-from tests.integration.ssh.test_run_sh_manual_steps import CANNOT_CHECK, NOT_DONE
+from tests.support.playbooks import ADDRESS_TASKS, PLAY
+from tests.support.run_sh_fakes import CANNOT_CHECK, NOT_DONE
 from tests.support.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, JUMP, at_desk, jump, serve, ssh_config
 from tests.support.stub import step_number, stubs, wait_for
 
 pytestmark = AS_ROOT
-PLAY = ("ansible-playbook", "-i", "fleet/inventory.yml")
-ADDRESS_TASKS = """---
-- name: Change it
-  ansible.builtin.command: ip address {{ 'add ' ~ new if line.what == 'add' else 'del ' ~ old }}/24 dev eth0
-  delegate_to: "{{ node }}"
-  become: true
-"""
 
 
 def is_on(rig: Rig, which: str) -> bool:
@@ -116,7 +110,7 @@ def test_the_steps_of_one_cluster_stop_at_a_refusal_and_continue_from_there(tmp_
 
 @pytest.mark.slow
 @pytest.mark.parametrize("keys", [{"addresses": "replace"}, {"method": "bridge"}], ids=str)
-def test_the_steps_if_no_host_has_both_addresses(keys: dict[str, str], tmp_path: Path) -> None:
+def test_the_steps_run_if_addresses_are_replaced(keys: dict[str, str], tmp_path: Path) -> None:
     (tmp_path / "hook{{x}}").write_text(HOOK_TEXT.replace("/BITS", "/16").replace("/root", str(tmp_path)))
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", address_command=f"bash {tmp_path}/hook{{{{x}}}}", **keys)
     with Rig(made, "3.5", extra=[JUMP], wide=True, bits=16) as rig:

@@ -1,4 +1,4 @@
-"""Words from the mapping and the facts reach Ansible and Markdown unchanged, as text."""
+"""Ansible passes the arguments of the mapping's `address_command` on as text, and does not evaluate them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcd_renumber.export.ansible import export_fleet
 from harness.scenario import hosts, scenario
-from tests.cli.test_fleet import run
+from tests.support.command_line import run
 
 WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
 PLAYBOOK = """\
@@ -26,7 +26,7 @@ def exported(tmp: Path) -> Path:
     return tmp / "fleet"
 
 
-def test_ansible_passes_the_words_on_unchanged(tmp_path: Path) -> None:
+def test_ansible_passes_the_arguments_on_unchanged(tmp_path: Path) -> None:
     fleet = exported(tmp_path)
     (fleet / "words.yml").write_text(PLAYBOOK)
     (fleet / "record.sh").write_text("printf '%s\\n' \"$@\" >words.txt\n")

@@ -11,8 +11,8 @@ import pytest
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, manifests, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
-from tests.integration.rolling.test_topologies import SAME_SUBNET
 from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without, without_closing
+from tests.support.subnets import SAME_SUBNET
 
 SHAPES = {
     "3.7, IPv6": Shape("3.7", V6, bits=64),
@@ -65,13 +65,13 @@ def carried_out(tmp: Path, shape: Shape, *, again: bool = False) -> None:
 
 
 @pytest.mark.smoke
-def test_bridged_and_run_again(tmp_path: Path) -> None:
+def test_a_bridge_completes_and_can_be_repeated(tmp_path: Path) -> None:
     carried_out(tmp_path, Shape("3.5"), again=True)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SHAPES)
-def test_bridged_with(name: str, tmp_path: Path) -> None:
+def test_a_bridge_completes_in_other_topologies(name: str, tmp_path: Path) -> None:
     carried_out(tmp_path, SHAPES[name])
 
 
@@ -80,8 +80,8 @@ MANIFESTS = "/etc/kubernetes/manifests"
 
 
 @pytest.mark.slow
-def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -> None:
-    """On a host that has moved, and on one that has not. The phases answer to the names that they had once."""
+def test_only_reconnect_is_repeated_after_a_reboot(tmp_path: Path) -> None:
+    """Reboot a host that has moved and one that has not. The earlier names of the phases still work."""
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 release")
@@ -102,8 +102,11 @@ def test_a_reboot_in_the_middle_is_followed_by_reconnect_alone(tmp_path: Path) -
 
 
 @pytest.mark.slow
-def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> None:
-    """The others have quorum, and the change is an ordinary one: it says which line helps, and goes on from there."""
+def test_a_single_host_that_changed_its_address_rejoins(tmp_path: Path) -> None:
+    """The others have quorum, so the method is `rolling`.
+
+    The runbook names the command that helps, and then continues.
+    """
     with Rig(scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5"), "3.5", wide=True) as rig:
         rig["master3"].kill_etcd()
         rig.remove_old("master3")
@@ -121,8 +124,12 @@ def test_one_host_of_three_that_has_moved_alone_comes_back(tmp_path: Path) -> No
         assert rig["master3"].run_or_fail(["bash", "-c", LEFT]) == ""
 
 
-def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighbours(tmp_path: Path) -> None:
-    """By its ARP cache it reaches their old addresses, and their calls, which its etcd rejects, look like connections."""
+def test_a_host_that_has_not_moved_is_reconnected_despite_its_arp_cache(tmp_path: Path) -> None:
+    """The host seems to be connected, but is not.
+
+    Its ARP cache still reaches the old addresses of the others. Their connections look established, although its etcd
+    rejects them.
+    """
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5", method="bridge")
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes("master3")
@@ -139,7 +146,7 @@ def test_a_host_that_has_not_moved_is_reconnected_though_it_remembers_its_neighb
 
 
 @pytest.mark.slow
-def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path) -> None:
+def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 move")
@@ -156,7 +163,7 @@ def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_manifests_that_were_edited_on_every_host_are_bridged(tmp_path: Path) -> None:
-    """As after sed over /etc/kubernetes: the facts are on the new addresses, and etcd's record on the old ones."""
+    """As after sed over /etc/kubernetes, the facts have the new addresses and etcd's member list has the old ones."""
     members = hosts(3)
     old = {m.name: manifests(m, members, version="3.5") for m in members}
     new = {n: {f: t.replace("192.168.100.", "192.168.110.") for f, t in of.items()} for n, of in old.items()}

@@ -12,8 +12,8 @@ from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.reconnect import reconnect_script
 from harness.scenario import hosts, manifests, scenario
 from harness.simulated_change import BROKEN, Rig, ca_pem
-from tests.integration.rolling.test_topologies import SAME_SUBNET
 from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without
+from tests.support.subnets import SAME_SUBNET
 
 SHAPES = {
     "3.5": Shape("3.5"),
@@ -113,7 +113,10 @@ def reconnected(tmp: Path, shape: Shape) -> None:
 
 
 def a_service_leads_to_an_old_address(rig: Rig) -> None:
-    """kube-proxy translates a Service, and the kernel translates a connection once: the route alone must lead there."""
+    """Check that the route alone reaches an old address behind a Service.
+
+    kube-proxy translates the Service's address, and the kernel translates a connection only once.
+    """
     rule = f"-d 10.96.0.1 -p tcp --dport 443 -j DNAT --to-destination {rig.member('master2').old}:2379"
     rig["master1"].run_or_fail(["/usr/sbin/iptables", "-w", "-t", "nat", "-A", "OUTPUT", *rule.split()])
     rig["master1"].run_or_fail(["ip", "route", "add", "10.96.0.1/32", "dev", "eth0"])
@@ -121,19 +124,19 @@ def a_service_leads_to_an_old_address(rig: Rig) -> None:
 
 
 @pytest.mark.parametrize("name", SHAPES)
-def test_a_dead_cluster_answers_again_with(name: str, tmp_path: Path) -> None:
+def test_a_dead_cluster_is_reconnected(name: str, tmp_path: Path) -> None:
     reconnected(tmp_path, SHAPES[name])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MORE)
-def test_a_dead_cluster_answers_again_too_with(name: str, tmp_path: Path) -> None:
+def test_a_dead_cluster_is_reconnected_in_other_topologies(name: str, tmp_path: Path) -> None:
     reconnected(tmp_path, MORE[name])
 
 
 @pytest.mark.slow
-def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
-    """Writes of the time between are kept."""
+def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
+    """Writes between the reconnect and the bridge are kept."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")
     with Rig(made, "3.5", wide=True) as rig:
         rig.everybody_crashes()
@@ -148,8 +151,8 @@ def test_a_bridge_makes_the_new_addresses_last(tmp_path: Path) -> None:
         assert rig["master1"].etcdctl("get", "between").out.split() == ["between", "kept"]
 
 
-def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
-    """Neither an API that kubelet calls in vain, nor the etcd of the next host. An API that has its etcd stays."""
+def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
+    """etcd must wait neither for an API server that cannot answer kubelet, nor for the etcd of the next host."""
     made = scenario(tmp_path, hosts(3), ca_pem())
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
@@ -167,11 +170,11 @@ def test_nothing_keeps_etcd_waiting(tmp_path: Path) -> None:
         assert re.findall("restart --no-block (.*)", script(rig, "master1", "on").out) == ["kubelet"]
 
 
-def test_an_api_is_open_only_when_it_answers_and_is_waited_for_only_with_a_majority(tmp_path: Path) -> None:
-    """As a kube-apiserver that starts, this one takes three calls without a word."""
+def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_path: Path) -> None:
+    """Like a starting kube-apiserver, the fake accepts three connections without a reply."""
     late = '#!/bin/sh\necho >>/root/calls\n[ "$(wc -l </root/calls)" -gt 3 ] && echo HTTP/1.0 400 || sleep 9\n'
     made = scenario(tmp_path, hosts(3), ca_pem())
-    text = patient(reconnect_script(made.change.cluster.mapping)).replace("API_PORT=6443", "API_PORT=16443")
+    text = patched(patient(reconnect_script(made.change.cluster.mapping)), "API_PORT=6443", "API_PORT=16443")
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         for name in ("master1", "master2"):
@@ -205,8 +208,8 @@ def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
             assert codes(script(rig, "master1", verb, expect=1)) == ["query-failed"]
 
 
-def test_another_machine_that_has_an_old_address_by_now_does_not_notice(tmp_path: Path) -> None:
-    """Whoever calls that address reaches the other machine, and members reach each other."""
+def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> None:
+    """Other clients of that address reach the other machine, and the members reach each other."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     extra = [HostSpec(name, addresses=(f"192.168.100.{n}/24",)) for name, n in (("stranger", 50), ("caller", 60))]
     with Rig(made, "3.5", extra=extra) as rig:
@@ -223,7 +226,7 @@ def test_another_machine_that_has_an_old_address_by_now_does_not_notice(tmp_path
 
 
 def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
-    """As where BGP leads to each host: only what `on` has put there is taken away."""
+    """Hosts that are routed by BGP have this layout. `off` removes only what `on` has added."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     with Rig(made, "3.5") as rig:
         three, own = rig["master3"], made.members[2].old
@@ -392,7 +395,7 @@ def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
-    """Some installers start it that way."""
+    """Some installers let etcd listen for clients only on loopback."""
     members = hosts(3)
     texts = {m.name: manifests(m, members, version="3.5") for m in members}
     for m in members:

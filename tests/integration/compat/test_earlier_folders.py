@@ -1,4 +1,4 @@
-"""Today's commands read the inputs, change folders and evidence that earlier releases wrote."""
+"""A change folder that an earlier release wrote can still be verified, signed and rehearsed."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def change_folder(version: str, case: str, top: Path) -> Path:
 
 
 @every_release
-def test_its_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
+def test_an_earlier_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
     folder, allowed = change_folder(version, "finished", tmp_path), unpack(version, "allowed_signers", tmp_path)
     command(0, "verify", folder, "--allowed-signers", allowed)
     allowed.write_text(f"{allowed.read_text()}bob {key(tmp_path, 'bob')[1]}")
@@ -32,7 +32,7 @@ def test_its_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_
 
 @pytest.mark.slow
 @every_release
-def test_it_is_rehearsed_on_real_etcd(version: str, tmp_path: Path) -> None:
+def test_an_earlier_folder_is_rehearsed_on_real_etcd(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     shutil.rmtree(folder / "rehearsal")
     command(0, "rehearse", folder, "--writers", "1")

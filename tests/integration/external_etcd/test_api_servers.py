@@ -1,4 +1,4 @@
-"""An etcd on hosts of its own, on the bed: apiservers on other hosts widen before the members move and switch after, and back."""
+"""External etcd on a simulated cluster. API servers run `widen` before the members move, and `switch` afterwards."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ echo "$checksums" >SHA256SUMS
 
 
 def called(rig: Rig, host: str) -> list[str]:
-    """--etcd-servers of the kube-apiserver that runs there."""
+    """Return --etcd-servers of the kube-apiserver that runs on this host."""
     (pid,) = rig[host].processes("kube-apiserver")
     words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
     return next(w for w in words if w.startswith("--etcd-servers=")).partition("=")[2].split(",")
 
 
 @pytest.mark.slow
-def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
+def test_the_whole_plan_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
         before = rig["master1"].read_text(MANIFEST)
         with rig.writer() as writer:
@@ -58,7 +58,7 @@ def test_the_whole_order_loses_no_write_and_ends_on_the_new_addresses(tmp_path: 
 
 
 @pytest.mark.slow
-def test_without_widen_a_move_ends_with_5_and_can_be_taken_back(tmp_path: Path) -> None:
+def test_a_move_without_widen_exits_with_status_5_and_can_be_undone(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
         rig["etcd1"].run_or_fail(["bash", "-c", SHORTEN_THE_WAIT])
@@ -79,9 +79,7 @@ EACH = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="each")
 
 
 @pytest.mark.parametrize("points", [pytest.param(FEW, id="few"), EACH])
-def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
-    tmp_path: Path, points: tuple[int, ...]
-) -> None:
+def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, points: tuple[int, ...]) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
         before = rig["master1"].read_text(MANIFEST)
@@ -104,7 +102,7 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
 
 
 @pytest.mark.slow
-def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tmp_path: Path) -> None:
+def test_switch_can_be_undone_and_is_refused_while_another_api_server_is_down(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 switch")
         ran = rig.start_killed("master2", "apply", "switch", before="systemctl start").wait(300)
@@ -123,7 +121,7 @@ def test_switch_goes_back_and_forth_and_refuses_while_another_does_not_answer(tm
         rig.follow_the_order(start="master1 switch")
 
 
-def test_what_is_not_as_it_was_reviewed_is_refused(tmp_path: Path) -> None:
+def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.apply("master1", "preflight")
         ran = rig.apply("master1", "switch", expect=3)

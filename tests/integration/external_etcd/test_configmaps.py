@@ -1,4 +1,4 @@
-"""kubeadm-config where etcd has hosts of its own: the first apiserver sees to it after `switch`, and puts it back."""
+"""With external etcd, the first API server host updates kubeadm-config after `switch`, and can restore it."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ NEW = TEXT.replace("https://192.168.100.10:", "https://192.168.110.10:")
 
 
 def text(rig: Rig) -> str:
-    """ClusterConfiguration as the API has it."""
+    """Return the ClusterConfiguration from the API."""
     found: str = json.loads(rig["master1"].read_text(STORE))["data"]["ClusterConfiguration"]
     return found
 
@@ -58,7 +58,7 @@ def put(rig: Rig, value: str, version: int) -> None:
 
 @contextmanager
 def switched(tmp: Path, objects: str) -> Iterator[Rig]:
-    """Every line before `cluster` is done; one member, two apiservers."""
+    """Provide one member and two API servers, on which every step before `cluster` is done."""
     with Rig(external(tmp, ca_pem(), count=1, objects=objects), "3.5", wide=True) as rig:
         rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
         put(rig, TEXT, 7)
@@ -67,7 +67,7 @@ def switched(tmp: Path, objects: str) -> Iterator[Rig]:
 
 
 @pytest.mark.slow
-def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_back(tmp_path: Path) -> None:
+def test_only_endpoints_change_and_a_killed_phase_can_be_resumed_and_undone(tmp_path: Path) -> None:
     with switched(tmp_path, "kubeadm") as rig:
         said = rig["master1"].run_or_fail([*RUNBOOK, "plan", "cluster"])
         assert ">     - https://192.168.110.10:2379" in said and "imageRepository" not in said
@@ -91,7 +91,7 @@ def test_only_endpoints_follow_and_killed_anywhere_it_comes_to_its_end_and_goes_
         assert text(rig) == NEW
 
 
-def test_what_somebody_else_has_changed_since_is_kept(tmp_path: Path) -> None:
+def test_a_later_edit_by_somebody_else_is_kept(tmp_path: Path) -> None:
     with switched(tmp_path, "kubeadm") as rig:
         assert "[wrong-host]" in rig.apply("master2", "cluster", expect=3).err
         rig.apply("master1", "cluster")
@@ -101,7 +101,7 @@ def test_what_somebody_else_has_changed_since_is_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kubectl", [True, False], ids=["with kubectl", "without"])
-def test_without_the_phase_it_is_listed(kubectl: bool, tmp_path: Path) -> None:
+def test_without_the_phase_the_configmap_is_listed_as_a_reference(kubectl: bool, tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         if kubectl:
             rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
@@ -113,7 +113,7 @@ def test_without_the_phase_it_is_listed(kubectl: bool, tmp_path: Path) -> None:
         assert ("NOT CHECKED" in said) != kubectl
 
 
-def test_where_it_is_to_be_replaced_preflight_asks_for_an_administrator(tmp_path: Path) -> None:
+def test_preflight_requires_admin_credentials_to_update_the_configmap(tmp_path: Path) -> None:
     with Rig(external(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide=True) as rig:
         rig["master1"].write_text(KUBECTL, "#!/usr/bin/env bash\nexit 1\n", 0o755)
         assert "[kubectl-failed]" in rig.apply("master1", "preflight", expect=3).err

@@ -1,4 +1,4 @@
-"""Nothing is left of a bed, however the process that made it ended, and whoever it belonged to."""
+"""A simulated cluster leaves nothing behind, however its process ends and whichever user started it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,6 @@ import os, sys, time
 from pathlib import Path
 sys.path.insert(0, {root!r})
 from tests.support.example_hosts import three_masters
-from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 with SimulatedCluster(three_masters(), Path({etcd!r})) as bed:
     bed.wait_healthy()
@@ -38,7 +37,7 @@ with SimulatedCluster(three_masters(), Path({etcd!r})) as bed:
 
 
 def begin(how: str, minor: str, user: User) -> tuple[subprocess.Popen[str], list[int]]:
-    """The program above, begun; the processes that it says it has."""
+    """Start PROGRAM. Return its process and the process IDs that it prints."""
     words = user.command(PROGRAM.format(root=str(user.root), etcd=str(user.etcd(minor)), how=how))
     process = subprocess.Popen(words, stdout=subprocess.PIPE, env=user.environment, text=True)
     assert process.stdout
@@ -66,7 +65,7 @@ def test_nothing_is_left(how: str, number: int, etcd35: Path) -> None:
     assert sorted(os.listdir("/sys/class/net")) == interfaces
 
 
-def test_a_bed_that_does_not_come_up_leaves_nothing(etcd35: Path, tmp_path: Path) -> None:
+def test_a_cluster_that_fails_to_start_leaves_nothing(etcd35: Path, tmp_path: Path) -> None:
     bed = SimulatedCluster(three_masters(), tmp_path)  # no etcd in there
     with pytest.raises(Refused, match="no etcd"), bed:
         pass
@@ -79,7 +78,7 @@ def test_a_bed_that_does_not_come_up_leaves_nothing(etcd35: Path, tmp_path: Path
     assert bed.namespaces == []
 
 
-def test_an_ordinary_user_can_have_a_bed(every_etcd: Path) -> None:
+def test_an_ordinary_user_can_start_a_simulated_cluster(every_etcd: Path) -> None:
     process, pids = begin("end", every_etcd.name, ordinary_user())
     with process:
         assert process.wait(30) == 0

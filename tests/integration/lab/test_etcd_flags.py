@@ -1,4 +1,4 @@
-"""The flags of etcd by class: what check() says of one, and the table beside what etcd itself says."""
+"""Compares the table of known etcd flags with `etcd --help` of each supported minor version."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ LATER = {
 
 
 @pytest.mark.parametrize("minor", MINORS)
-def test_the_table_has_the_flags_that_etcd_has(minor: str, etcds: Callable[[str], Path]) -> None:
+def test_the_table_matches_the_help_of_etcd(minor: str, etcds: Callable[[str], Path]) -> None:
     ran = subprocess.run([etcds(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
     said = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", ran.stdout + ran.stderr))
     ours = {name for name in TABLE if not explain_missing_flag(name, minor)}

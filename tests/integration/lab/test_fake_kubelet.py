@@ -1,4 +1,4 @@
-"""The kubelet stand-in does what a real one was seen to do, and when."""
+"""The fake kubelet has the behaviour and the delays that were observed on a real one."""
 
 from __future__ import annotations
 
@@ -15,17 +15,22 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.lab.host import LabHost
-from etcd_renumber.rehearsal.simulated import kubelet
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from tests.support.example_hosts import three_masters
 
 MANIFESTS = "/etc/kubernetes/manifests"
 SCHEDULER = f"{MANIFESTS}/kube-scheduler.yaml"
+# Seconds that a real kubelet took. They are not imported from the fake, so that a change of the fake fails here.
+# Kubernetes 1.36.2, from an edit of a manifest to the new process: the shortest and the longest time.
+REAL_RESTART_AFTER_EDIT = (11.7, 12.2)
+# Kubernetes 1.37.2, from the start of kubelet to its first static pod.
+REAL_FIRST_POD_WITHOUT_API = 1.1
+REAL_FIRST_POD_WITH_API = 2.2
 
 
 @pytest.fixture(scope="module")
 def host(etcd35: Path) -> Iterator[LabHost]:
-    """One member with a scheduler beside it, whose placeholder is what most of these tests look at."""
+    """Provide one member with a placeholder for kube-scheduler, which most of these tests observe."""
     spec = three_masters()[0]
     kept = {n: t for n, t in spec.manifests.items() if n in ("etcd.yaml", "kube-scheduler.yaml")}
     with SimulatedCluster([replace(spec, manifests=kept)], etcd35) as bed:
@@ -35,7 +40,7 @@ def host(etcd35: Path) -> Iterator[LabHost]:
 
 @contextmanager
 def listening(host: LabHost, port: int = 6443) -> Iterator[None]:
-    """Somebody takes connections on that port of the host: all that kubelet's stand-in asks of an API."""
+    """Listen on this port of the host. The fake kubelet takes an open port for a running API server."""
     words = "import socket, time; s = socket.create_server(('', int(__import__('sys').argv[1]))); time.sleep(1000)"
     with subprocess.Popen([*host.namespaces.enter("net"), sys.executable, "-c", words, str(port)]) as process:
         try:
@@ -46,12 +51,12 @@ def listening(host: LabHost, port: int = 6443) -> Iterator[None]:
 
 
 def pid(host: LabHost, seconds: float = 3, but: int = 0) -> int:
-    """The scheduler's process, once there is exactly one that is not `but`."""
+    """Wait for a scheduler process other than `but`, and return its ID."""
     host.wait_for(lambda: [p for p in host.processes("kube-scheduler") if p != but] != [], seconds, "a scheduler")
     return next(p for p in host.processes("kube-scheduler") if p != but)
 
 
-def test_a_manifest_out_and_in_again_ends_and_starts_its_process_at_once(host: LabHost) -> None:
+def test_removing_and_restoring_a_manifest_stops_and_starts_its_process_at_once(host: LabHost) -> None:
     pid(host)
     host.run_or_fail(["mv", SCHEDULER, "/root/aside.yaml"])
     host.wait_for(lambda: host.processes("kube-scheduler") == [], 1, "the scheduler gone")
@@ -61,7 +66,7 @@ def test_a_manifest_out_and_in_again_ends_and_starts_its_process_at_once(host: L
     assert pid(host, 1.5)
 
 
-def test_a_killed_process_comes_back_and_then_more_and_more_slowly(host: LabHost) -> None:
+def test_a_killed_process_is_restarted_with_backoff(host: LabHost) -> None:
     first = pid(host)
     os.kill(first, signal.SIGKILL)
     second = pid(host, 2, but=first)
@@ -79,11 +84,12 @@ def test_an_edit_in_place_stops_at_once_and_starts_after_twelve_seconds(host: La
     host.write_text(SCHEDULER, text.replace("--leader-elect=true", "--leader-elect=false"))
     began = time.monotonic()
     after = pid(host, 14, but=before)
-    assert kubelet.EDITED - 0.5 < time.monotonic() - began < kubelet.EDITED + 1.5
+    shortest, longest = REAL_RESTART_AFTER_EDIT
+    assert shortest - 0.2 < time.monotonic() - began < longest + 1.3
     assert b"--leader-elect=false\0" in Path(f"/proc/{after}/cmdline").read_bytes()
 
 
-def test_dot_files_and_half_a_manifest_are_no_pods(host: LabHost) -> None:
+def test_dot_files_and_incomplete_manifests_are_ignored(host: LabHost) -> None:
     before = pid(host)
     host.run_or_fail(["cp", SCHEDULER, f"{MANIFESTS}/.kube-scheduler.yaml"])
     host.path(f"{MANIFESTS}/half.yaml").write_text("apiVersion: v1\nmetadata: {na")
@@ -106,7 +112,7 @@ def test_pods_outlive_kubelet_and_are_taken_over(host: LabHost) -> None:
 
 
 @pytest.mark.parametrize("api", [False, True])
-def test_the_first_pod_comes_later_where_an_api_answers(host: LabHost, api: bool) -> None:
+def test_the_first_pod_starts_later_if_an_api_server_answers(host: LabHost, api: bool) -> None:
     pid(host)
     host.stop_kubelet()
     for there in host.processes("kube-scheduler"):
@@ -116,7 +122,7 @@ def test_the_first_pod_comes_later_where_an_api_answers(host: LabHost, api: bool
         host.start_kubelet()
         pid(host, 4)
         took = time.monotonic() - began
-    least = kubelet.FIRST_POD_API if api else kubelet.FIRST_POD
+    least = REAL_FIRST_POD_WITH_API if api else REAL_FIRST_POD_WITHOUT_API
     assert least <= took < least + 2
     assert host.kubelet_log().splitlines()[-1].endswith(f"first static pod after {least:g} s")
 

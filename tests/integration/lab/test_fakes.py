@@ -1,4 +1,4 @@
-"""systemctl, kubelet's unit and the API of a bed's host, as a runbook meets them."""
+"""The fake systemctl, kubelet service and API server of a simulated host, as a runbook uses them."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ KUBELETS = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 
 @pytest.fixture(scope="module")
 def host(etcd35: Path) -> Iterator[LabHost]:
-    """One whole master whose certificates hold both addresses, and whose endpoint has a name."""
+    """Provide one control plane node whose certificates contain both addresses and whose endpoint is a DNS name."""
     spec = replace(three_masters()[0], sans=(NEW,), endpoint="api.test:6443")
     with SimulatedCluster([spec], etcd35) as bed:
         bed.wait_healthy()
@@ -47,7 +47,7 @@ def host(etcd35: Path) -> Iterator[LabHost]:
 
 @pytest.fixture(autouse=True)
 def running(host: LabHost) -> None:
-    """Every test begins with a kubelet that runs, every pod's process, and an API that answers and knows the old address alone."""
+    """Start each test with kubelet and all pods running, and with only the old address in the API."""
     host.write_text(FLAGS, f'KUBELET_KUBEADM_ARGS="--node-ip={OLD}"\n')
     host.start_kubelet()
     for _ in range(3):  # with other flags than before it begins with one restart, and a pod that ran on wants one more
@@ -61,7 +61,10 @@ def running(host: LabHost) -> None:
 
 
 def said(host: LabHost, path: str, address: str = OLD) -> tuple[int, Any]:
-    """The API's answer to admin.conf's certificate: status (0: none), and an object, or a text where it is none."""
+    """Query the API with the certificate of admin.conf.
+
+    Return the status, which is 0 without a response, and the body. The body is text unless it is a JSON object.
+    """
     out = host.run(["bash", "-c", ASK, "-", "/etc/kubernetes/admin.conf", address, path]).out
     head, _, body = out.partition("\r\n\r\n")
     status = re.match(r"HTTP/1\.0 (\d+) ", head)
@@ -73,7 +76,7 @@ def systemctl(host: LabHost, *words: str) -> tuple[int, str]:
     return ran.exit, ran.text.strip()
 
 
-def test_systemctl_answers_as_the_real_one(host: LabHost) -> None:
+def test_systemctl_behaves_like_the_real_one(host: LabHost) -> None:
     main = int(systemctl(host, "show", "-p", "MainPID", "--value", "kubelet")[1])
     assert main > 0
     for words, wanted in {
@@ -116,7 +119,7 @@ def test_a_flag_in_a_drop_in_counts_after_daemon_reload(host: LabHost) -> None:
     systemctl(host, "restart", "kubelet")
 
 
-def test_a_kubelet_that_cannot_start_says_why_and_is_tried_again(host: LabHost) -> None:
+def test_a_kubelet_that_cannot_start_logs_the_reason_and_is_retried(host: LabHost) -> None:
     etcd = host.etcd_pid()
     host.run_or_fail(["systemctl", "stop", "kubelet"])
     host.write_text(FLAGS, 'KUBELET_KUBEADM_ARGS="--node-ip=192.168.100.10 --no-such-flag"\n')
@@ -130,7 +133,7 @@ def test_a_kubelet_that_cannot_start_says_why_and_is_tried_again(host: LabHost) 
     assert host.etcd_pid() == etcd
 
 
-def test_a_kubelet_that_is_killed_comes_again_and_one_that_is_stopped_is_ended(host: LabHost) -> None:
+def test_a_killed_kubelet_is_restarted_and_a_suspended_one_can_be_stopped(host: LabHost) -> None:
     [first] = host.processes("kubelet")
     os.kill(first, signal.SIGKILL)
     host.wait_for(lambda: systemctl(host, "is-active", "kubelet") == (3, "activating"), 5, "systemd has seen it")
@@ -155,7 +158,7 @@ def pod_ip(host: LabHost, name: str) -> str:
     return str(said(host, f"/api/v1/namespaces/kube-system/pods/{name}-master1")[1]["status"]["podIP"])
 
 
-def test_the_api_knows_this_host(host: LabHost) -> None:
+def test_the_api_has_the_objects_of_this_host(host: LabHost) -> None:
     assert said(host, "/readyz") == (200, "ok")
     assert said(host, "/version")[1]["gitVersion"].startswith("v1.")
     assert internal_ip(host) == pod_ip(host, "etcd") == OLD
@@ -171,7 +174,7 @@ def test_the_api_knows_this_host(host: LabHost) -> None:
         assert host.run(["bash", "-c", ask]).out.startswith("HTTP/1.0 200 OK")
 
 
-def test_who_may_ask_what(host: LabHost) -> None:
+def test_the_api_authorizes_each_client(host: LabHost) -> None:
     def status(path: str, *certificate: str) -> str:
         words = 'printf "GET %s HTTP/1.0\\r\\n\\r\\n" "$1" | openssl s_client -quiet -connect "${@:2}"'
         return host.run(["bash", "-c", words, "-", path, f"{OLD}:6443", *certificate]).out[9:12]
@@ -202,7 +205,7 @@ def test_leases_are_renewed_while_their_holders_run(host: LabHost) -> None:
     host.wait_for(lambda: renewed(host, "kube-node-lease/leases/master1") > node, 20, "renewed at kubelet's start")
 
 
-def test_the_api_goes_with_its_process_and_is_not_ready_without_an_etcd(host: LabHost) -> None:
+def test_the_api_stops_with_its_process_and_is_not_ready_without_etcd(host: LabHost) -> None:
     host.run_or_fail(["systemctl", "stop", "kubelet"])
     host.kill_etcd()
     assert said(host, "/readyz")[0] == 500
@@ -212,7 +215,7 @@ def test_the_api_goes_with_its_process_and_is_not_ready_without_an_etcd(host: La
     host.wait_for(lambda: said(host, "/readyz")[0] == 200, 20, "it is back")
 
 
-def test_addresses_follow_the_exchange_and_a_pod_that_ran_on_wants_one_more_restart(host: LabHost) -> None:
+def test_addresses_follow_the_rewrite_and_a_surviving_pod_needs_another_restart(host: LabHost) -> None:
     host.run_or_fail(["systemctl", "stop", "kubelet"])
     for file in ("etcd.yaml", "kube-apiserver.yaml"):
         host.run_or_fail(["bash", "-c", f"kill $(pidof {file.removesuffix('.yaml')})"])
@@ -244,7 +247,7 @@ def test_a_first_status_that_fails_leaves_new_pods_on_the_old_address(host: LabH
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == other, 20, "one more restart")
 
 
-def test_without_node_ip_the_address_stays_until_it_goes(host: LabHost) -> None:
+def test_without_node_ip_the_address_is_kept_until_it_is_removed(host: LabHost) -> None:
     lease = "kube-node-lease/leases/master1"
     host.run_or_fail(["systemctl", "restart", "kubelet"])
     host.wait_for(lambda: internal_ip(host) == OLD, 10, "it says its --node-ip")
@@ -262,7 +265,7 @@ def test_without_node_ip_the_address_stays_until_it_goes(host: LabHost) -> None:
     host.wait_for(lambda: pod_ip(host, "kube-scheduler") == NEW, 20, "one more restart")
 
 
-def test_kubeconfigs_are_kubeadms(host: LabHost) -> None:
+def test_kubeconfigs_match_those_of_kubeadm(host: LabHost) -> None:
     servers = {name: re.findall(r"server: (\S+)", host.read_text(f"/etc/kubernetes/{name}.conf")) for name in
                ("admin", "super-admin", "controller-manager", "scheduler", "kubelet")}  # fmt: skip
     named, own = ["https://api.test:6443"], [f"https://{OLD}:6443"]
@@ -278,7 +281,7 @@ def test_kubeconfigs_are_kubeadms(host: LabHost) -> None:
         (("kubelet", "--node-ip", "1.2.3.4", "--no-such-flag=1"), "--no-such-flag"),
     ],
 )
-def test_flags_that_kubelet_does_not_have(words: tuple[str, ...], flag: str) -> None:
+def test_unknown_kubelet_flags_are_detected(words: tuple[str, ...], flag: str) -> None:
     assert find_unknown_flag(words) == flag
 
 

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -15,35 +15,20 @@ from etcd_renumber.assets import template
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import lab, requirements
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
-from etcd_renumber.rehearsal.kubeadm.node_image import node_image
-from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from harness.paths import ROOT
 from tests.support.rehearsing import machine as interfaces_and_mounts
+from tests.support.single_node import booted_node
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a lab node needs root")
 OWNER = """
 import time
-from tests.integration.lab.test_node import booted_node
+from tests.support.single_node import booted_node
 with booted_node() as node:
     state = node.run(["systemctl", "is-system-running", "--wait"]).out.strip()
     hierarchy = node.run_or_fail(["stat", "--file-system", "--format=%T", "/sys/fs/cgroup"]).strip()
     print(node.namespaces.pid, state, hierarchy, flush=True)
     time.sleep(120)
 """
-
-
-@contextmanager
-def booted_node() -> Iterator[Machine]:
-    image = node_image(docker=False, report=lambda line: None)
-    with closing(lab.create()) as namespaces:
-        (namespaces.directory / "programs").mkdir()
-        node = Machine(HostSpec("node"), namespaces, 1, image.root, Path(), ["192.0.2.1/24", "198.51.100.1/24"])
-        node.add_address("192.0.2.10/24")
-        key = node.path("/etc/ssh/ssh_host_ed25519_key")
-        key.parent.mkdir()
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
-        node.up()
-        yield node
 
 
 @pytest.fixture

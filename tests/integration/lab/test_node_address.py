@@ -1,4 +1,4 @@
-"""Names where addresses are wanted, and the other way round: allowed names, peers by name, members under another name."""
+"""The address that the fake kubelet reports for its node if --node-ip is an unspecified address."""
 
 from __future__ import annotations
 
@@ -9,5 +9,5 @@ from etcd_renumber.rehearsal.simulated.node import address_of
 
 
 @pytest.mark.parametrize("flag", ["--node-ip=::", "--node-ip=0.0.0.0"])
-def test_a_kubelet_that_chooses_its_address_has_none_of_these(flag: str) -> None:
+def test_an_unspecified_node_ip_does_not_become_the_nodes_address(flag: str) -> None:
     assert address_of(Flags((flag,)), "") not in ("::", "0.0.0.0")

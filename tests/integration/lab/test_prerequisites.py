@@ -1,4 +1,4 @@
-"""What the tests need of a machine: made-up machines whose tools are empty scripts, and an apt-get that brings more."""
+"""tests/prerequisites.sh on fake machines, whose tools are empty scripts and whose apt-get adds more of them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,11 @@ esac
 
 @dataclass
 class Machine:
-    """`python` is its version ("" is none), `missing` are tools that it has not; apt-get, where there is one, has them."""
+    """A fake machine.
+
+    `python` is the version of its Python, or "" if it has none. `missing` are the tools that it lacks. Its apt-get, if
+    it has one, can install them.
+    """
 
     top: Path
     missing: tuple[str, ...] = ()
@@ -87,7 +91,7 @@ class Machine:
         (self.top / "certificates").write_text("some")
 
     def run(self, *words: str, root: bool = True) -> subprocess.CompletedProcess[str]:
-        """As root, who sees at the end what became of the policy; or as an ordinary user."""
+        """Run the script as an ordinary user, or as root. For root, also print the final state of the policy file."""
         unshare = shutil.which("unshare") or "unshare"
         rights = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
         then = f'"$@"; exit=$?; cat {POLICY} 2>/dev/null; exit $exit' if root else 'exec "$@"'
@@ -99,14 +103,14 @@ class Machine:
 
     @property
     def log(self) -> list[str]:
-        """What apt-get and systemctl were told."""
+        """Return the recorded calls of apt-get and systemctl."""
         return (self.top / "log").read_text().splitlines() if (self.top / "log").exists() else []
 
 
 INSTALL = "apt-get --quiet --yes --no-install-recommends install"
 
 
-def test_where_nothing_is_missing_nothing_is_said_and_nothing_done(tmp_path: Path) -> None:
+def test_a_complete_machine_causes_no_output_and_no_change(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     for root in (True, False):
         ran = machine.run(root=root)
@@ -127,14 +131,12 @@ def test_as_root_all_that_is_missing_is_installed_at_once_and_no_service_starts(
 
 
 @pytest.mark.parametrize(("before", "after"), [(OTHERS_POLICY, "theirs\n"), (KILLED, "")], ids=["another's", "left"])
-def test_a_policy_of_somebody_else_stays_and_one_that_a_killed_run_left_goes(
-    tmp_path: Path, before: str, after: str
-) -> None:
+def test_a_foreign_policy_is_kept_and_one_from_a_killed_run_is_removed(tmp_path: Path, before: str, after: str) -> None:
     ran = Machine(tmp_path, ("debootstrap",), before=before).run()
     assert (ran.returncode, ran.stdout.partition("debootstrap\n")[2]) == (0, after)
 
 
-def test_an_archive_that_does_not_answer_is_no_reason_to_stop(tmp_path: Path) -> None:
+def test_an_unreachable_package_archive_does_not_stop_the_script(tmp_path: Path) -> None:
     machine = Machine(tmp_path, ("debootstrap",), update=100)
     assert machine.run().returncode == 0
     assert machine.log[1:] == [f"{INSTALL} debootstrap 101"]
@@ -148,7 +150,7 @@ CANNOT = {
 
 
 @pytest.mark.parametrize("case", CANNOT)
-def test_else_one_message_names_all_that_is_missing(tmp_path: Path, case: str) -> None:
+def test_if_it_cannot_install_one_message_names_all_missing_tools(tmp_path: Path, case: str) -> None:
     root, how = CANNOT[case]
     machine = Machine(tmp_path, ("chromium", "ip", "ss"), **how)  # type: ignore[arg-type]
     ran = machine.run(root=root)
@@ -161,7 +163,7 @@ def test_else_one_message_names_all_that_is_missing(tmp_path: Path, case: str) -
     assert "101" not in ran.stdout
 
 
-def test_tools_of_roots_tests_are_asked_of_root_and_in_ci(tmp_path: Path) -> None:
+def test_tools_for_root_tests_are_required_for_root_and_in_ci(tmp_path: Path) -> None:
     missing = tuple(TABLES["ROOTS_TOOLS"])
     assert Machine(tmp_path, missing).run(root=False).returncode == 0
     ran = Machine(tmp_path, missing, env={"CI": "true"}).run(root=False)
@@ -169,7 +171,7 @@ def test_tools_of_roots_tests_are_asked_of_root_and_in_ci(tmp_path: Path) -> Non
     assert re.findall(r"(\S+) \((\S+)\)", ran.stderr.splitlines()[0]) == [*TABLES["ROOTS_TOOLS"].items()]
 
 
-def test_a_python_that_is_too_old_is_said_with_all_the_rest_and_nothing_is_installed(tmp_path: Path) -> None:
+def test_an_old_python_is_reported_with_the_other_problems_and_nothing_is_installed(tmp_path: Path) -> None:
     machine = Machine(tmp_path, ("debootstrap",), python="3.9")
     ran = machine.run()
     assert (ran.returncode, machine.log) == (2, [])
@@ -184,7 +186,7 @@ def test_a_machine_without_python_gets_one(tmp_path: Path) -> None:
     assert machine.log[1:] == [f"{INSTALL} python3 python3-venv 101"]
 
 
-def test_make_demo_needs_an_environment_and_no_more(tmp_path: Path) -> None:
+def test_make_demo_needs_only_a_virtual_environment(tmp_path: Path) -> None:
     words = ("bash", str(SCRIPT), "environment", "python3")
     assert Machine(tmp_path, tuple(TOOLS)).run(*words).returncode == 0
     machine = Machine(tmp_path, ("venv", *TOOLS))
@@ -194,7 +196,7 @@ def test_make_demo_needs_an_environment_and_no_more(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("root", [True, False])
-def test_what_a_change_on_real_etcd_needs_is_named_and_never_installed(tmp_path: Path, root: bool) -> None:
+def test_tools_for_a_simulated_cluster_are_named_but_never_installed(tmp_path: Path, root: bool) -> None:
     machine = Machine(tmp_path, ("ip", "ss", *TABLES["TOOLS"], *TABLES["ROOTS_TOOLS"]))
     ran = machine.run("bash", str(SCRIPT), "bed", root=root)
     assert (ran.returncode, machine.log) == (2, [])
@@ -203,7 +205,7 @@ def test_what_a_change_on_real_etcd_needs_is_named_and_never_installed(tmp_path:
     )
 
 
-def test_make_test_all_ends_with_2_before_it_makes_anything(tmp_path: Path) -> None:
+def test_make_test_all_exits_with_status_2_before_it_builds_anything(tmp_path: Path) -> None:
     make = shutil.which("make")
     assert make
     machine = Machine(tmp_path, ("chromium",))
@@ -213,13 +215,13 @@ def test_make_test_all_ends_with_2_before_it_makes_anything(tmp_path: Path) -> N
     assert not (tmp_path / "environment").exists()
 
 
-def test_every_tool_of_a_bed_and_of_a_real_control_plane_is_asked_for() -> None:
+def test_every_tool_of_the_simulated_and_the_kubeadm_cluster_is_checked() -> None:
     assert {*namespaces.REQUIRED_PROGRAMS} - {*TOOLS} == {"pivot_root"}  # of util-linux, as unshare
     assert {*requirements.PROGRAMS.items()} - {*TOOLS.items()} == {("pivot_root", "util-linux")}
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("true", "failed"), ("", "skipped")])
-def test_in_ci_a_test_that_is_left_out_fails(monkeypatch: pytest.MonkeyPatch, ci: str, outcome: str) -> None:
+def test_a_skipped_test_fails_in_ci(monkeypatch: pytest.MonkeyPatch, ci: str, outcome: str) -> None:
     monkeypatch.setenv("CI", ci)
     why = ("test_a.py", 1, "Skipped: no sshd")
     report = fail_if_skipped_in_ci(pytest.TestReport("a", ("test_a.py", 1, "a"), {}, "skipped", why, "setup"))

@@ -1,4 +1,4 @@
-"""The bed itself: hosts, files, commands, network, certificates, the writer, on every etcd."""
+"""The simulated cluster itself: its hosts, files, commands, network, certificates and writer, on every etcd."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from tests.support.example_hosts import three_masters
 
 
-def test_three_masters_come_up_take_writes_and_lose_none(every_etcd: Path) -> None:
+def test_three_members_start_accept_writes_and_lose_none(every_etcd: Path) -> None:
     with SimulatedCluster(three_masters(), every_etcd) as bed:
         bed.wait_healthy()
         with bed.writer(rate=100) as writer:
@@ -46,7 +46,7 @@ def test_the_writer_notices_a_pause_and_a_lost_key(etcd35: Path) -> None:
         assert writer.lost() == [gone]
 
 
-def test_every_pod_looks_in_proc_as_its_manifest_says(etcd35: Path) -> None:
+def test_every_pods_process_matches_its_manifest(etcd35: Path) -> None:
     with SimulatedCluster(three_masters(), etcd35) as bed:
         bed.wait_healthy()
         host = bed["master1"]
@@ -116,7 +116,7 @@ def test_a_router_between_two_networks(etcd35: Path) -> None:
         assert "refused" not in bed["here"].run(["timeout", "1", "bash", "-c", knock], timeout=10).text
 
 
-def test_certificates_have_kubeadms_shape(etcd35: Path) -> None:
+def test_certificates_match_those_of_kubeadm(etcd35: Path) -> None:
     spec = replace(three_masters()[0], sans=("192.168.110.10",))
     with SimulatedCluster([spec], etcd35, bootstrap=False, kind="RSA") as bed:
         host, pki = bed["master1"], "/etc/kubernetes/pki"
@@ -162,7 +162,7 @@ Components: main
 """
 
 
-def test_sources_of_another_release_come_from_this_machines_own(tmp_path: Path) -> None:
+def test_apt_sources_for_another_release_derive_from_those_of_this_machine(tmp_path: Path) -> None:
     (tmp_path / "sources.list.d").mkdir()
     (tmp_path / "sources.list.d" / "debian.sources").write_text(SOURCES)
     (tmp_path / "sources.list").write_text(
@@ -187,7 +187,7 @@ def test_flags_are_read_as_etcd_reads_them(argv: tuple[str, ...], flag: str, val
     assert Flags(argv).get(flag) == value
 
 
-def test_the_placeholder_is_a_program_that_ends_on_sigterm(tmp_path: Path) -> None:
+def test_the_placeholder_exits_on_sigterm(tmp_path: Path) -> None:
     from etcd_renumber.rehearsal.simulated.placeholder import program
 
     (tmp_path / "kube-thing").write_bytes(program())

@@ -1,4 +1,4 @@
-"""What `make dist` builds renders the same bytes without the checkout, and pip installs it where nothing is."""
+"""pip installs the tool into an empty environment, from the wheel and from git, and its commands work there."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from harness.paths import ROOT
 
 
 def build(to: Path, umask: int = -1) -> Path:
-    """`make dist` into that folder, with the packages of this environment."""
+    """Run `make dist` into this folder, with the packages of this environment."""
     words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
     subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
     return to
@@ -23,18 +23,9 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build(tmp_path_factory.mktemp("built") / "dist")
 
 
-@pytest.fixture(scope="module")
-def site(dist: Path) -> Path:
-    """The source archive, installed into a folder of its own; what it depends on comes from this environment."""
-    (archive,) = dist.glob("*.tar.gz")
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-index", "--no-build-isolation"]
-    subprocess.run([*pip, "--target", str(dist.parent / "site"), str(archive)], check=True, capture_output=True)
-    return dist.parent / "site"
-
-
 @pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_it_into_an_empty_environment(source: str, request: pytest.FixtureRequest, tmp_path: Path) -> None:
-    """With all that it depends on, from the package index. From git it is the last commit."""
+    """The dependencies come from the package index. An installation from git uses the last commit."""
     what = f"git+{ROOT.as_uri()}" if source == "git" else str(*request.getfixturevalue("dist").glob("*.whl"))
     subprocess.run([sys.executable, "-m", "venv", str(tmp_path / "venv")], check=True)
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}

@@ -1,4 +1,4 @@
-"""RUNBOOK.md of a change with the plain runbook, read as its signers and its operators read it."""
+"""RUNBOOK.html is self-contained, and fits the screen of a phone in a real browser."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.browser import look
 
 
 def tables(text: str) -> list[list[list[str]]]:
-    """Every table: its rows as cells, the header first, without the line of dashes."""
+    """Return each Markdown table as rows of cells. The header comes first, and the line of dashes is left out."""
     blocks = re.findall(r"(?:^\|.*\n)+", text, re.M)
     split = [[[c.strip() for c in re.split(r"(?<!\\)\|", row)[1:-1]] for row in b.splitlines()] for b in blocks]
     return [[rows[0], *rows[2:]] for rows in split]

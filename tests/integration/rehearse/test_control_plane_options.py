@@ -1,4 +1,4 @@
-"""`rehearse --control-plane`: which version it takes, and what it refuses before anything is built."""
+"""Which Kubernetes version `rehearse --control-plane` selects, and what it refuses before anything is built."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_the_version_is_the_users_minor_or_the_nearest(
     assert set(re.findall(r"1\.\d+", why)) == named
 
 
-def test_the_versions_that_this_machine_can_have() -> None:
+def test_the_versions_available_on_this_machine_are_listed() -> None:
     assert versions() == EVERY
 
 
@@ -74,13 +74,13 @@ ENDPOINTS = {
 
 
 @pytest.mark.parametrize("text", ENDPOINTS)
-def test_an_endpoint_that_cannot_be_is_refused(text: str, planned: Scenario) -> None:
+def test_an_invalid_endpoint_is_refused(text: str, planned: Scenario) -> None:
     with pytest.raises(Refused) as refused:
         endpoint(text, planned.change)
     assert codes(refused) == [ENDPOINTS[text]] and f"--endpoint {text}" in str(refused.value)
 
 
-def test_an_endpoint_is_a_name_of_ours_or_none_of_one_host(planned: Scenario, tmp_path: Path) -> None:
+def test_the_endpoint_is_a_lab_name_or_absent_for_a_single_host(planned: Scenario, tmp_path: Path) -> None:
     assert endpoint(None, planned.change) == {"endpoint": "lb"}
     assert endpoint("k8s.example.com:443", planned.change) == {
         "endpoint": "lb",
@@ -90,7 +90,7 @@ def test_an_endpoint_is_a_name_of_ours_or_none_of_one_host(planned: Scenario, tm
     assert endpoint("none", scenario(tmp_path, hosts(1)).change) == {"endpoint": "none"}
 
 
-def test_two_workers_of_the_mapping_are_there_on_addresses_that_nobody_has(tmp_path: Path) -> None:
+def test_two_workers_of_the_mapping_get_unused_addresses(tmp_path: Path) -> None:
     names = ("worker1", "worker2", "worker3")
     change = scenario(tmp_path, hosts(3), workers=[{"name": name} for name in names]).change
     found = workers(change)
@@ -107,7 +107,7 @@ def test_two_workers_of_the_mapping_are_there_on_addresses_that_nobody_has(tmp_p
     )
 
 
-def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path: Path) -> None:
+def test_all_unsupported_features_are_refused_at_once(tmp_path: Path) -> None:
     members = [Host("Master_1", "fd00:a::1", "fd00:b::1")]
     of = {"Master_1": {f: t for f, t in manifests(members[0], members).items() if f == "etcd.yaml"}}
     with pytest.raises(Refused) as refused:
@@ -116,7 +116,7 @@ def test_what_no_control_plane_of_ours_can_show_is_refused_all_at_once(tmp_path:
     assert all("Master_1" in p.fact for p in refused.value.problems)
 
 
-def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
+def test_options_of_the_simulated_rehearsal_are_refused(planned: Scenario) -> None:
     with pytest.raises(Refused) as refused:
         rehearse_on_kubeadm(
             planned.folder,
@@ -127,7 +127,9 @@ def test_options_of_the_other_rehearsal_are_refused(planned: Scenario) -> None:
     assert [re.findall(r"--[a-z-]+", p.fact)[-1] for p in refused.value.problems] == ["--etcd", "--snapshot", "--crash"]
 
 
-def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_root_it_reports_the_reason_and_leaves_nothing(
+    planned: Scenario, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match="1000") as refused:
         rehearse_on_kubeadm(planned.folder, Options(control_plane=True), lambda p: None)
@@ -135,7 +137,7 @@ def test_without_root_it_says_why_and_leaves_nothing(planned: Scenario, monkeypa
     assert not (planned.folder / "rehearsal").exists()
 
 
-def test_an_endpoint_alone_is_wrong_usage(planned: Scenario) -> None:
+def test_endpoint_without_control_plane_is_a_usage_error(planned: Scenario) -> None:
     argv = WHOEVER_TESTS.command(
         "from etcd_renumber.cli.main import main; main()", "rehearse", str(planned.folder), "--endpoint", "none"
     )

@@ -1,4 +1,4 @@
-"""What a rehearsal is asked for, and what it refuses before anything is built; no bed."""
+"""Which etcd a rehearsal uses, and its refusal of an etcd that lacks flags of the manifests."""
 
 from __future__ import annotations
 
@@ -17,16 +17,7 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
     return [p.code for p in refused.value.problems]
 
 
-# --- drills ---
-
-
-# --- the folder ---
-
-
-# --- etcd ---
-
-
-def test_the_etcd_is_the_one_that_was_asked_for_else_the_clusters_own(etcd35: Path) -> None:
+def test_the_requested_etcd_is_used_and_the_default_is_the_clusters_version(etcd35: Path) -> None:
     given = choose_etcd(str(etcd35), ["registry/etcd:3.4.13-0"])
     assert (given.minor, given.folder) == ("3.5", etcd35.resolve())
     assert "3.5.7" in choose_etcd("3.5.7", []).reason, "the minor is what can be had; the report has both"
@@ -35,9 +26,7 @@ def test_the_etcd_is_the_one_that_was_asked_for_else_the_clusters_own(etcd35: Pa
     assert "registry/etcd:3.5.9-0" in choose_etcd(None, ["registry/etcd:3.5.9-0"]).reason
 
 
-def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_with_them(
-    tmp_path: Path, etcd35: Path
-) -> None:
+def test_an_etcd_that_lacks_flags_of_the_manifests_is_refused(tmp_path: Path, etcd35: Path) -> None:
     today = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
     members = hosts(3)
     facts_of = {m.name: manifests(m, members, today, "3.6") for m in members}
@@ -47,12 +36,3 @@ def test_manifests_of_today_are_not_rehearsed_with_an_etcd_that_does_not_start_w
     assert codes(refused) == ["flag-unsupported-in-rehearsal"] * 2
     assert [p.fact.split()[0] for p in refused.value.problems] == [flag.partition("=")[0] for flag in today]
     assert all("master1" in p.fact and "3.6" in p.fact for p in refused.value.problems)
-
-
-# --- what is assumed of the network ---
-
-
-# --- what the machine lets us have ---
-
-
-# --- the folder of the results ---

@@ -1,4 +1,4 @@
-"""Whole rehearsals, as a user has them: the command line, a change folder, a real etcd, and what is left afterwards."""
+"""Complete rehearsals from the command line on real etcd: their results, their reports and their cleanup."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.support.rehearsing import EXAMPLE, command, edited, hash_again, lines
 # --- it passes ---
 
 
-def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path: Path) -> None:
+def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_path: Path) -> None:
     folder = tmp_path / "three-masters"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
     run, said = rehearse(folder)
@@ -60,7 +60,7 @@ def test_the_example_passes_and_its_page_is_whole_until_a_byte_changes(tmp_path:
 @pytest.mark.parametrize(
     ("image", "version"), [(f"3.6.10-0@sha256:{'3a' * 32}", "3.6."), ("3.7.1-0", "3.7.")], ids=["1.36", "1.37"]
 )
-def test_a_master_of_kubeadm_of_today_passes_with_its_own_etcd(image: str, version: str, tmp_path: Path) -> None:
+def test_current_kubeadm_manifests_pass_with_their_etcd_version(image: str, version: str, tmp_path: Path) -> None:
     flags = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
     members = hosts(1)
     facts = {m.name: manifests(m, members, flags) for m in members}
@@ -73,7 +73,7 @@ def test_a_master_of_kubeadm_of_today_passes_with_its_own_etcd(image: str, versi
 
 
 def brightness(colour: str) -> float:
-    """0 to 255 of "rgb(1, 2, 3)"."""
+    """Return the brightness, from 0 to 255, of a colour such as "rgb(1, 2, 3)"."""
     return sum(map(int, re.findall(r"\d+", colour)[:3])) / 3
 
 
@@ -92,7 +92,7 @@ def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_
 
 
 @pytest.mark.slow
-def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_path: Path) -> None:
+def test_a_runbook_that_lacks_a_step_fails_and_the_report_names_the_place(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     edited(folder, "  install_staged_certificates\n", "")
     run, said = rehearse(folder, expect=1)
@@ -104,7 +104,7 @@ def test_a_runbook_without_one_of_its_steps_fails_and_the_report_says_where(tmp_
     assert check_rehearsal(run, folder).code == "rehearsal-failed"
 
 
-def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:
+def test_refusals_are_reported_for_every_host(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(2), version="3.5").folder
     edited(folder, "require_ready() {\n", "require_ready() {\n  refuse 3\n")
     run, _ = rehearse(folder, expect=1)
@@ -115,7 +115,7 @@ def test_what_forbids_the_change_is_said_of_every_host(tmp_path: Path) -> None:
 # --- nothing is left ---
 
 
-def test_whoever_ends_it_nothing_is_left_and_the_next_one_clears_away_what_a_killed_one_wrote(tmp_path: Path) -> None:
+def test_a_signal_leaves_nothing_running_and_the_next_rehearsal_removes_stale_files(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     before = machine()
     for number, exit_, left in ((signal.SIGKILL, -signal.SIGKILL, [SCRATCH]), (signal.SIGINT, 130, [])):
@@ -132,7 +132,7 @@ def test_whoever_ends_it_nothing_is_left_and_the_next_one_clears_away_what_a_kil
 
 
 def everything_below(pid: int) -> set[int]:
-    """The processes that a rehearsal has, once a runbook is among them."""
+    """Return the processes of a rehearsal, as soon as a runbook is among them."""
     deadline = time.monotonic() + 90
     while time.monotonic() < deadline:
         found, new = set(), {pid}

@@ -1,4 +1,4 @@
-"""Rehearsals of further shapes of clusters, and of what goes wrong beside the change."""
+"""Rehearsals of other cluster topologies, and with faults that the change does not cause."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support.rehearsing import command, edited, lines_of, rehearse
 
 @dataclass(frozen=True)
 class Case:
-    """A change folder, and the words after `rehearse`."""
+    """A change folder, and the arguments of `rehearse`."""
 
     version: str
     method: str
@@ -47,7 +47,7 @@ MORE = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MORE)
-def test_it_passes_with(name: str, tmp_path: Path) -> None:
+def test_the_rehearsal_passes(name: str, tmp_path: Path) -> None:
     case = MORE[name]
     mapping = (
         {"method": case.method, "addresses": case.addresses} if case.method == "rolling" else {"method": case.method}
@@ -60,7 +60,7 @@ def test_it_passes_with(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_after_a_crash_a_restore_goes_as_it_should_and_the_report_says_what_it_lost(tmp_path: Path) -> None:
+def test_a_restore_after_a_crash_passes_and_reports_its_lost_writes(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(3), version="3.5", method="restore", accept_loss=True).folder
     subprocess.run(command(folder, "--crash"), capture_output=True, env=WHOEVER_TESTS.environment, check=False)
     run = last_rehearsal(folder)
@@ -71,7 +71,7 @@ def test_after_a_crash_a_restore_goes_as_it_should_and_the_report_says_what_it_l
 
 
 @pytest.mark.slow
-def test_what_a_runbook_does_not_notice_is_seen_from_outside(tmp_path: Path) -> None:
+def test_the_rehearsal_detects_a_fault_that_the_runbook_misses(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1), version="3.5").folder
     edited(
         folder,
@@ -83,7 +83,7 @@ def test_what_a_runbook_does_not_notice_is_seen_from_outside(tmp_path: Path) -> 
 
 
 @pytest.mark.slow
-def test_it_begins_with_the_data_of_a_snapshot(tmp_path: Path, etcd35: Path) -> None:
+def test_a_rehearsal_can_start_from_a_snapshot(tmp_path: Path, etcd35: Path) -> None:
     folder = scenario(tmp_path, hosts(3), version="3.5").folder
     run, _ = rehearse(folder, "--snapshot", str(saved(etcd35, tmp_path)))
     assert run.options == ("--snapshot mine.db",)
@@ -91,7 +91,7 @@ def test_it_begins_with_the_data_of_a_snapshot(tmp_path: Path, etcd35: Path) -> 
 
 
 def saved(etcd: Path, tmp: Path) -> Path:
-    """A snapshot of an etcd of somebody's own."""
+    """Save a snapshot of a separate etcd, as a user would supply it."""
     urls = ("http://127.0.0.1:23790", "http://127.0.0.1:23800")
     words = [f"--data-dir={tmp}/data", f"--listen-client-urls={urls[0]}", f"--advertise-client-urls={urls[0]}"]
     words += [f"--listen-peer-urls={urls[1]}", f"--initial-advertise-peer-urls={urls[1]}"]

@@ -1,4 +1,4 @@
-"""`rehearse` for a move of the whole cluster."""
+"""How `rehearse` selects the steps of a move of the whole cluster, and how it runs them on fakes."""
 
 from __future__ import annotations
 

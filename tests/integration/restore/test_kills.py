@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
-from tests.integration.restore.test_restore import ended_well
+from tests.support.restored_cluster import assert_restored
 
 NAMES = [m.name for m in hosts(3)]
 LEAST = {"quiesce": 7, "restore": 40, "reopen": 6}
@@ -37,7 +37,7 @@ def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("version", "reboots"), [("3.5", True), ("3.7", False), ("3.3", True)])
-def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path, version: str, reboots: bool) -> None:
+def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path, version: str, reboots: bool) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), version, method="restore"), version, wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
         rig.follow_the_order(until="master1 quiesce")
@@ -57,7 +57,7 @@ def test_killed_after_every_command_each_phase_goes_on(tmp_path: Path, version: 
         assert rig["master1"].etcdctl("get", "--prefix", "--keys-only", "/registry/masterleases/").out.strip() == ""
         rig.follow_the_order(start="master2 reopen")
         assert writer.lost() == []
-        ended_well(rig, before, cluster)
+        assert_restored(rig, before, cluster)
 
 
 @pytest.mark.slow
@@ -87,6 +87,6 @@ def test_writes_after_a_rollback_survive_the_next_restore(tmp_path: Path) -> Non
         for name in NAMES:
             rig.undo(name, "prepare")
         rig.follow_the_order(start="master1 prepare")
-        ended_well(rig, before, cluster)
+        assert_restored(rig, before, cluster)
         assert first.lost() == [] and second.lost() == []
         assert "[api-reopened]" in rig.undo("master1", "restore", expect=4).text

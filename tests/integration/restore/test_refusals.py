@@ -11,8 +11,8 @@ import pytest
 from harness.etcd import etcd_folder
 from harness.scenario import hosts, scenario
 from harness.simulated_change import Rig, ca_pem
-from tests.integration.restore.test_restore import DATA, ended_well
 from tests.support.external import external
+from tests.support.restored_cluster import DATA, assert_restored
 
 MANIFESTS = "/etc/kubernetes/manifests"
 NAMES = [m.name for m in hosts(3)]
@@ -22,7 +22,7 @@ def sum_of(rig: Rig, host: str, file: str) -> str:
     return rig[host].run_or_fail(["sha256sum", file]).split()[0]
 
 
-def test_a_file_that_is_not_the_best_one_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
+def test_a_file_other_than_the_best_one_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         before, cluster, file = rig.ids("master1"), rig.cluster_id("master1"), f"{rig.made.state}/snapshot.db"
         rig.follow_the_order(until="master1 quiesce")
@@ -48,7 +48,7 @@ def test_a_file_that_is_not_the_best_one_is_refused_and_no_data_is_touched(tmp_p
         rig.distributed_sha256 = ""  # the best file once more
         rig.follow_the_order(start="master1 restore")
         assert writer.lost() == []
-        ended_well(rig, before, cluster)
+        assert_restored(rig, before, cluster)
 
 
 def test_the_snapshot_of_an_attempt_that_was_rolled_back_is_refused_after_new_writes(tmp_path: Path) -> None:
@@ -88,8 +88,8 @@ def test_external_etcd_can_be_rolled_back_only_until_reopen(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> None:
-    """Two of three have lost theirs: there is no quorum, and that must be accepted."""
+def test_a_host_that_lost_its_data_is_restored_from_another(tmp_path: Path) -> None:
+    """Two of three hosts have lost their data. There is no quorum, and the operator must accept that."""
     strict = scenario(tmp_path / "strict", hosts(3), ca_pem(), "3.6", method="restore")
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.6", method="restore", accept_loss=True, tools="/opt/etcd")
     with Rig(made, "3.6", wide=True) as rig:
@@ -119,12 +119,12 @@ def test_a_host_whose_data_is_gone_gets_that_of_another_one(tmp_path: Path) -> N
         rig.undo("master3", "restore")
         assert "[etcd-data-missing]" in rig.undo("master3", "quiesce", expect=4).text
         rig.follow_the_order(start="master3 restore")
-        ended_well(rig, before, cluster)
+        assert_restored(rig, before, cluster)
         assert writer.lost() == []
 
 
 @pytest.mark.slow
-def test_all_died_at_once_and_the_highest_revision_is_taken(tmp_path: Path) -> None:
+def test_after_a_total_crash_the_highest_revision_is_restored(tmp_path: Path) -> None:
     """No etcd can start on its new address. Each gets the old one for a moment, so that it replays its log."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.4", method="restore", accept_loss=True)
     with Rig(made, "3.4", wide=True) as rig:

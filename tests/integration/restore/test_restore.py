@@ -1,4 +1,4 @@
-"""One database becomes the data of every member: a new cluster on the new addresses, with all that was acknowledged."""
+"""`restore` starts a new cluster on the new addresses from one database, and keeps every acknowledged write."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ import pytest
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import Rig, ca_pem
 from tests.support.networks import V6, Shape
+from tests.support.restored_cluster import DATA, assert_restored
 
-DATA, OWNER = "/var/lib/etcd", "1234:1234"
+OWNER = "1234:1234"
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 
 
 def mounted(rig: Rig) -> None:
-    """The data folder is a mount point, and belongs to another user: nobody can rename or remove it."""
+    """Make the data directory a mount point that belongs to another user. It cannot be renamed or removed then."""
     for member in rig.made.members:
         host = rig[member.name]
         rig.watch.excused.add(member.name)
@@ -42,7 +43,7 @@ SHAPES = {
     "name",
     [pytest.param(n, marks=pytest.mark.smoke if n == "3.5" else pytest.mark.slow) for n in SHAPES],
 )
-def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, tmp_path: Path) -> None:
+def test_every_write_acknowledged_before_the_last_etcd_stops_is_kept(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
     made = scenario(tmp_path, shape.members, ca_pem(), shape.version, method="restore")
     with Rig(made, shape.version, bits=shape.bits, wide=name != "3.5") as rig:
@@ -56,7 +57,7 @@ def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, t
         print({name: held[0] for name, held in rig.snapshots.items()}, len(writer.acked), "acknowledged")
         rig.follow_the_order(start="master1 restore")
         assert writer.lost() == []
-        ended_well(rig, before, cluster)
+        assert_restored(rig, before, cluster)
         for member in made.members:
             old = rig[member.name].run_or_fail(["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"])
             assert old, "the old data is kept"
@@ -64,15 +65,3 @@ def test_everything_acknowledged_until_the_last_etcd_stops_is_there(name: str, t
             assert owner == (f"{OWNER} 700" if shape.before else "0:0 700")
         if name == "3.5":
             rig.everything_again_changes_nothing()
-
-
-def ended_well(rig: Rig, before: dict[str, str], cluster: str) -> None:
-    """As the article checks it: new client and peer addresses everywhere, all healthy; and it is another cluster."""
-    rig.lab.wait_healthy()
-    for member in rig.made.members:
-        after = rig.members(member.name)
-        assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
-        assert not {m[0] for m in after.values()} & set(before.values())
-        assert rig.cluster_id(member.name) != cluster
-        assert rig[member.name].processes("kube-apiserver")
-    assert rig.old_connections() == []

@@ -1,4 +1,4 @@
-"""With --wal-dir, `restore` and its undo swap the write-ahead log together with the data."""
+"""A restore and its rollback on real etcd, with the write-ahead log in different directories."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from harness import simulated_change
 from harness.scenario import hosts, manifests, rendered
-from tests.integration.restore.test_restore import ended_well
+from tests.support.restored_cluster import assert_restored
 
 # Exits before the command with this number. Waiting for the disk would only make the test slow.
 
@@ -38,5 +38,5 @@ def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
         lab.lab.wait_healthy()
         assert lab.ids("master1") == before and writer.lost() == []
         lab.follow_the_order(start="master1 quiesce")
-        ended_well(lab, before, cluster)
+        assert_restored(lab, before, cluster)
         assert writer.lost() == []

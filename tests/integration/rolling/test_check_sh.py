@@ -1,4 +1,4 @@
-"""check.sh beside a short runbook: what it says before, in the middle of and after a change, on real etcd."""
+"""What check.sh prints before, during and after a change, on real etcd."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def check(rig: Rig, host: str, *words: str, folder: str = "/root/change", expect
 
 
 def listed(out: str) -> dict[str, tuple[str, str]]:
-    """Place to (heading, whose work it is)."""
+    """Return the heading and the responsible party for each listed reference."""
     found, heading, whose = {}, "", ""
     for line in out.splitlines():
         if line.startswith(" " * 8):
@@ -124,7 +124,7 @@ def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rig]:
         yield running
 
 
-def test_before_a_change_it_says_how_everything_is(rig: Rig) -> None:
+def test_the_status_before_a_change_is_complete(rig: Rig) -> None:
     out = check(rig, "master2").out
     names = ["master1", "master2", "master3"]
     assert [row(out, name)[:2] for name in names] == [["old", "yes"]] * 3
@@ -142,7 +142,7 @@ def test_before_a_change_it_says_how_everything_is(rig: Rig) -> None:
     )
 
 
-def test_a_place_is_listed_by_whose_work_it_is_and_nothing_else_of_its_line(rig: Rig) -> None:
+def test_a_reference_is_listed_by_responsibility_without_the_rest_of_its_line(rig: Rig) -> None:
     host = rig.lab["master1"]
     for file, text, *_ in PLACES:
         host.write_text(file, text)
@@ -168,7 +168,7 @@ def test_a_failed_search_of_objects_is_reported(rig: Rig) -> None:
     assert "PersistentVolume nfs: 192.168.100.12" in found
 
 
-def test_a_subnet_that_holds_the_new_address_too_is_not_listed(rig: Rig, tmp_path: Path) -> None:
+def test_a_subnet_that_also_contains_the_new_address_is_not_listed(rig: Rig, tmp_path: Path) -> None:
     near = [Host(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.100.2{n}") for n in range(3)]
     rig["master3"].copy_in(scenario(tmp_path, near, ca_pem()).host_folder("master3"), "/root/near")
     rig["master3"].write_text("/etc/http-proxy.conf", "NO_PROXY=192.168.100.0/24\n")
@@ -176,7 +176,7 @@ def test_a_subnet_that_holds_the_new_address_too_is_not_listed(rig: Rig, tmp_pat
     assert "http-proxy.conf" not in check(rig, "master3", "addresses", folder="/root/near").out
 
 
-def test_wider_and_narrower_ranges_are_listed_where_a_host_leaves_them(rig: Rig) -> None:
+def test_wider_and_narrower_ranges_are_listed_if_a_host_leaves_them(rig: Rig) -> None:
     left = ["192.168.96.0/21", "192.168.100.8/29"]
     others = ["192.168.96.0/20", "192.168.100.16/28", "192.168.100.0/29", "0.0.0.0/0"]
     rig["master3"].write_text("/etc/ranges.conf", f"allow {','.join(others + left)}\n")
@@ -184,13 +184,13 @@ def test_wider_and_narrower_ranges_are_listed_where_a_host_leaves_them(rig: Rig)
     assert [line.split()[-1] for line in said if "/etc/ranges.conf" in line] == left
 
 
-def test_a_phase_names_another_plan_that_has_not_ended_before_it_refuses(rig: Rig) -> None:
+def test_a_phase_names_another_unfinished_plan_before_it_refuses(rig: Rig) -> None:
     rig["master3"].write_text(f"{CHANGES}/CHG-0-abc/backup/x", "")
     said = rig.apply("master3", "move", expect=3).out.splitlines()
     assert "CHG-0-abc" in said[1] and said[1].endswith("[unfinished-change]")
 
 
-def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
+def test_the_status_during_and_after_a_change_shows_what_has_moved(rig: Rig) -> None:
     host, new = rig.lab["master2"], "192.168.110.11"
     rig.add_new("master2")
     journal = f"{rig.made.state}/journal.jsonl"
@@ -226,7 +226,7 @@ def test_in_the_middle_and_after_it_says_what_has_moved(rig: Rig) -> None:
     assert check(rig, "master2").out.endswith("Nothing is left to do on master2.\n")
 
 
-def test_without_a_majority_it_says_so(rig: Rig) -> None:
+def test_a_lost_quorum_is_reported(rig: Rig) -> None:
     for name in ("master1", "master3"):
         rig.lab[name].down()
     out = check(rig, "master2").out
@@ -234,7 +234,7 @@ def test_without_a_majority_it_says_so(rig: Rig) -> None:
     assert row(out, "master1")[1] == "no"
 
 
-def test_on_another_machine_it_says_whose_it_is_and_nothing_else(rig: Rig, tmp_path: Path) -> None:
+def test_on_the_wrong_machine_it_only_names_its_own_host(rig: Rig, tmp_path: Path) -> None:
     rig.lab["elsewhere"].copy_in(rig.folder / "hosts" / "master1", "/root/change")
     rig.lab["master2"].copy_in(rig.folder / "hosts" / "master1", "/root/other")
     for name, folder, found in (
@@ -245,7 +245,7 @@ def test_on_another_machine_it_says_whose_it_is_and_nothing_else(rig: Rig, tmp_p
         assert ran.out == "" and f"{found} [wrong-host]" in ran.err
 
 
-def test_ipv6_is_found_in_any_spelling_and_files_that_flags_of_the_api_name(rig: Rig, tmp_path: Path) -> None:
+def test_ipv6_is_found_in_any_spelling_and_in_files_named_by_api_server_flags(rig: Rig, tmp_path: Path) -> None:
     six = [Host(f"master{n}", f"fd00::{n}a", f"fd00:1::{n}a") for n in (1, 2, 3)]
     host = rig.lab["elsewhere"]
     host.copy_in(scenario(tmp_path, six, ca_pem()).host_folder("master1"), "/root/six")

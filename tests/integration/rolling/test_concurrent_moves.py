@@ -1,4 +1,4 @@
-"""Two people who move two hosts at the same moment."""
+"""Two operators move two hosts at the same time."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.support.patience import apply_patiently
 
 
 @pytest.mark.slow
-def test_two_moves_in_the_same_moment_never_cost_quorum_and_the_later_one_is_told(
+def test_simultaneous_moves_keep_quorum_and_a_failed_one_can_be_repeated(
     tmp_path: Path,
 ) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:

@@ -1,4 +1,4 @@
-"""A control plane whose hosts all call the first one by its address, since that is its controlPlaneEndpoint."""
+"""A control plane whose controlPlaneEndpoint is the address of its first node."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ def calling(tmp: Path, **mapping: object) -> Rig:
 
 
 def servers(rig: Rig, host: str) -> set[str]:
-    """Whom the kubeconfigs call that name the endpoint."""
+    """Return the servers in the kubeconfigs that use the endpoint."""
     texts = [rig[host].read_text(file) for file in FILES]
     return {line.strip() for text in texts for line in text.splitlines() if "server:" in line}
 
 
-def test_its_old_address_goes_after_everybody_has_moved(tmp_path: Path) -> None:
+def test_the_endpoints_old_address_is_removed_after_all_hosts_have_moved(tmp_path: Path) -> None:
     steps = scenario(tmp_path, hosts(3), endpoint="master1").change.order
     order = [f"{n.host} {n.phase or n.action}" for n in steps if not n.phase.startswith("check-")]
     assert order[order.index("master1 move") :][:11] == [
@@ -39,14 +39,14 @@ def test_its_old_address_goes_after_everybody_has_moved(tmp_path: Path) -> None:
     ]  # fmt: skip
 
 
-def test_the_page_says_why_it_goes_last(tmp_path: Path) -> None:
+def test_the_page_explains_why_the_endpoint_is_removed_last(tmp_path: Path) -> None:
     page = (scenario(tmp_path, hosts(3), endpoint="master1").folder / "RUNBOOK.md").read_text()
     assert "The controlPlaneEndpoint is the old address of master1" in page
     assert "The controlPlaneEndpoint is" not in (scenario(tmp_path / "x", hosts(3)).folder / "RUNBOOK.md").read_text()
 
 
 @pytest.mark.slow
-def test_rolling_takes_the_kubeconfigs_of_all_along(tmp_path: Path) -> None:
+def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
     with calling(tmp_path) as rig:
         with rig.writer() as writer:
             rig.follow_the_order(until="master2 move")
@@ -69,7 +69,7 @@ def test_rolling_takes_the_kubeconfigs_of_all_along(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_bridge_takes_them_along_too(tmp_path: Path) -> None:
+def test_bridge_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
     with calling(tmp_path, method="bridge") as rig:
         rig.reboot_on_new_addresses(crash=True)
         rig.follow_the_order()
@@ -77,7 +77,7 @@ def test_bridge_takes_them_along_too(tmp_path: Path) -> None:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
 
 
-def test_without_the_key_preflight_says_which_one_it_is(tmp_path: Path) -> None:
+def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
     with Rig(made, "3.5", endpoint=f"{OLD}:6443") as rig:
         said = rig.apply("master2", "preflight", expect=4).text
@@ -102,7 +102,7 @@ def test_without_the_key_preflight_says_which_one_it_is(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_cannot_be_is_an_error_of_plan(
+def test_plan_refuses_an_invalid_endpoint(
     members: list[Host], mapping: dict[str, object], code: str, tmp_path: Path
 ) -> None:
     with pytest.raises(AssertionError):

@@ -1,4 +1,4 @@
-"""SIGKILL between any two commands of a runbook, on and back; the same line again goes on to the same end."""
+"""A phase or an undo that gets SIGKILL between any two commands reaches the same state when it is run again."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ LEAST = {
 
 
 def files(rig: Rig, host: str) -> dict[str, bytes]:
-    """Every file of kubelet and the control plane, drafts too."""
+    """Return every file of kubelet and the control plane, including staged files."""
     root = rig[host].path("/")
     return {str(p.relative_to(root)): p.read_bytes() for top in KEPT for p in (root / top).rglob("*") if p.is_file()}
 
@@ -41,7 +41,9 @@ def killed(rig: Rig, verb: str, phase: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("version", "count"), [("3.4", 1), ("3.5", 3), ("3.3", 2)])
-def test_killed_after_every_command_each_phase_ends_as_if_it_was_not(tmp_path: Path, version: str, count: int) -> None:
+def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
+    tmp_path: Path, version: str, count: int
+) -> None:
     with Rig(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
         rig.follow_the_order(until="master1 prepare")
         before = files(rig, "master1")
@@ -65,8 +67,8 @@ def test_killed_after_every_command_each_phase_ends_as_if_it_was_not(tmp_path: P
 
 
 @pytest.mark.parametrize("way_on", ["apply", "undo"])
-def test_no_new_file_that_nobody_used_is_left_behind(tmp_path: Path, way_on: str) -> None:
-    """Killed when all of them are written and none is in use; that of a kubeconfig holds a private key."""
+def test_no_unused_staged_file_is_left_behind(tmp_path: Path, way_on: str) -> None:
+    """The kill comes when all files are staged and none is installed. A staged kubeconfig contains a private key."""
     with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
@@ -77,8 +79,8 @@ def test_no_new_file_that_nobody_used_is_left_behind(tmp_path: Path, way_on: str
         assert sorted(now) == sorted(before) and (now == before) is (way_on == "undo")
 
 
-def test_half_of_the_files_and_a_reboot_go_back_whole(tmp_path: Path) -> None:
-    """kubelet has started the old etcd again, while kubeconfigs and the API's manifest are new."""
+def test_undo_restores_all_files_after_a_partial_install_and_a_reboot(tmp_path: Path) -> None:
+    """kubelet has started the old etcd again, while the kubeconfigs and the API server's manifest are new."""
     with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
@@ -90,7 +92,7 @@ def test_half_of_the_files_and_a_reboot_go_back_whole(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tmp_path: Path) -> None:
+def test_a_member_stays_on_its_old_address_if_another_fails_during_its_move(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         for recorded in ("old", "new"):
@@ -112,8 +114,11 @@ def test_another_member_that_fails_in_the_middle_leaves_this_one_where_it_was(tm
 
 
 @pytest.mark.slow
-def test_a_new_etcd_that_never_comes_up_goes_back_in_a_cluster_of_two(tmp_path: Path) -> None:
-    """After `member update` nobody has quorum once this etcd is down: it starts on the old address, then the update back."""
+def test_a_move_whose_etcd_never_starts_can_be_undone_in_a_cluster_of_two(tmp_path: Path) -> None:
+    """After `member update`, there is no quorum while this etcd is down.
+
+    The undo starts it on the old address first, and then reverts the update.
+    """
     with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
         rig.prepare_all()
         assert rig.killed("master1", "move", before="systemctl start kubelet").exit == 137

@@ -1,4 +1,4 @@
-"""SIGKILL between any two commands of a phase, then its undo: the end is the beginning."""
+"""After SIGKILL between any two commands of a phase, its undo restores the initial state."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FOLDERS = ("etc/kubernetes", "var/lib/kubelet")
 
 @dataclass(frozen=True)
 class Case:
-    """`few`: kill points of the sample in `make test-all`."""
+    """A phase to kill. `few` are the kill points that `make test-all` samples."""
 
     method: str
     host: str
@@ -28,12 +28,12 @@ class Case:
 
     @property
     def is_second_half(self) -> bool:
-        """Its way back leads on through the old address and `undo leave`."""
+        """Return whether the rollback must continue with the old address and `undo leave`."""
         return (self.addresses, self.phase) == ("replace", "move")
 
     @property
     def line(self) -> str:
-        """Where the way back ends, as the order has it."""
+        """Return the step of the plan at which the rollback ends."""
         return f"{self.host} {'leave' if self.is_second_half else self.phase}"
 
 
@@ -51,7 +51,10 @@ def named(case: Case) -> str:
 
 @contextmanager
 def just_before(case: Case, tmp: Path) -> Iterator[Rig]:
-    """Every line before it is done. A host that leaves its old address for the new one still reaches the others: one subnet."""
+    """Provide a cluster on which every step before this phase is done.
+
+    Both addresses are in one subnet, so that a host whose address is replaced still reaches the others.
+    """
     bits = 16 if case.addresses == "replace" else 24
     method = {"method": case.method} | ({"addresses": "replace"} if case.addresses == "replace" else {})
     with Rig(scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide=True, bits=bits) as rig:
@@ -60,7 +63,7 @@ def just_before(case: Case, tmp: Path) -> Iterator[Rig]:
 
 
 def world(rig: Rig, case: Case) -> dict[str, object]:
-    """All files of kubelet and the control plane, and the member list; where etcd is up, with whose arguments it runs here."""
+    """Return the files of kubelet and the control plane, the member list, and the arguments of etcd if it runs."""
     host = rig[case.host]
     root = host.path("/")
     files = {str(p): p.read_bytes() for folder in FOLDERS for p in (root / folder).rglob("*") if p.is_file()}
@@ -79,7 +82,7 @@ def world(rig: Rig, case: Case) -> dict[str, object]:
 
 
 def goes_back(rig: Rig, case: Case, after: int, before: dict[str, object]) -> bool:
-    """One kill and its undo. False where the phase has no more commands than that."""
+    """Kill the phase once and undo it. Return False if the phase ends before the kill point."""
     if case.is_second_half:
         rig.follow_the_order(start=case.line, until=f"{case.host} move")
     ran = rig.killed(case.host, case.phase, after)
@@ -98,7 +101,7 @@ def goes_back(rig: Rig, case: Case, after: int, before: dict[str, object]) -> bo
 
 
 @pytest.mark.parametrize("case", [c for c in CASES if c.few], ids=named)
-def test_killed_in_its_middle_a_phase_goes_back(case: Case, tmp_path: Path) -> None:
+def test_a_phase_killed_at_sampled_commands_can_be_undone(case: Case, tmp_path: Path) -> None:
     with just_before(case, tmp_path) as rig:
         before = world(rig, case)
         for after in case.few:
@@ -107,7 +110,7 @@ def test_killed_in_its_middle_a_phase_goes_back(case: Case, tmp_path: Path) -> N
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", CASES, ids=named)
-def test_killed_anywhere_a_phase_goes_back_and_then_to_its_end(case: Case, tmp_path: Path) -> None:
+def test_a_phase_killed_at_any_command_can_be_undone_and_then_completed(case: Case, tmp_path: Path) -> None:
     with just_before(case, tmp_path) as rig:
         before, after = world(rig, case), 0
         while goes_back(rig, case, after, before):

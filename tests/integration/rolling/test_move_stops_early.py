@@ -1,4 +1,4 @@
-"""A `move` or its undo that stops before etcd does: the host works on as it did."""
+"""If `move` or its undo fails before etcd is stopped, the host keeps working as before."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
 
 
 @pytest.mark.slow
-def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Path) -> None:
+def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master2 move")
         one = rig["master1"]
@@ -55,8 +55,8 @@ def test_an_undo_during_which_another_member_fails_leaves_them_too(tmp_path: Pat
 
 
 @pytest.mark.slow
-def test_after_finish_the_way_back_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
-    """With no router the others have no way to an old address any more. RUNBOOK.md says so."""
+def test_a_rollback_after_finish_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
+    """Without a router, the other hosts can no longer reach an old address. RUNBOOK.md mentions this."""
     with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order()
         rig.add_old("master2")

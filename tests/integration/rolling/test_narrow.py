@@ -1,4 +1,4 @@
-"""A whole change that ends with `narrow`: what every port shows afterwards, what is refused before, and kills in between."""
+"""A change that ends with `narrow`: the certificates that are served afterwards, refusals, and kills."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import Host, hosts, scenario
 from harness.simulated_change import Rig, ca_pem
-from tests.integration.rolling.test_topologies import way_to_the_new_network
+from tests.support.subnets import add_route_to_new_network
 
 MEMBERS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
 PORTS = (2379, 2380, 6443)
@@ -19,7 +19,7 @@ CERTIFICATES = ("etcd/server.crt", "etcd/peer.crt", "apiserver.crt")
 
 
 def shown(rig: Rig, host: str) -> dict[int, str]:
-    """The SANs of the certificate on each port, by openssl on the host itself."""
+    """Return the SANs of the certificate on each port, as openssl on the host reads them."""
     peer = "/etc/kubernetes/pki/etcd/peer"
     found = {}
     for port in PORTS:
@@ -49,7 +49,7 @@ def keys(rig: Rig, host: str) -> list[bytes]:
 def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: Path) -> None:
     made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
     with Rig(made, "3.5", wide=True) as rig:
-        way_to_the_new_network(rig)
+        add_route_to_new_network(rig)
         own = [line for line in made.change.order if line.host == "master1"]
         steps = {line.phase: [other.line for other in own if other.phase == line.phase] for line in own}
         with rig.writer() as writer:
@@ -77,7 +77,7 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
 
 
 @pytest.mark.slow
-def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
+def test_a_rollback_begins_with_undo_narrow(tmp_path: Path) -> None:
     with narrowing(tmp_path, hosts(1)) as rig:
         rig.follow_the_order(until="master1 narrow")
         before = certificates(rig, "master1")
@@ -95,7 +95,7 @@ def test_the_way_back_begins_with_undo_narrow(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["rolling", "bridge"])
-def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str) -> None:
+def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
     with Rig(made, "3.5", wide=method == "rolling") as rig:
         if method == "bridge":
@@ -113,7 +113,7 @@ def test_killed_anywhere_it_goes_on_to_the_same_end(tmp_path: Path, method: str)
 
 
 @pytest.mark.slow
-def test_a_restore_ends_with_it_too(tmp_path: Path) -> None:
+def test_a_restore_also_ends_with_narrow(tmp_path: Path) -> None:
     with Rig(
         scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),
         "3.5",

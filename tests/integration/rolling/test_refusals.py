@@ -18,7 +18,7 @@ CA = "/etc/kubernetes/pki/etcd/ca.crt"
 
 
 def refuses(rig: Rig, host: str, phase: str, status: int, code: str, value: str = "", *, verb: str = "apply") -> None:
-    """Check the exit status, the problem's code and value, and that no command ran but for routes that are gone again."""
+    """Check the exit status and the problem's code and value. Only commands for temporary routes may have run."""
     ran = rig.apply(host, phase, expect=status) if verb == "apply" else rig.undo(host, phase, expect=status)
     said = ran.text.partition("runbook.sh: ")[2]
     assert f"[{code}]" in said and value in said and "runbook.sh: hint: " in said, ran.text
@@ -28,14 +28,14 @@ def refuses(rig: Rig, host: str, phase: str, status: int, code: str, value: str 
 
 @contextmanager
 def other_text(rig: Rig, host: str, path: str, text: str) -> Iterator[None]:
-    """The file says something else for a while."""
+    """Give the file other contents for the duration of the block."""
     before, mode = rig[host].read_text(path), rig[host].path(path).stat().st_mode & 0o777
     rig[host].write_text(path, text, mode)
     yield
     rig[host].write_text(path, before, mode)
 
 
-def test_another_world_than_the_reviewed_one(tmp_path: Path) -> None:
+def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5")
     with Rig(made, "3.5") as rig:
         one, two = rig["master1"], rig["master2"]
@@ -77,7 +77,7 @@ def test_another_world_than_the_reviewed_one(tmp_path: Path) -> None:
         refuses(rig, "master1", "preflight", 4, "etcd-data-missing")
 
 
-def test_a_cluster_or_network_that_is_not_ready(tmp_path: Path) -> None:
+def test_a_cluster_or_network_that_is_not_ready_is_refused(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         one, three = rig["master1"], rig["master3"]
         refuses(rig, "master1", "move", 3, "not-prepared")
@@ -124,7 +124,7 @@ def test_a_cluster_or_network_that_is_not_ready(tmp_path: Path) -> None:
 
 
 def the_silent_trap(rig: Rig) -> None:
-    """A member restarted on its new address without `member update` looks healthy; no other one can call it."""
+    """A member that restarts on its new address without `member update` looks healthy, but no peer can reach it."""
     two = rig["master2"]
     two.write_text(ETCD, (rig.made.host_folder("master2") / "manifests" / "etcd.yaml").read_text(), 0o600)
     two.wait_for(lambda: "192.168.110.11:2380" in two.run_or_fail(["ss", "-Hltn"]), 60, "etcd on the new address")
@@ -133,7 +133,7 @@ def the_silent_trap(rig: Rig) -> None:
 
 
 @pytest.mark.parametrize("version", ["3.3", "3.5"])
-def test_an_alarm_closes_the_gate(tmp_path: Path, version: str) -> None:
+def test_an_alarm_fails_the_health_check(tmp_path: Path, version: str) -> None:
     members = hosts(1)
     facts = {m.name: with_quota(m, members) for m in members}
     with Rig(rendered(tmp_path, members, facts, ca_pem()), version) as rig:
@@ -154,8 +154,8 @@ exec {real} "$@"
 """
 
 
-def test_a_failed_command_is_exit_1_whatever_its_own_status_and_the_phase_goes_on_later(tmp_path: Path) -> None:
-    """etcdctl and systemctl end with 3 and 4 of their own; those numbers are this runbook's."""
+def test_a_failed_command_always_exits_with_status_1_and_the_phase_can_resume(tmp_path: Path) -> None:
+    """etcdctl and systemctl can exit with status 3 or 4, which have another meaning in a runbook."""
     with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         rig.prepare_all()
         one, ctl = rig["master1"], f"{rig.made.state}/etcdctl"

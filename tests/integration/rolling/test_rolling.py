@@ -1,4 +1,4 @@
-"""The article's cluster, renumbered under load through the runbooks, in the order of RUNBOOK.md, on every etcd."""
+"""Three control plane nodes are renumbered under load in the order of RUNBOOK.md, on every etcd version."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from harness.simulated_change import Rig, ca_pem
         *(pytest.param(v, marks=pytest.mark.slow) for v in ("3.3", "3.4", "3.6", "3.7")),
     ],
 )
-def test_three_masters_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
+def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem())
     with Rig(made, version) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
@@ -36,5 +36,5 @@ def test_three_masters_get_new_addresses_and_no_write_is_lost(tmp_path: Path, ve
         seen = rig.status("master1")
         assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in seen
         assert "Nothing is left to do on master1." in seen
-        if version == "3.6":  # in every run of the tests on one host: test_shapes.py
+        if version == "3.6":  # in every run of the tests on one host: test_topologies.py
             rig.everything_again_changes_nothing()

@@ -17,7 +17,7 @@ OWN_ROUTE = "192.168.100.11 dev eth0 scope link mtu 1400"
 
 
 @pytest.mark.slow
-def test_a_taken_address_a_firewall_and_an_existing_route(tmp_path: Path) -> None:
+def test_a_taken_address_a_firewall_and_an_existing_route_are_detected(tmp_path: Path) -> None:
     stranger = HostSpec("stranger", addresses=("192.168.100.50/24",))
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True, extra=[stranger]) as rig:
         one = rig["master1"]
@@ -60,7 +60,7 @@ def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) ->
 
 
 @pytest.mark.slow
-def test_a_move_goes_on_if_another_member_fails_while_this_etcd_is_stopped(tmp_path: Path) -> None:
+def test_a_move_continues_if_another_member_fails_while_this_etcd_is_stopped(tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         assert rig.killed("master1", "move", before="mv /etc/kubernetes/").exit == 137

@@ -1,4 +1,4 @@
-"""Clusters and networks of other shapes, through the whole order under load: same ids, nothing lost, no old address left."""
+"""Complete changes under load in other topologies. Member IDs stay, no write is lost and no old address remains."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
 from harness.scenario import Host, hosts, manifests, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
+from tests.support.subnets import SAME_SUBNET, add_route_to_new_network
 
-SAME_SUBNET = "192.168.100.1{}"
 ROUTER = HostSpec(
     "router", addresses=("192.168.100.1/24",), extra_nics=(Nic("new", ("192.168.110.1/24",)),), forwards=True
 )
@@ -22,7 +22,7 @@ ROUTER = HostSpec(
 
 @dataclass(frozen=True)
 class Shape:
-    """One cluster and its network; `before` is what the network people did beforehand."""
+    """A cluster and its network. `before` prepares the network, as its administrators would."""
 
     version: str
     members: list[Host]
@@ -39,10 +39,6 @@ def promote(rig: Rig) -> None:
             rig[member.name].sysctl(f"net.ipv4.conf.{device}.promote_secondaries", "1")
 
 
-def way_to_the_new_network(rig: Rig) -> None:
-    rig["master3"].run_or_fail(["ip", "route", "add", "192.168.110.0/24", "dev", "eth0"])
-
-
 STAYS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
 SHAPES = {
     "one member": Shape("3.4", hosts(1)),
@@ -50,7 +46,7 @@ SHAPES = {
 MORE = {
     "three, never both addresses": Shape("3.5", hosts(3, new=SAME_SUBNET), {"addresses": "replace"}),
     "two members": Shape("3.3", hosts(2), wide=False),
-    "three, one of them stays": Shape("3.5", STAYS, before=way_to_the_new_network),
+    "three, one of them stays": Shape("3.5", STAYS, before=add_route_to_new_network),
     "three, one of them keeps its old address beside": Shape("3.6", hosts(3), {"old_stays": ["master2"]}),
     "three in one subnet, old and new": Shape("3.5", hosts(3, new=SAME_SUBNET)),
     "three across a router": Shape("3.4", hosts(3), routed=True),
@@ -87,7 +83,7 @@ def carried_out(tmp: Path, shape: Shape) -> None:
 
 
 def network(shape: Shape) -> dict[str, object]:
-    """Across a router every host has a second interface for its new address, and its default routes lead to the router."""
+    """Return the network options. With a router, each host has a second interface and default routes to the router."""
     if not shape.routed:
         return {}
     legs = {m.name: [Nic("wire", (f"{m.old}/24",), "192.168.100.1"), Nic("new")] for m in shape.members}
@@ -95,13 +91,13 @@ def network(shape: Shape) -> dict[str, object]:
 
 
 @pytest.mark.parametrize("name", SHAPES)
-def test_carried_out_with(name: str, tmp_path: Path) -> None:
+def test_a_change_completes(name: str, tmp_path: Path) -> None:
     carried_out(tmp_path, SHAPES[name])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MORE)
-def test_carried_out_too_with(name: str, tmp_path: Path) -> None:
+def test_a_change_completes_in_further_topologies(name: str, tmp_path: Path) -> None:
     carried_out(tmp_path, MORE[name])
 
 

@@ -1,4 +1,4 @@
-"""Signatures: `sign` makes them, run.sh and `verify` ask for them, and none takes a folder's own word for who may sign."""
+"""`sign` creates signatures, and run.sh and `verify` check them. Neither trusts a list of signers in the folder."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcd_renumber.artifacts.signatures import count_distinct_signers, sign_fold
 from etcd_renumber.cli.main import app
 from etcd_renumber.model.problem import Refused
 from harness.scenario import Scenario, hosts, scenario
-from tests.cli.test_commands import codes
+from tests.support.command_line import codes
 from tests.support.ssh import key
 from tests.support.stub import error_code, hash_again, stubs
 
@@ -28,7 +28,7 @@ def made(tmp_path: Path) -> Scenario:
 
 
 def verified(made: Scenario, keys: Path, *signers: str) -> list[bool]:
-    """Whether ssh-keygen itself finds each of these signatures good."""
+    """Return whether ssh-keygen itself accepts each of these signatures."""
     allowed = keys / "allowed"
     allowed.write_text("".join(f"{s} {key(keys, s)[1]}" for s in signers))
     found = []
@@ -41,7 +41,9 @@ def verified(made: Scenario, keys: Path, *signers: str) -> list[bool]:
     return found
 
 
-def test_a_signature_is_over_the_list_and_named_by_the_keys_comment(made: Scenario, tmp_path: Path) -> None:
+def test_a_signature_covers_the_checksum_list_and_is_named_after_the_keys_comment(
+    made: Scenario, tmp_path: Path
+) -> None:
     key(tmp_path, "ann@example.com")
     assert (
         sign_folder(made.folder, tmp_path / "ann@example.com", None)
@@ -65,7 +67,7 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("case", REFUSALS)
-def test_refused(made: Scenario, tmp_path: Path, case: str) -> None:
+def test_sign_refuses_invalid_input(made: Scenario, tmp_path: Path, case: str) -> None:
     name, signer, code = REFUSALS[case]
     key(tmp_path, "k")
     with pytest.raises(Refused) as refused:
@@ -84,7 +86,7 @@ def test_a_folder_with_a_fault_is_not_signed(made: Scenario, tmp_path: Path) -> 
 
 
 def test_run_sh_copies_nothing_before_enough_different_people_have_signed(tmp_path: Path) -> None:
-    """run.sh runs on a host of the bed, whose own /etc says who may sign."""
+    """run.sh runs on a simulated host, whose own /etc contains the allowed signers."""
     made = scenario(tmp_path, hosts(1))
     with stubs(made) as s:
         jump = s.bed["master1"]
@@ -129,7 +131,7 @@ def test_run_sh_copies_nothing_before_enough_different_people_have_signed(tmp_pa
 
 
 def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
-    """A signature by hand: `sign` would refuse stub runbooks."""
+    """Sign with ssh-keygen directly, because `sign` would refuse fake runbooks."""
     words = ["-Y", "sign", "-f", str(keys / whose), "-n", "etcd-renumber"]
     sums = (made.folder / "SHA256SUMS").read_bytes()
     ran = subprocess.run(["ssh-keygen", *words], input=sums, capture_output=True, check=True)
@@ -141,7 +143,7 @@ def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
 
 
 def allowed(folder: Path, *names: str) -> Path:
-    """A list of these people, each with the key of that name."""
+    """Write an allowed signers file with these people, each with the key of that name."""
     path = folder / "allowed_signers"
     path.write_text("".join(f"{name} {key(folder, name)[1]}" for name in names))
     return path
@@ -154,7 +156,7 @@ def findings(made: Scenario, signers: Path | None, needed: int | None = None) ->
     return [p.code if place.parts[0] == "signatures" else str(place) for p, place in zip(problems, places, strict=True)]
 
 
-def test_verify_says_who_has_signed_the_folder_as_it_is(made: Scenario, tmp_path: Path) -> None:
+def test_verify_names_the_signers_of_the_unchanged_folder(made: Scenario, tmp_path: Path) -> None:
     signers = allowed(tmp_path, "ann", "bob")
     for name in ("ann", "bob"):
         sign_folder(made.folder, tmp_path / name, name)
@@ -165,8 +167,8 @@ def test_verify_says_who_has_signed_the_folder_as_it_is(made: Scenario, tmp_path
     assert (problem.code, re.findall(r"\d+", problem.fact)) == ("too-few-signatures", ["2", "3"])
 
 
-def test_run_sh_may_have_been_edited_and_verify_sees_it(made: Scenario, tmp_path: Path) -> None:
-    """Whoever takes the check out of run.sh makes its lists agree, too: only the signature does not."""
+def test_verify_detects_an_edited_run_sh(made: Scenario, tmp_path: Path) -> None:
+    """Someone who removes the check from run.sh can also update the checksums, but not the signature."""
     signers = allowed(tmp_path, "ann")
     sign_folder(made.folder, tmp_path / "ann", "ann")
     run_sh = made.folder / "run.sh"
@@ -207,7 +209,7 @@ WRONG: dict[str, tuple[Callable[[Scenario, Path], object], str]] = {
 
 
 @pytest.mark.parametrize("case", WRONG)
-def test_verify_names(made: Scenario, tmp_path: Path, case: str) -> None:
+def test_verify_reports_each_fault(made: Scenario, tmp_path: Path, case: str) -> None:
     signers = allowed(tmp_path, "ann", "bob")
     sign_folder(made.folder, tmp_path / "ann", "ann")
     sign_folder(made.folder, tmp_path / ("ann" if "two names" in case else "bob"), "bob")
@@ -229,7 +231,7 @@ def test_verify_refuses_a_list_of_signers_from_the_folder_or_none_at_all(made: S
     assert [p.place for p in refused.value.problems] == [str(tmp_path / "missing")]
 
 
-def test_verify_is_a_command_and_exits_with_1_where_something_is_wrong(made: Scenario, tmp_path: Path) -> None:
+def test_the_verify_command_exits_with_status_1_on_a_problem(made: Scenario, tmp_path: Path) -> None:
     signers = allowed(tmp_path, "ann")
     words = ["verify", str(made.folder), "--allowed-signers", str(signers)]
     ran = CliRunner().invoke(app, words)

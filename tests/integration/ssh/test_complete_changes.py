@@ -65,7 +65,7 @@ def assert_complete(j: Jump, rig: Rig) -> None:
 
 
 @pytest.mark.slow
-def test_rolling_as_root_while_people_change_the_addresses(tmp_path: Path) -> None:
+def test_rolling_as_root_with_manual_address_changes(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem())
     with jump(made, "3.5", tmp_path / "keys", wide=True) as j:
         assert step_states(j.run()) == {step.line: "open" for step in made.change.order}
@@ -116,7 +116,7 @@ def test_bridge_after_every_address_has_changed(tmp_path: Path, user: str) -> No
 
 @pytest.mark.slow
 @pytest.mark.parametrize("user", ["root", ADMIN])
-def test_restore_with_the_snapshot_carried_from_its_source(tmp_path: Path, user: str) -> None:
+def test_restore_copies_the_snapshot_from_its_source(tmp_path: Path, user: str) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem(), version="3.5", method="restore")
     with jump(made, "3.5", tmp_path / "keys", user, wide=True) as j:
         before = j.rig.ids("master1")

@@ -31,7 +31,7 @@ def assert_output_shown_once(j: Jump, host: str, phase: str, text: str) -> None:
 
 
 @pytest.mark.slow
-def test_a_cable_pulled_in_the_middle_of_move_costs_nothing(tmp_path: Path) -> None:
+def test_move_survives_a_network_outage(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide=True) as j:
         j.rig.prepare_all()
         with j.rig.writer() as writer:
@@ -48,7 +48,7 @@ def test_a_cable_pulled_in_the_middle_of_move_costs_nothing(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -> None:
+def test_restore_survives_a_network_outage(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem(), version="3.5", method="restore")
     with jump(made, "3.5", tmp_path / "keys", ADMIN, wide=True) as j:
         put = j.rig["master1"].etcdctl("put", "kept", "whole")
@@ -72,7 +72,7 @@ def test_a_cable_pulled_in_the_middle_of_restore_costs_nothing(tmp_path: Path) -
 
 
 @pytest.mark.slow
-def test_connections_killed_again_and_again_and_the_address_gone_from_under_one(tmp_path: Path) -> None:
+def test_a_change_survives_killed_connections_and_the_removal_of_their_address(tmp_path: Path) -> None:
     with jump(scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide=True) as j:
         j.rig.prepare_all()
         first, last = (str(step_number(j.rig.made, "master1", phase)) for phase in ("move", "release"))
@@ -165,7 +165,7 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
 
 
 @pytest.mark.slow
-def test_the_same_folder_through_another_transport(tmp_path: Path) -> None:
+def test_a_change_runs_through_a_custom_transport(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
     with Rig(made, "3.5", wide=True) as rig:
         pids = " ".join(str(rig[m.name].namespaces.pid) for m in made.members)

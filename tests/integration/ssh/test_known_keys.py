@@ -1,4 +1,4 @@
-"""The options with which ssh recognises a host by a key that is known under another name."""
+"""A real ssh accepts a host on its new address by the key that is known for its old address."""
 
 from __future__ import annotations
 

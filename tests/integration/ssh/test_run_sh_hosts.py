@@ -40,7 +40,7 @@ def test_a_folder_is_copied_when_it_differs_and_only_then(three: Stubs) -> None:
 
 
 @pytest.mark.parametrize("name", ["hosts/master1/runbook.sh", "change.json", "hosts/master1/manifests/etcd.yaml"])
-def test_a_folder_that_is_not_as_it_was_rendered_runs_nowhere(three: Stubs, name: str) -> None:
+def test_a_folder_that_was_edited_after_rendering_runs_nowhere(three: Stubs, name: str) -> None:
     path = three.made.folder / name
     path.write_text(path.read_text() + "\n")
     assert error_code(three.run("apply", "--yes", expect=4)) == "folder-changed"

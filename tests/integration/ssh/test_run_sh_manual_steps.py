@@ -1,4 +1,4 @@
-"""run.sh waits at every manual step. It used to skip them, which left the pods of a moved host unreachable."""
+"""run.sh waits at every manual step. Skipping one can leave the pods of a moved host unreachable."""
 
 from __future__ import annotations
 
@@ -6,17 +6,8 @@ import re
 
 import pytest
 
-from tests.integration.ssh.test_run_sh_steps import NAMES, events
+from tests.support.run_sh_fakes import CANNOT_CHECK, NAMES, NOT_DONE, events
 from tests.support.stub import Stubs, error_code, next_step, only_step, wait_for
-
-NOT_DONE = """[[ ! -e /run/done ]] || { echo 'all is well'; exit 0; }
-echo 'runbook.sh: flannel has the old address [plugin-not-restarted]' >&2
-echo 'runbook.sh: hint: restart flannel' >&2
-exit 3"""
-CANNOT_CHECK = """[[ $3 != --confirm ]] || exit 0
-echo 'runbook.sh: the balancer is elsewhere [external-balancer] [confirmation-required]' >&2
-echo 'runbook.sh: hint: add the backends' >&2
-exit 3"""
 
 
 @pytest.fixture

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import subprocess
 import time
@@ -13,16 +12,9 @@ import pytest
 from etcd_renumber.artifacts.lint import VALUES_END
 from etcd_renumber.assets import template
 from etcd_renumber.rehearsal.lab.process import start
-from harness.scenario import Scenario, hosts, scenario
+from harness.scenario import hosts, scenario
+from tests.support.run_sh_fakes import NAMES, REFUSED, events
 from tests.support.stub import Stubs, error_code, next_step, step_states, wait_for
-
-NAMES = ("master1", "master2", "master3")
-REFUSED = 'echo "runbook.sh: no disk [no-space]" >&2; echo "runbook.sh: hint: buy one" >&2; exit {}'
-
-
-def events(made: Scenario) -> list[dict[str, object]]:
-    path = made.folder / "evidence" / made.change.digest / "run.jsonl"
-    return [json.loads(line) for line in path.read_text().splitlines()]
 
 
 def all_open(three: Stubs) -> dict[int, str]:

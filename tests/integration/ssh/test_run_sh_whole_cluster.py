@@ -9,13 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.ssh.test_run_sh_manual_steps import CANNOT_CHECK
-from tests.integration.ssh.test_run_sh_steps import REFUSED, events
+from tests.support.run_sh_fakes import CANNOT_CHECK, REFUSED, ROLLED_BACK, events
 from tests.support.stub import Stubs, error_code, next_step, only_step, step_states, wait_for
 from tests.support.stub_cluster import NODES, logging_transport, stub_cluster, transport_calls
 
 pytestmark = pytest.mark.slow
-ROLLED_BACK = "echo 'runbook.sh: the timer has restored the old gateway [rolled-back]' >&2; exit 5"
 WAIT_FOR_GO = "touch /run/waiting; until [[ -e /run/go ]]; do sleep 0.1; done"
 SKIP_MANUAL = ("--confirm", "check-references")
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.ansible.test_playbooks import ADDRESS_TASKS, PLAY
-from tests.integration.ssh.test_run_sh_whole_cluster import ROLLED_BACK
+from tests.support.playbooks import ADDRESS_TASKS, PLAY
+from tests.support.run_sh_fakes import ROLLED_BACK
 from tests.support.ssh import AS_ROOT, JUMP, at_desk, serve, ssh_config
 from tests.support.stub import Stubs, wait_for
 from tests.support.stub_cluster import NODES, stub_cluster

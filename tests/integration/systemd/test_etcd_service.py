@@ -1,4 +1,4 @@
-"""Members whose etcd is a unit of systemd, on the bed: the whole order, kills in the middle, the way back."""
+"""Members whose etcd is a systemd service, on a simulated cluster: complete changes, kills and rollbacks."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ def scenario(tmp: Path, shape: Shape, count: int = 3, **mapping: object) -> Scen
 
 
 def bytes_of(rig: Rig, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
-    """The unit's files: bytes and mode."""
+    """Return the contents and the mode of each file of the service."""
     paths = {path: rig[host].path(path) for path in shape.where.values()}
     return {name: (path.read_bytes(), path.stat().st_mode) for name, path in paths.items()}
 
 
 @SLOW
 @pytest.mark.parametrize("name", ["Kubespray", "kubeasz", "Debian"])
-def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
+def test_rolling_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
     with Rig(scenario(tmp_path, SHAPES[name]), VERSIONS[name]) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         with rig.writer() as writer:
@@ -48,8 +48,8 @@ def test_rolling_in_the_shape_of(name: str, tmp_path: Path) -> None:
 
 @SLOW
 @pytest.mark.parametrize("name", SHAPES)
-def test_bridge_in_the_shape_of(name: str, tmp_path: Path) -> None:
-    """Every address has changed, and systemd starts etcd again and again on one that is gone."""
+def test_bridge_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
+    """Every address has changed, and systemd keeps restarting etcd on an address that is gone."""
     made = scenario(tmp_path, SHAPES[name], method="bridge")
     with Rig(made, VERSIONS[name], wide=True) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
@@ -64,7 +64,7 @@ def test_bridge_in_the_shape_of(name: str, tmp_path: Path) -> None:
 
 @SLOW
 @pytest.mark.parametrize("name", ["Debian", *(pytest.param(n, marks=SLOW) for n in ("Kubespray", "kubeasz"))])
-def test_a_move_is_taken_back_byte_for_byte_in_the_shape_of(name: str, tmp_path: Path) -> None:
+def test_undo_move_restores_every_byte(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
     with Rig(scenario(tmp_path, shape), VERSIONS[name], wide=True) as rig:
         before = bytes_of(rig, shape, "master1")
@@ -79,8 +79,8 @@ def test_a_move_is_taken_back_byte_for_byte_in_the_shape_of(name: str, tmp_path:
 
 
 @SLOW
-def test_a_unit_and_its_environment_file_change_together_and_go_back(tmp_path: Path) -> None:
-    """Killed between the two renames: nothing runs from a mixture, and either way on leads to whole files."""
+def test_a_unit_and_its_environment_file_are_changed_and_restored_together(tmp_path: Path) -> None:
+    """After a kill between the two renames, nothing runs from mixed files. Both apply and undo make them consistent."""
     shape, masters = SHAPES["Kubespray"], hosts(3)
     given = {h.name: facts(shape, h, masters) for h in masters}
     for h in masters:
@@ -101,7 +101,7 @@ def test_a_unit_and_its_environment_file_change_together_and_go_back(tmp_path: P
 
 
 def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path) -> None:
-    """The same etcd runs, from another file: a rename would change nothing."""
+    """The same etcd runs from another file, so rewriting the reviewed file would have no effect."""
     with Rig(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
         unit, host = "/etc/systemd/system/etcd.service", rig["master1"]
         host.run_or_fail(["cp", "/etc/etcd.env", "/etc/other.env"])
@@ -120,7 +120,7 @@ BEFORE = (
 
 
 @pytest.mark.parametrize("before", [*(pytest.param(b, marks=SLOW) for b in BEFORE[:3]), BEFORE[3]])
-def test_a_move_killed_in_the_exchange_goes_on_to_the_same_end(before: str, tmp_path: Path) -> None:
+def test_a_move_killed_during_the_rewrite_resumes(before: str, tmp_path: Path) -> None:
     shape = SHAPES["kubeasz"]  # the unit itself changes
     with Rig(scenario(tmp_path, shape), "3.4", wide=True) as rig:
         rig.prepare_all()
@@ -134,8 +134,8 @@ def test_a_move_killed_in_the_exchange_goes_on_to_the_same_end(before: str, tmp_
 
 
 @SLOW
-def test_an_etcd_that_cannot_start_stops_the_move_and_goes_back(tmp_path: Path) -> None:
-    """Another program has its client port. Debian's unit does not start it again after that: it has failed, and says so."""
+def test_a_move_whose_etcd_cannot_start_fails_and_can_be_undone(tmp_path: Path) -> None:
+    """Another program has the client port. Debian's unit does not restart etcd then, and reports that it has failed."""
     tls = "/etc/etcd/pki/server"
     with Rig(scenario(tmp_path, SHAPES["Debian"]), "3.4", wide=True) as rig:
         rig.prepare_all()
@@ -155,7 +155,7 @@ PAIRS = {
 
 
 @pytest.mark.parametrize("name", ["kubeasz", pytest.param("Kubespray", marks=SLOW)])
-def test_narrow_takes_the_old_address_out_without_a_restart_in_the_shape_of(name: str, tmp_path: Path) -> None:
+def test_narrow_removes_the_old_address_without_a_restart(name: str, tmp_path: Path) -> None:
     cert, key = PAIRS[name]
     with Rig(scenario(tmp_path, SHAPES[name], 1, certificates="narrow"), VERSIONS[name], wide=True) as rig:
         rig.follow_the_order(until="master1 narrow")
@@ -173,8 +173,8 @@ def test_narrow_takes_the_old_address_out_without_a_restart_in_the_shape_of(name
         assert "[certificate-lacks-address]" in refused and "bash runbook.sh undo narrow" in refused
 
 
-def test_the_list_of_old_addresses_says_which_files_of_a_unit_this_change_exchanges(tmp_path: Path) -> None:
-    """A drop-in of somebody else, which names it in a comment, is not among them."""
+def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_path: Path) -> None:
+    """A foreign drop-in that has the old address in a comment is not among them."""
     with Rig(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
         drop_in = "/etc/systemd/system/etcd.service.d/own.conf"
         rig["master1"].write_text(drop_in, "# 192.168.100.10\n")
@@ -184,7 +184,7 @@ def test_the_list_of_old_addresses_says_which_files_of_a_unit_this_change_exchan
 
 @SLOW
 @pytest.mark.parametrize("name", ["Kubespray", *(pytest.param(n, marks=SLOW) for n in ("kubeasz", "Debian"))])
-def test_a_bridge_is_taken_back_in_the_shape_of(name: str, tmp_path: Path) -> None:
+def test_a_bridge_can_be_rolled_back(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
     with Rig(scenario(tmp_path, shape, 1, method="bridge"), VERSIONS[name], wide=True) as rig:
         before = bytes_of(rig, shape, "master1")
@@ -199,7 +199,7 @@ def test_a_bridge_is_taken_back_in_the_shape_of(name: str, tmp_path: Path) -> No
 @SLOW
 @pytest.mark.parametrize("name", ["Debian", pytest.param("Kubespray", marks=SLOW)])
 def test_a_rehearsal_runs_the_unit_of_the_facts(name: str, tmp_path: Path) -> None:
-    """Of Kubespray the environment file alone."""
+    """For Kubespray, the facts contain only the environment file."""
     masters = hosts(1)
     given = facts(SHAPES[name], masters[0], masters)
     if name == "Kubespray":

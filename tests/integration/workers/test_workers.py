@@ -1,4 +1,4 @@
-"""Workers whose kubelet calls a master by its old address: they follow it before that address goes, and back."""
+"""Workers whose kubelet connects to the old address of a control plane node switch before that address is removed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def one_master(tmp: Path, *names: str, **mapping: object) -> Scenario:
     return scenario(tmp, hosts(1), ca_pem(), workers=[{"name": name} for name in names or ("worker1",)], **mapping)
 
 
-def test_a_worker_follows_its_master_and_goes_back_with_it(tmp_path: Path) -> None:
+def test_a_worker_follows_its_control_plane_node_and_its_rollback(tmp_path: Path) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         host = rig["worker1"]
         before, pods = host.read_text(CONF), rig.pod("worker1")
@@ -51,9 +51,7 @@ EACH = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="each")
 
 
 @pytest.mark.parametrize("points", [pytest.param(FEW, id="few"), EACH])
-def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
-    tmp_path: Path, points: tuple[int, ...]
-) -> None:
+def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, points: tuple[int, ...]) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         rig.follow_the_order(until="worker1 move")
         rig.restart_kubelet("worker1")
@@ -71,7 +69,7 @@ def test_killed_before_a_command_and_run_again_it_comes_to_the_same_end(
         rig.apply("worker1", "move")
 
 
-def test_it_waits_for_its_master_and_says_so(tmp_path: Path) -> None:
+def test_a_move_is_refused_until_the_control_plane_node_has_moved(tmp_path: Path) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         text = rig.apply("worker1", "preflight").text
         assert f"https://{OLD}:6443" in text and NEW in text
@@ -81,7 +79,7 @@ def test_it_waits_for_its_master_and_says_so(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("calls", ["api.example:6443", "127.0.0.1:6443", "192.168.100.101:6443"])
-def test_where_kubelet_calls_something_else_there_is_nothing_to_do(tmp_path: Path, calls: str) -> None:
+def test_nothing_changes_if_kubelet_connects_to_another_server(tmp_path: Path, calls: str) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", calls)], wide=True) as rig:
         before = rig["worker1"].read_text(CONF)
         for ran in (rig.apply("worker1", "move"), rig.verify("worker1", "move"), rig.undo("worker1", "move")):
@@ -93,7 +91,7 @@ LISTS = {"a balancer": ("127.0.0.1:6443", "/etc/nginx/nginx.conf"), "a name": ("
 
 
 @pytest.mark.parametrize("calls", LISTS)
-def test_what_leads_to_an_old_address_alone_closes_the_line_before_that_goes(tmp_path: Path, calls: str) -> None:
+def test_a_move_is_refused_while_a_balancer_has_only_the_old_address(tmp_path: Path, calls: str) -> None:
     server, file = LISTS[calls]
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", server)], wide=True) as rig:
         one = rig["worker1"]
@@ -107,7 +105,7 @@ def test_what_leads_to_an_old_address_alone_closes_the_line_before_that_goes(tmp
         assert printed_commands(rig.apply("worker1", "move")) == []
 
 
-def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are_refused(tmp_path: Path) -> None:
+def test_an_unknown_worker_and_one_that_uses_another_node_are_refused(tmp_path: Path) -> None:
     made = scenario(
         tmp_path, hosts(2), ca_pem(), workers=[{"name": "worker1"}, {"name": "worker2", "calls": "master2"}]
     )
@@ -125,7 +123,7 @@ def test_a_host_that_is_not_in_the_mapping_and_one_that_calls_another_master_are
 
 
 @pytest.mark.slow
-def test_a_kubelet_that_does_not_stay_up_is_named_and_can_be_taken_back(tmp_path: Path) -> None:
+def test_a_crashing_kubelet_is_reported_and_the_move_can_be_undone(tmp_path: Path) -> None:
     with WithWorkers(one_master(tmp_path), "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         rig.follow_the_order(until="worker1 move")
         rig["worker1"].write_text("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--no-such-flag\n")
@@ -139,8 +137,8 @@ def test_a_kubelet_that_does_not_stay_up_is_named_and_can_be_taken_back(tmp_path
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["bridge", "restore"])
-def test_it_follows_in_the_other_methods_too(tmp_path: Path, method: str) -> None:
-    """Its master has lost its old address already, or loses it while the API is away."""
+def test_a_worker_follows_in_bridge_and_restore(tmp_path: Path, method: str) -> None:
+    """The control plane node has already lost its old address, or loses it while the API is down."""
     made = one_master(tmp_path, version="3.5", method=method)
     with WithWorkers(made, "3.5", [worker("worker1", at(OLD))], wide=True) as rig:
         if method == "bridge":

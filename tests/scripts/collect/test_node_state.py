@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.fact_lines import FactLines
 from etcd_renumber.model.node_state import NodeState, node_state
-from tests.scripts.collect.test_files import SECRET, control_plane_node
+from tests.support.fake_control_plane_node import SECRET, control_plane_node
 from tests.support.fake_host import FakeHost
 
 KUBERNETES = "/etc/kubernetes"

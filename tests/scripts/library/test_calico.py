@@ -65,7 +65,7 @@ def test_a_rollback_restores_everything_after_runs_that_were_killed(
     assert cluster.objects == original
 
 
-def test_the_tunnel_sources_go_at_the_end_and_the_method_stays(tmp_path: Path, change: Change) -> None:
+def test_tunnel_sources_are_removed_at_the_end_and_the_method_stays(tmp_path: Path, change: Change) -> None:
     cluster = cluster_with(tmp_path, change)
     del cluster.objects[FELIX]["spec"]["externalNodesList"]
     assert cluster.run("plan", "widen-addons").stdout.count("would run") == 2 and METHOD not in variables_of(cluster)

@@ -1,4 +1,4 @@
-"""One address more in a certificate, or old ones less, by the bash library, on files alone."""
+"""How the bash library adds an address to a certificate and removes old ones. The tests use plain files."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def peer(tmp_path: Path) -> Path:
 @pytest.mark.parametrize("extensions", [KUBEADM, OLD_KUBEADM], ids=["kubeadm", "kubeadm up to 1.18"])
 @pytest.mark.parametrize("kind", ["EC", "RSA"])
 @pytest.mark.parametrize("new", ["192.168.110.10", "fd00::a"])
-def test_it_has_one_address_more_and_all_else_is_as_it_was(
+def test_a_reissued_certificate_differs_only_by_the_new_address(
     tmp_path: Path, extensions: str, kind: str, new: str
 ) -> None:
     peer = make_leaf(
@@ -125,7 +125,7 @@ def test_dates_of_openssl_are_converted(tmp_path: Path, printed: str, expected: 
     assert ran.stdout == f"{expected}\n"
 
 
-def test_where_the_ca_key_is_elsewhere_it_is_asked_for_and_taken(tmp_path: Path, peer: Path) -> None:
+def test_without_the_ca_key_a_signed_certificate_is_requested_and_installed(tmp_path: Path, peer: Path) -> None:
     (tmp_path / "pki/etcd/ca.key").rename(tmp_path / "elsewhere.key")
     before, work = peer.read_bytes(), tmp_path / "state/reissue/peer.crt"
     ran = add(tmp_path)
@@ -173,7 +173,7 @@ def test_a_supplied_certificate_that_peers_would_reject_is_not_installed(tmp_pat
     assert peer.read_bytes() == before
 
 
-def test_one_that_was_renewed_since_is_not_put_back_under_its_new_key(tmp_path: Path, peer: Path) -> None:
+def test_undo_does_not_restore_an_old_certificate_over_a_renewed_one(tmp_path: Path, peer: Path) -> None:
     backup, former = tmp_path / "state/backup", peer.read_bytes()
     backup.mkdir(parents=True)
     shutil.copy(peer, backup)
@@ -187,7 +187,7 @@ def test_one_that_was_renewed_since_is_not_put_back_under_its_new_key(tmp_path: 
     assert peer.read_bytes() == renewed
 
 
-def test_it_goes_on_when_nobody_reads_what_it_says_any_more(tmp_path: Path, peer: Path) -> None:
+def test_a_phase_continues_after_its_output_is_closed(tmp_path: Path, peer: Path) -> None:
     ran = call(tmp_path, f"exec 1> >(:); wait; {PREPARE}")
     assert ran.returncode == 0 and "does match" in x509(peer, "-checkip", "192.168.110.10"), ran.stderr
     assert '"event":"end"' in (tmp_path / "state/journal.jsonl").read_text()
@@ -205,7 +205,7 @@ def names_of(cert: Path) -> list[str]:
     return re.findall(r"IP Address:([^,\s]+)", text_of(cert))
 
 
-def test_narrow_takes_out_the_old_addresses_of_every_member_and_its_undo_puts_them_back(tmp_path: Path) -> None:
+def test_narrow_removes_the_old_addresses_of_every_member_and_undo_restores_them(tmp_path: Path) -> None:
     names = f"{NAMES}, IP:192.168.100.12, IP:192.168.100.100, IP:fd00:a::b, IP:fd00:a::bb, IP:192.168.110.10"
     peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), names=names)
     before, wide, held = without_names(peer), peer.read_bytes(), names_of(peer)
@@ -220,7 +220,7 @@ def test_narrow_takes_out_the_old_addresses_of_every_member_and_its_undo_puts_th
     assert peer.read_bytes() == wide
 
 
-def test_narrow_asks_for_a_signature_where_the_ca_key_is_elsewhere_and_takes_no_old_address(tmp_path: Path) -> None:
+def test_narrow_without_the_ca_key_requests_a_certificate_and_rejects_old_addresses(tmp_path: Path) -> None:
     peer = make_leaf(tmp_path / "pki/etcd/peer.crt", make_ca(tmp_path / "pki/etcd"), names=MORE_NAMES)
     (tmp_path / "pki/etcd/ca.key").rename(tmp_path / "elsewhere.key")
     shutil.copy(tmp_path / "pki/etcd/ca.crt", tmp_path / "elsewhere.crt")

@@ -1,4 +1,4 @@
-"""What the phase `cluster` makes of a text in a ConfigMap. Without an API."""
+"""How the phase `cluster` rewrites the text of a ConfigMap. The tests need no API server."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ EVERY = {
 
 
 @pytest.mark.parametrize("case", EVERY)
-def test_every_whole_address_is_exchanged_in(tmp_path: Path, case: str) -> None:
+def test_only_whole_addresses_are_replaced(tmp_path: Path, case: str) -> None:
     text, wanted = EVERY[case]
     before = {"data": {"k": text}, "metadata": {"labels": {"mine": "10.0.0.1"}}}
     said = json.dumps(before, indent=4, ensure_ascii=False)  # as kubectl prints it: Go's encoder escapes these three
@@ -53,7 +53,7 @@ def test_every_whole_address_is_exchanged_in(tmp_path: Path, case: str) -> None:
     assert json.loads(ran.stdout) == before | {"data": {"k": wanted or text}}
 
 
-def test_what_stays_in_manifests_stays_here_too(tmp_path: Path) -> None:
+def test_flags_that_are_kept_in_manifests_are_kept_in_configmaps(tmp_path: Path) -> None:
     flags = "".join(f"  {flag}: 10.0.0.1\n" for flag in KEPT_FLAGS)
     (tmp_path / "object.json").write_text(json.dumps({"data": {"k": flags}}, indent=4))
     assert json.loads(call(tmp_path, ASK).stdout) == {"data": {"k": flags}}
@@ -67,7 +67,7 @@ def test_what_stays_in_manifests_stays_here_too(tmp_path: Path) -> None:
     ],
     ids=["both addresses", "one at a time"],
 )
-def test_it_comes_right_after_the_first_move_and_before_the_first_finish(
+def test_cluster_runs_after_the_first_move_and_before_the_first_finish(
     tmp_path: Path, more: dict[str, str], lines: str
 ) -> None:
     order = scenario(tmp_path, hosts(3), objects="kubeadm", **more).change.order

@@ -1,4 +1,4 @@
-"""Kubeconfigs, kubelet's files and /etc/hosts: exactly this host's own address is exchanged, and every other byte stays."""
+"""Only the host's own address is replaced in kubeconfigs, kubelet's files and /etc/hosts. All other bytes stay."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ PLACES = {
 
 
 @pytest.mark.parametrize(("kind", "line", "changes"), LINES, ids=[f"{k}: {t.strip()}" for k, t, _ in LINES])
-def test_only_the_own_address_in_its_own_place_is_exchanged(
+def test_only_the_hosts_own_address_in_a_known_setting_is_replaced(
     tmp_path: Path, kind: str, line: str, changes: bool
 ) -> None:
     before = f"# {OLD} in a comment stays\n{line}\nlast: {OLD} without an end of line"
@@ -89,7 +89,7 @@ def test_only_the_own_address_in_its_own_place_is_exchanged(
     assert path.read_bytes().decode() == (before.replace(line, line.replace(OLD, NEW)) if changes else before)
 
 
-def test_an_ipv6_address_stands_in_brackets_in_a_url_and_without_them_in_a_flag(tmp_path: Path) -> None:
+def test_an_ipv6_address_has_brackets_in_a_url_but_not_in_a_flag(tmp_path: Path) -> None:
     conf = put(tmp_path, PLACES["server"], f"    server: https://[{OLD6}]:6443\n")
     flags = put(tmp_path, PLACES["flags"], f"KUBELET_EXTRA_ARGS=--node-ip={OLD6}\n")
     exchange(tmp_path, OLD6, NEW6)
@@ -97,7 +97,7 @@ def test_an_ipv6_address_stands_in_brackets_in_a_url_and_without_them_in_a_flag(
     assert flags.read_text() == f"KUBELET_EXTRA_ARGS=--node-ip={NEW6}\n"
 
 
-def test_the_way_back_exchanges_the_line_and_keeps_what_was_renewed_meanwhile(tmp_path: Path) -> None:
+def test_undo_restores_the_address_and_keeps_renewed_credentials(tmp_path: Path) -> None:
     path = put(tmp_path, PLACES["server"], f"    server: https://{OLD}:6443\n    key: one\n")
     exchange(tmp_path)
     path.write_text(path.read_text().replace("one", "two"))

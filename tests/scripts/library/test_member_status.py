@@ -1,4 +1,3 @@
-# ruff: noqa: F811  the fixture is an argument
 """What check.sh prints about members that cannot be queried. The members are on loopback."""
 
 from __future__ import annotations
@@ -8,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.scripts.library.test_https import Pki, call, pki, server  # noqa: F401
+from tests.support.tls_server import Pki, call, server
 
 # The server's certificate contains only 127.0.0.1.
 CLOSED = "127.0.0.2"

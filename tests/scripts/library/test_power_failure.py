@@ -1,15 +1,88 @@
-"""What a runbook writes is on the disk before it has its name: a power failure leaves no empty file where one was saved."""
+"""A file is synced after its last write and before its rename, so that a power failure cannot leave it empty."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
 
 from tests.support.bash_tree import BASH, calls
+from tests.support.lib_call import call
+
+# `sync` records the checksum and path of each file. `mv` looks up every file that it renames in that record.
+# A file that was written again after its sync has another checksum, and so counts as unsynced.
+RECORD_RENAMES = """sync() {
+  find "$@" -maxdepth 0 -type f -exec sha256sum {} + >>"$WORK/synced"
+}
+mv() {
+  local entry
+  while read -r entry; do
+    if grep -qxF "$entry" "$WORK/synced"; then
+      echo "synced ${entry##*/}"
+    else
+      echo "unsynced ${entry##*/}"
+    fi
+  done < <(find "${@: -2:1}" -type f -exec sha256sum {} +) >>"$WORK/renamed"
+  command mv "$@"
+}
+"""
+FILES = ("etcd.yaml", "peer.crt", "etcdctl", "data/member/snap/db", "data/member/wal/0.wal")
+# Library code, and the names of the files that it renames. A directory stands for the files in it.
+WRITERS = {
+    "staged file": ("stage_output $WORK/etcd.yaml echo new; install_staged_files", [".etcd.yaml.etcd-renumber"]),
+    "new manifest": ("write_manifest $WORK/kube-vip.yaml echo new", [".kube-vip.yaml.etcd-renumber"]),
+    "original of a configuration": ("save_original $WORK/etcd.yaml", ["etcd.yaml.part"]),
+    "backup": (
+        'reviewed_files() { echo "checksum $WORK/etcd.yaml"; }; CERTIFICATES=("$WORK/peer.crt")\n'
+        "back_up_manifests_and_certificates",
+        ["etcd.yaml", "peer.crt"],
+    ),
+    "copy of a tool": (
+        "tool_directory() { echo $STATE; }; require_lasting_tool() { :; }; save_tool $WORK/etcdctl",
+        [".etcdctl"],
+    ),
+    "copy of etcd's data": ("DATA_DIR=$WORK/data WAL_DIR=$WORK/data/member/wal; copy_etcd_data", ["0.wal", "db"]),
+    "rollback commands": ("record_rollback gateway 'route replace default'", ["gateway.rollback.part"]),
+}
 
 
-def test_whoever_copies_a_file_syncs_it() -> None:
-    found = [call for file in BASH for call in calls(file)]
-    by_function: dict[str, set[str]] = {}
-    for call in found:
-        if call.name == "run":
-            by_function.setdefault(call.function, set()).add(call.words[1])
-    copying = {name for name, programs in by_function.items() if "cp" in programs}
-    assert {"back_up_manifests_and_certificates", "stage_output"} <= copying
+def renames_of(root: Path, code: str) -> list[str]:
+    """Run library code. Return "synced NAME" or "unsynced NAME" for each file that it renames, in sorted order."""
+    for name in (*FILES, "synced", "renamed"):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(name if name in FILES else "")
+    result = call(root, f"WORK={root}\n{RECORD_RENAMES}{code}")
+    assert result.returncode == 0, result.stdout + result.stderr
+    return sorted((root / "renamed").read_text().splitlines())
+
+
+@pytest.mark.parametrize("writer", WRITERS)
+def test_each_file_is_synced_between_its_last_write_and_its_rename(tmp_path: Path, writer: str) -> None:
+    code, names = WRITERS[writer]
+    assert renames_of(tmp_path, code) == [f"synced {name}" for name in names]
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "echo new >$WORK/part; sync $WORK/etcd.yaml; mv $WORK/part $WORK/final",
+        "echo old >$WORK/part; sync $WORK/part; echo new >$WORK/part; mv $WORK/part $WORK/final",
+        "echo new >$WORK/part; mv $WORK/part $WORK/final; sync $WORK/final",
+    ],
+    ids=["another file", "before the last write", "after the rename"],
+)
+def test_a_misplaced_sync_is_detected(tmp_path: Path, code: str) -> None:
+    assert renames_of(tmp_path, code) == ["unsynced part"]
+
+
+def test_every_copy_is_followed_by_a_sync_in_its_function() -> None:
+    """This also covers the copies that are never renamed, and functions that WRITERS does not list yet."""
+    is_synced: dict[str, bool] = {}
+    for file in BASH:
+        for command in calls(file):
+            if command.words[:2] == ("run", "cp"):
+                is_synced[command.function] = False
+            elif command.words[:2] == ("run", "sync"):
+                is_synced[command.function] = True
     # The timer's file is in /run, and must not outlive a reboot.
-    assert {name for name in copying if "sync" not in by_function[name]} == {"arm_rollback_timer"}
+    assert [function for function, synced in is_synced.items() if not synced] == ["arm_rollback_timer"]

@@ -1,4 +1,4 @@
-"""Programs that are not as those of the bed: what our bash makes of them, with stand-ins that answer as they do."""
+"""The scripts with versions of programs that the simulated cluster does not have. Fakes imitate those versions."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LIBRARY = library_source()
 
 
 def bash(script: str, tmp: Path, **programs: str) -> str:
-    """What it prints. `programs` stand before those of this machine."""
+    """Run a script and return its output. The fakes in `programs` come first in PATH."""
     for name, text in programs.items():
         (tmp / name).write_text(f"#!/bin/bash\n{text}\n")
         (tmp / name).chmod(0o755)
@@ -34,7 +34,7 @@ SCRIPTS = ("run.sh", "reconnect.sh", "hosts/master1/runbook.sh", "hosts/master1/
 
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
-def test_every_script_says_how_it_is_used(method: str, tmp_path: Path) -> None:
+def test_every_script_prints_its_usage(method: str, tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), version="3.5", method=method, workers=[{"name": "worker1"}])
     for name in SCRIPTS:
         if not (made.folder / name).exists():
@@ -44,7 +44,7 @@ def test_every_script_says_how_it_is_used(method: str, tmp_path: Path) -> None:
         assert len(said) == 1 and f"Usage:  bash {Path(name).name}" in said.pop()
 
 
-def test_the_script_of_apiservers_says_it_too(tmp_path: Path) -> None:
+def test_the_api_server_runbook_prints_its_usage(tmp_path: Path) -> None:
     script = external(tmp_path).folder / "apiservers/runbook.sh"
     for word in ("help", "-h", "--help"):
         assert "Usage:  bash runbook.sh" in bash(f"bash {script} {word}", tmp_path)
@@ -53,13 +53,13 @@ def test_the_script_of_apiservers_says_it_too(tmp_path: Path) -> None:
 UUTILS = """[[ "$*" == "-u +%FT%T %N" ]] && echo '2030-01-02T03:04:05 97839160' # 0.097 s, as uutils 0.8.0 prints it"""
 
 
-def test_a_date_that_leaves_out_zeros_is_read_right(tmp_path: Path) -> None:
+def test_date_output_without_leading_zeros_is_parsed(tmp_path: Path) -> None:
     assert bash(LIBRARY + "timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
     journal = f"{LIBRARY}VERB=apply PHASE=move STATE={tmp_path}/state\nbegin_journal; cat $STATE/journal.jsonl"
     assert bash(journal, tmp_path, date=UUTILS).startswith('{"at":"2030-01-02T03:04:05.097Z","event":"begin",')
 
 
-def test_run_sh_reads_such_a_date_right_too(tmp_path: Path) -> None:
+def test_run_sh_parses_date_output_without_leading_zeros(tmp_path: Path) -> None:
     run_sh = (scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
     functions = re.findall(r"(?ms)^(timestamp|there_now)(\(\) \{(?:[^\n]*; \}|.*?^\}))", run_sh)
     assert functions
@@ -83,7 +83,7 @@ def test_a_printed_command_with_a_quote_can_be_pasted(level: str, tmp_path: Path
     ("flag", "chooses"),
     [("--v=2", True), ("--node-ip=::", True), ("--node-ip=0.0.0.0", True), ("--node-ip=192.0.2.1", False)],
 )
-def test_check_says_where_kubelet_chooses_its_address(flag: str, chooses: bool, tmp_path: Path) -> None:
+def test_check_reports_that_kubelet_chooses_its_own_address(flag: str, chooses: bool, tmp_path: Path) -> None:
     (tmp_path / "cmdline").write_text(f"kubelet\0{flag}\0")
     values = f"""OLD=192.0.2.1 NEW=192.0.2.2 API_PORT=6443 STEPS=(1:preflight)
         pids_of() {{ echo ..{tmp_path}; }}
@@ -93,7 +93,7 @@ def test_check_says_where_kubelet_chooses_its_address(flag: str, chooses: bool, 
     assert ("[node-ip-missing]" in said) == chooses
 
 
-def test_of_a_download_that_fails_one_line_is_said(tmp_path: Path) -> None:
+def test_a_failed_download_is_reported_in_one_line(tmp_path: Path) -> None:
     with pytest.raises(RuntimeError, match=r"^bash: E: second$"):
         _run(["bash", "-c", "printf 'E: %s\\n' first second >&2; exit 100"], tmp_path)
 
@@ -104,19 +104,19 @@ if [[ $version == HTTP/1.0* ]]; then printf 'HTTP/1.0 200 OK\r\n\r\n%s\n' "$memb
 else printf 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\n\r\n0\r\n\r\n' 80 "$members"; fi"""
 
 
-def test_a_long_list_of_members_has_no_chunks(tmp_path: Path) -> None:
+def test_a_long_member_list_is_read_without_chunked_encoding(tmp_path: Path) -> None:
     script = f"{LIBRARY}PEER_PORT=2380 PEER_TLS=(/dev/null b c)\nmembers_at 192.0.2.1"
     assert bash(script, tmp_path, openssl=GO) == "1 https://192.0.2.1:2380 a\n"
 
 
-def test_no_pipeline_reads_what_a_caller_has_substituted() -> None:
-    """bash 4.2 closes `<(...)` for it: the certificate of admin.conf never reached openssl."""
+def test_no_pipeline_reads_a_process_substitution_of_its_caller() -> None:
+    """Bash 4.2 closes `<(...)` in a pipeline, so the certificate of admin.conf never reached openssl."""
     assert "openssl s_client" in LIBRARY
     assert not re.search(r"\|\s+timeout [^\n]* openssl s_client", LIBRARY)
 
 
-def test_the_files_of_kubesprays_kubelet_are_its_own(tmp_path: Path) -> None:
-    """Its unit names the one with --node-ip, and that names the one with `address`."""
+def test_the_kubelet_files_of_kubespray_are_found(tmp_path: Path) -> None:
+    """The unit names the file with --node-ip, and that file names the one with `address`."""
     unit, flags, config = (tmp_path / name for name in ("kubelet.service", "kubelet.env", "kubelet-config.yaml"))
     unit.write_text(f"[Service]\nEnvironmentFile=-{flags}\nExecStart=/usr/local/bin/kubelet \\\n\t\t$KUBELET_ARGS\n")
     flags.write_text(f'KUBELET_ADDRESS="--node-ip=192.0.2.1"\nKUBELET_ARGS="--config={config} \\\n--v=2"\n')
@@ -140,7 +140,7 @@ LISTS = {  # by which workers, or pods, reach the API or etcd
 
 
 @pytest.mark.parametrize(("place", "whose"), LISTS.items())
-def test_a_list_of_addresses_is_work_before_one_of_them_goes(place: str, whose: str, tmp_path: Path) -> None:
+def test_an_address_list_must_be_updated_before_an_address_is_removed(place: str, whose: str, tmp_path: Path) -> None:
     values = "ROLE=member OLD=192.0.2.9 HERE=/nonexistent STEPS=(1:preflight)\nshopt -s nocasematch\n"
     said = bash(f"{LIBRARY}{values}report_matches '192[.]0[.]2[.]1' '{place}' 'server 192.0.2.1:6443'", tmp_path)
     assert said.startswith(f"now\t{whose}")
@@ -154,7 +154,7 @@ OLD_TOOL = "[[ $* != 'snapshot restore --help' ]] || echo '  --data-dir'"
     [(OLD_TOOL, "", True), ("echo help of snapshot", "", False), ("echo help of snapshot", OLD_TOOL, True)],
     ids=["etcdctl 3.5", "the image of 3.6.4", "3.6.5"],
 )
-def test_restore_asks_for_a_tool_that_can_before_anything_stops(
+def test_restore_requires_a_capable_tool_before_anything_stops(
     etcdctl: str, etcdutl: str, can: bool, tmp_path: Path
 ) -> None:
     tools = {"etcdctl": etcdctl} | ({"etcdutl": etcdutl} if etcdutl else {})
@@ -170,7 +170,7 @@ WORDS = "3.5.26 or later"
     ("tag", "is_said"),
     [("3.4.13-0", False), ("3.5.0-0", False), ("3.5.1-0", True), ("v3.5.19", True), ("3.5.20-0", False), ("", True)],
 )
-def test_a_minor_that_forgets_new_addresses_is_on_the_page(tag: str, is_said: bool, tmp_path: Path) -> None:
+def test_the_page_warns_of_etcd_versions_that_lose_new_addresses(tag: str, is_said: bool, tmp_path: Path) -> None:
     members = hosts(1)
     facts = {m.name: manifests(m, members) for m in members}
     facts["master1"]["etcd.yaml"] = facts["master1"]["etcd.yaml"].replace("/etcd:mirrored", f"/etcd:{tag or 'own'}")
@@ -181,7 +181,7 @@ def test_a_minor_that_forgets_new_addresses_is_on_the_page(tag: str, is_said: bo
 @pytest.mark.parametrize(
     ("version", "is_said"), [("3.4.23", False), ("3.5.0", False), ("3.5.6", True), ("3.5.19", True), ("3.5.20", False)]
 )
-def test_and_in_the_summary_for_the_ticket(version: str, is_said: bool, tmp_path: Path) -> None:
+def test_the_ticket_warns_of_etcd_versions_that_lose_new_addresses(version: str, is_said: bool, tmp_path: Path) -> None:
     assert (WORDS in ticket(tmp_path, version)) == is_said
 
 
@@ -191,19 +191,19 @@ def ticket(tmp: Path, version: str, declarations: str = "") -> str:
     return bash(f"{LIBRARY}{values}show_ticket", tmp, etcdctl=etcdctl)
 
 
-def test_after_a_restore_plan_and_ticket_say_it_always(tmp_path: Path) -> None:
+def test_plan_and_ticket_of_a_restore_always_have_the_version_warning(tmp_path: Path) -> None:
     assert WORDS in METHODS["restore"].meaning(3)
     assert WORDS in ticket(tmp_path, "3.5.20", "stopped_manifests /etc/kubernetes/manifests.stopped")
 
 
-def test_programs_that_lie_in_opt_bin_are_found(tmp_path: Path) -> None:
-    """Where /usr cannot be written, as on Flatcar, kubectl and crictl are there."""
+def test_programs_in_opt_bin_are_found(tmp_path: Path) -> None:
+    """If /usr is read-only, as on Flatcar, kubectl and crictl are in /opt/bin."""
     folder = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
     for name in ("hosts/master1/lib/all.sh", "workers/lib/all.sh"):
         assert ":/bin:/opt/bin\n" in (folder / name).read_text()
 
 
-def test_rules_of_iptables_are_seen_beside_an_nft_that_could_not_take_them(tmp_path: Path) -> None:
+def test_iptables_rules_are_found_although_nft_is_installed(tmp_path: Path) -> None:
     script = LIBRARY + "FAMILY=4; is_reconnected && echo on || echo off"
     assert bash(script, tmp_path, ip="", nft="", iptables="echo '-A OUTPUT --comment etcd_renumber -j DNAT'") == "on\n"
     assert bash(script, tmp_path, ip="", nft="", iptables="exit 1") == "off\n"
