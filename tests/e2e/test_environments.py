@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.inputs.collect import collect_script_text
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
@@ -46,7 +46,7 @@ def wait_for_control_plane(lab: LabCluster) -> None:
 
 def check_that_collect_lists_the_members(lab: LabCluster) -> None:
     host = lab["master1"]
-    host.write_text("/root/collect.sh", script())
+    host.write_text("/root/collect.sh", collect_script_text())
     facts = host.run_or_fail(["bash", "-c", "bash /root/collect.sh | tar -xO --wildcards '*host.txt'"], timeout=180)
     assert {line.split("\t")[1] for line in facts.splitlines() if line.startswith("member\t")} == set(lab.hosts)
 

@@ -7,8 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from etcd_renumber.inputs.collect import Files, unpacked
-from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.inputs.collect import Files, collect_script_text, unpack_archive
 from etcd_renumber.model.about_host import AboutHost, about_host
 
 TOOLS = (
@@ -69,13 +68,13 @@ class FakeHost:
 
     def collect(self) -> Files:
         """Run the script, and return the files in its archive."""
-        text = self._below_root(script()).replace("$EUID != 0", "0 != 0")
+        text = self._below_root(collect_script_text()).replace("$EUID != 0", "0 != 0")
         text = re.sub(r"(?m)^export PATH=.*", f"export PATH={self.bin}", text)
         command = ["bash", "-s", f"192.0.2.9 50000 {self.address} 22"]
         ran = subprocess.run(command, input=text.encode(), capture_output=True, timeout=60, check=False)
         assert ran.returncode == 0, ran.stderr
         self.stderr = ran.stderr.decode()
-        files = unpacked(ran.stdout, "host", "host")
+        files = unpack_archive(ran.stdout, "host", "host")
         return {path: content.replace(bytes(self.root), b"") for path, content in files.items()}
 
     def about(self) -> AboutHost:

@@ -1,7 +1,7 @@
 """What people paste into `init --from`: two control plane hosts in every form that they have."""
 
-from etcd_renumber.importers.choice import choice
-from etcd_renumber.importers.read import read_table
+from etcd_renumber.importers.options import parse_import_options
+from etcd_renumber.importers.reader import read_table
 
 BOTH = [("cp1", "10.2.0.1", "10.3.0.1"), ("cp2", "10.2.0.2", "10.3.0.2")]
 OLD = [(name, old, None) for name, old, _ in BOTH]
@@ -117,6 +117,6 @@ def table(titles: str, order: str, sign: str = ",") -> str:
 
 
 def members(text: str, columns: str | None = None, group: str | None = None) -> list[tuple[str, str, str | None]]:
-    read = read_table(text, "t", choice(columns, group))
+    read = read_table(text, "t", parse_import_options(columns, group))
     assert [p.fact for p in read.problems] == []
     return [(r.name, str(r.old), str(r.new) if r.new else None) for r in read.rows]

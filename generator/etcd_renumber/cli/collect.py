@@ -12,13 +12,12 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.terminal import format_count, print_problems, print_text, show_status
-from etcd_renumber.inputs.collect import Files, fetch, hosts_of, passwords_in, write
-from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.inputs.collect import Files, collect_script_text, fetch, hosts_of, passwords_in, write
 from etcd_renumber.inputs.collected_mapping import Destination, complete_draft, is_host_address, open_draft
 from etcd_renumber.inputs.discovery import discover
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, cluster_name, mapping_text
-from etcd_renumber.inputs.scaffold import begin
+from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.model.mapping_types import NAME
 from etcd_renumber.model.problem import Problem, Refused, refusing
 
@@ -69,7 +68,7 @@ def collect_command(
         raise typer.BadParameter(f"{change!r} is not a valid ID; {hint}", param_hint="--change")
 
     if print_script:
-        print_text(script().rstrip("\n"))
+        print_text(collect_script_text().rstrip("\n"))
     elif hosts:
         folder = mapping or Path()
         _create_mapping(folder.parent if folder.name == FILE else folder, hosts, destination, change or "")
@@ -129,7 +128,7 @@ def _create_mapping(folder: Path, targets: list[str], destination: Destination |
     else:
         draft = open_draft(cluster_name(folder), change_id, cluster)
         discovered_host_problems = [replace(problem, severity="warning") for problem in discovered_host_problems]
-    begin(folder, {FILE: mapping_text(draft).encode()})
+    write_new_files(folder, {FILE: mapping_text(draft).encode()})
     files_by_host = {host.name: host.files for host in cluster.hosts if host.files}
     _store_facts(folder / "facts", files_by_host, {worker.name for worker in cluster.workers})
     print_text(f"{folder / FILE}: " + "\n  ".join(_summarize_draft(draft)))

@@ -9,15 +9,15 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.cli.terminal import escape_unprintable, print_problems, print_text
-from etcd_renumber.importers.arrows import HEADINGS, UNKNOWN
-from etcd_renumber.importers.choice import choice
 from etcd_renumber.importers.draft import draft_of
-from etcd_renumber.importers.read import read_bytes
-from etcd_renumber.importers.reading import NAME, Table
-from etcd_renumber.importers.source import content_of
+from etcd_renumber.importers.formats.arrows import HEADINGS, UNKNOWN
+from etcd_renumber.importers.options import parse_import_options
+from etcd_renumber.importers.reader import read_bytes, read_source
+from etcd_renumber.importers.results import Table
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import cluster_name, mapping_text
-from etcd_renumber.inputs.scaffold import begin, example
+from etcd_renumber.inputs.scaffold import example_files, write_new_files
+from etcd_renumber.model.mapping_types import NAME
 from etcd_renumber.model.problem import Refused
 
 # The number of skipped lines, and the number of other notes, that are shown for one table.
@@ -65,7 +65,7 @@ def init_command(
     if is_example:
         if source or cluster or columns or group:
             raise typer.BadParameter("--example cannot be combined with --from, --cluster, --columns or --group")
-        begin(folder, example())
+        write_new_files(folder, example_files())
         print_text(f"wrote a complete example to {folder}/{FILE} and {folder}/facts")
         print_text(f"next: etcd-renumber plan {folder}")
         return
@@ -76,7 +76,9 @@ def init_command(
         print_text(_format_next_steps(folder, has_members=True))
         return
 
-    table = read_bytes(content_of(source), source, choice(columns, group, cluster)) if source else Table()
+    table = (
+        read_bytes(read_source(source), source, parse_import_options(columns, group, cluster)) if source else Table()
+    )
     if table.problems:
         raise Refused(*table.problems)
     if table.rows:
@@ -84,7 +86,7 @@ def init_command(
     print_problems(table.warnings)
 
     draft = draft_of(_choose_cluster_name(cluster, folder), table)
-    begin(folder, {FILE: mapping_text(draft).encode()})
+    write_new_files(folder, {FILE: mapping_text(draft).encode()})
     print_text(f"{folder}/{FILE}: fill in the change ID and any other missing values\n")
     print_text(_format_next_steps(folder, has_members=bool(table.rows)))
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.inputs.facts import stray_files
+from etcd_renumber.inputs.facts import warn_about_stray_files
 from etcd_renumber.inputs.mapping import read
-from etcd_renumber.inputs.mapping_form import cut_texts
+from etcd_renumber.inputs.mapping_form import find_truncated_texts
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
@@ -20,7 +20,11 @@ def load_validated_change(path: Path, method: str | None) -> tuple[Change, list[
     """
     cluster, problems = read(path, method)
     if not problems:
-        problems = [*cut_texts(cluster.mapping.places), *stray_files(cluster), *validate_cluster(cluster)]
+        problems = [
+            *find_truncated_texts(cluster.mapping.places),
+            *warn_about_stray_files(cluster),
+            *validate_cluster(cluster),
+        ]
     elif cluster.mapping.members:
         problems += validate_mapping(cluster)
     if any(problem.severity == "error" for problem in problems):

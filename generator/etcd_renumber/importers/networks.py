@@ -1,4 +1,4 @@
-"""The subnets in which the addresses of a table lie, for the mapping's `networks`."""
+"""Derives the mapping's `networks` from the addresses in a table."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
-from etcd_renumber.importers.reading import Row
+from etcd_renumber.importers.results import Row
 from etcd_renumber.inputs import limits
 from etcd_renumber.model.change import Address, Network
 
@@ -29,36 +29,36 @@ def networks_of(rows: Iterable[Row], text: str, gateways: set[Address]) -> tuple
     lengths = sorted({network.prefixlen for network in stated}, reverse=True)
 
     def subnet(address: Address) -> Subnet:
-        around = (_around(address, length) for length in lengths if length <= address.max_prefixlen)
+        around = (_subnet_around(address, length) for length in lengths if length <= address.max_prefixlen)
         return next((network for network in around if network in stated), None) or usual_subnet(address)
 
     pairs = list(dict.fromkeys((subnet(old), subnet(new)) for old, new in moves))
     if len({old for old, _ in pairs}) < len(pairs) or len(pairs) > limits.NETWORKS:
         return (), False
-    networks = tuple(Network(old, new, _gateway(new, gateways)) for old, new in pairs if old != new)
+    networks = tuple(Network(old, new, _gateway_in(new, gateways)) for old, new in pairs if old != new)
     return networks, all(network.old in stated and network.new in stated for network in networks)
 
 
 def usual_subnet(address: Address) -> Subnet:
     """Return the /24 or the /64 that contains this address."""
-    return _around(address, USUAL_PREFIX[address.version])
+    return _subnet_around(address, USUAL_PREFIX[address.version])
 
 
-def _around(address: Address, length: int) -> Subnet:
+def _subnet_around(address: Address, length: int) -> Subnet:
     return ip_network((address.packed, length), strict=False)
 
 
 def _stated_subnets(text: str, hosts: set[Address]) -> set[Subnet]:
     """Return the subnets of the hosts that are written with a prefix length."""
-    found: set[Subnet] = set()
+    subnets: set[Subnet] = set()
     for word in WITH_PREFIX.findall(text):
         with suppress(ValueError):
-            given = ip_interface(word)
-            if given.ip in hosts and given.network.num_addresses > 1:
-                found.add(given.network)
-    return found
+            interface = ip_interface(word)
+            if interface.ip in hosts and interface.network.num_addresses > 1:
+                subnets.add(interface.network)
+    return subnets
 
 
-def _gateway(subnet: Subnet, gateways: set[Address]) -> Address | None:
+def _gateway_in(subnet: Subnet, gateways: set[Address]) -> Address | None:
     inside = [gateway for gateway in gateways if gateway in subnet]
     return inside[0] if len(inside) == 1 else None

@@ -1,1 +1,1 @@
-"""What people give: the mapping, the facts of the hosts, and the first files of both."""
+"""Reads mapping.yaml and the facts of the hosts, collects facts over SSH, and writes new mappings."""

@@ -1,4 +1,7 @@
-"""Collects the facts of hosts over SSH. collect.sh runs there and sends an archive, from which only known files are taken."""
+"""Collects the facts of hosts over SSH.
+
+collect.sh runs on each host and sends a tar archive. Only the expected files are taken from it.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +14,15 @@ import tarfile
 from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from statistics import mode
 
-from etcd_renumber.inputs.collect_script import script
-from etcd_renumber.inputs.facts import ABOUT, has_key
+from etcd_renumber.assets import template
+from etcd_renumber.inputs import limits
+from etcd_renumber.inputs.facts import HOST_FILE, has_private_key
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
-from etcd_renumber.inputs.located_yaml import LARGEST
-from etcd_renumber.inputs.mapping import raw
+from etcd_renumber.inputs.mapping import read_plain_mapping
 from etcd_renumber.manifests.etcd import environment_flags_of, flags_of_variables, is_etcd, parse_flags, program_flags
 from etcd_renumber.manifests.secrets import secret_names
 from etcd_renumber.manifests.static_pod import container_of
@@ -29,30 +33,49 @@ from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
 
-SCRIPT, CA = "collect.sh", "pki/etcd/ca.crt"
+SCRIPT = "collect.sh"
+CA = "pki/etcd/ca.crt"
 # With "LogLevel QUIET" in the user's configuration, ssh would not report a rejected host key.
 SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10", "-oLogLevel=ERROR")
 # In place of an SSH target. No target has this form.
 THIS_MACHINE = "(this machine)"
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
-MARK = "-- collect.sh --"  # what a login script prints comes before it
-SECONDS = 180  # for one host; the timeouts of its queries to the API add up to 120 s
+# Separates the output of login scripts from the archive.
+OUTPUT_MARKER = "-- collect.sh --"
+# For one host. The timeouts of its queries to the API add up to 120 s.
+TIMEOUT_SECONDS = 180
 CONNECTIONS = 32
-WANTED = re.compile(r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt")
+EXPECTED_FILE = re.compile(
+    r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt"
+)
 TOKEN = re.compile(r"(?m)^ *token:|eyJhbGciOi|token[= ][a-z0-9]{6}\.[a-z0-9]{16}")
-HINT = (
+SSH_HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
 )
 UNKNOWN_KEY_HINT = (
-    "collect never accepts a host key. Connect to each of these hosts once with ssh, and accept the fingerprint only if "
-    "it matches the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console"
+    "collect never accepts a host key. Connect to each of these hosts once with ssh, and accept the fingerprint only "
+    "if it matches the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console"
 )
 CHANGED_KEY_HINT = (
     "find out whether another machine has this address. Only then remove the old key with `ssh-keygen -R`"
 )
 
 Files = dict[str, bytes]  # by path below facts/NAME
+SCRIPT_PARTS = (
+    "main",
+    "copies",
+    "host",
+    "files",
+    "network",
+    "endpoint",
+    "etcd",
+    "cluster",
+    "recovery",
+    "settings",
+    "output",
+)
+SCRIPT_END = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'
 
 
 @dataclass(frozen=True)
@@ -67,15 +90,17 @@ class Hosts:
 
 def hosts_of(mapping: Path) -> Hosts:
     """Return the hosts of a mapping whose new addresses may still be missing. Raises Refused if it is invalid."""
-    path, data, places, problems = raw(mapping)
+    path, data, places, problems = read_plain_mapping(mapping)
     if problems:
         raise Refused(*problems)
     # Only a move of the whole cluster needs the facts of workers, and only there they have addresses.
     workers = [entry for entry in data.get("workers", ()) if "old" in entry]
     targets = {}
     for entry in [*data["members"], *data.get("apiservers", ()), *workers]:
-        name, old = entry["name"], entry.get("old") or entry.get("address", "")
-        if name in targets:  # `plan` reports this
+        name = entry["name"]
+        old = entry.get("old") or entry.get("address", "")
+        # `plan` reports a repeated name.
+        if name in targets:
             continue
         targets[name] = [target for target in ssh_targets(entry.get("ssh", ()), old, entry.get("new", old)) if target]
         if not targets[name]:
@@ -97,21 +122,23 @@ def fetch(
     The hosts are collected concurrently. A member or a worker must have the name that is expected of it.
     """
     with ThreadPoolExecutor(CONNECTIONS) as pool:
-        asked = {
-            name: pool.submit(_first, name, targets, name in members, name in workers)
+        futures = {
+            name: pool.submit(_collect_host, name, targets, name in members, name in workers)
             for name, targets in hosts.items()
         }
-    answers = {name: answer.result() for name, answer in asked.items()}
-    found, strangers = without_other_clusters({name: files for name, (files, its) in answers.items() if not its}, hosts)
-    return found, [*(problem for _, its in answers.values() for problem in its), *strangers]
+    results = {name: future.result() for name, future in futures.items()}
+    collected, ca_problems = without_other_clusters(
+        {name: files for name, (files, host_problems) in results.items() if not host_problems}, hosts
+    )
+    return collected, [*(problem for _, host_problems in results.values() for problem in host_problems), *ca_problems]
 
 
 def without_other_clusters(
-    found: Mapping[str, Files], hosts: Mapping[str, list[str]]
+    collected: Mapping[str, Files], hosts: Mapping[str, list[str]]
 ) -> tuple[dict[str, Files], list[Problem]]:
     """Leave out each host whose etcd has another CA than most others. In a tie, the first host counts."""
-    cas = {name: fingerprint(files[CA].decode(errors="replace")) for name, files in found.items() if CA in files}
-    strangers = [name for name, ca in cas.items() if ca != mode(cas.values())]
+    cas = {name: fingerprint(files[CA].decode(errors="replace")) for name, files in collected.items() if CA in files}
+    foreign_hosts = [name for name, ca in cas.items() if ca != mode(cas.values())]
     problems = [
         Problem(
             f"the etcd on {name} belongs to another cluster: its CA differs from the CA of the other hosts",
@@ -120,129 +147,135 @@ def without_other_clusters(
             "correct its address or `ssh:` in the mapping",
             code="etcd-ca-differs",
         )
-        for name in strangers
+        for name in foreign_hosts
     ]
-    return {name: files for name, files in found.items() if name not in strangers}, problems
+    return {name: files for name, files in collected.items() if name not in foreign_hosts}, problems
 
 
-def _first(name: str, targets: list[str], is_member: bool, is_worker: bool) -> tuple[Files, list[Problem]]:
+def _collect_host(name: str, targets: list[str], is_member: bool, is_worker: bool) -> tuple[Files, list[Problem]]:
     """Collect from the first target that is this host. Its old address may be gone, or belong to another host."""
     problems: list[Problem] = []
-    for where in targets:
+    for target in targets:
         try:
-            files = _collect_known_host(name, where, targets[0])
+            files = _collect_known_host(name, target, targets[0])
         except Refused as refused:
             problems += refused.problems
             continue
         if is_worker:
-            files = {ABOUT: files.get(ABOUT, b"")}
-        mismatch = _other_member(name, files) if is_member else _other_node(name, files) if is_worker else None
+            files = {HOST_FILE: files.get(HOST_FILE, b"")}
+        mismatch = None
+        if is_member:
+            mismatch = _member_mismatch(name, files)
+        elif is_worker:
+            mismatch = _node_mismatch(name, files)
         if mismatch is None:
             return files, []
         code, fact = mismatch
-        problems.append(Problem(fact, where, name, "correct its name, address or `ssh:` in the mapping", code=code))
+        problems.append(Problem(fact, target, name, "correct its name, address or `ssh:` in the mapping", code=code))
     return {}, problems
 
 
-def _other_member(name: str, files: Files) -> tuple[str, str] | None:
+def _member_mismatch(name: str, files: Files) -> tuple[str, str] | None:
     """Return a code and a fact if the host is not this member."""
-    found = flags_of_etcd(files).get("name")
+    actual_name = flags_of_etcd(files).get("name")
     # `plan` reports what is wrong with manifests in which etcd has no name.
-    if found == name or (found is None and files.keys() - {ABOUT, CA}):
+    if actual_name == name or (actual_name is None and files.keys() - {HOST_FILE, CA}):
         return None
-    if found:
-        return "wrong-member-on-host", f"the etcd member on this host is named {found}, but {name} was expected"
+    if actual_name:
+        return "wrong-member-on-host", f"the etcd member on this host is named {actual_name}, but {name} was expected"
     return "no-etcd-on-host", f"no etcd was found on the host of {name}"
 
 
-def _other_node(name: str, files: Files) -> tuple[str, str] | None:
+def _node_mismatch(name: str, files: Files) -> tuple[str, str] | None:
     """Return a code and a fact if the host is not this Node."""
-    found = about_of(files).node_name
-    if found in ("", name):
+    actual_name = about_of(files).node_name
+    if actual_name in ("", name):
         return None
-    return "worker-name-mismatch", f"the Node on this host is named {found}, but {name} was expected"
+    return "worker-name-mismatch", f"the Node on this host is named {actual_name}, but {name} was expected"
 
 
 def about_of(files: Files) -> AboutHost:
     """Return the host.txt among these files."""
-    return about_host(files.get(ABOUT, b"").decode(errors="replace"))
+    return about_host(files.get(HOST_FILE, b"").decode(errors="replace"))
 
 
-def _collect_known_host(name: str, where: str, known_as: str) -> Files:
+def _collect_known_host(name: str, target: str, known_as: str) -> Files:
     """Return the files of a host. Its key must be known for `where` or for the target `known_as`. Raises Refused."""
-    ran = _run_script(name, where, [])
-    if where != known_as and _has_rejected_key(ran) and SSH_TARGET.fullmatch(known_as):
-        ran = _run_script(name, where, key_alias(known_as))
-    return unpacked(_archive(ran, name, where), name, where)
+    result = _run_script(name, target, [])
+    if target != known_as and _has_rejected_key(result) and SSH_TARGET.fullmatch(known_as):
+        result = _run_script(name, target, key_alias(known_as))
+    return unpack_archive(_archive(result, name, target), name, target)
 
 
-def collect_at_new_address(where: str) -> Files:
+def collect_at_new_address(target: str) -> Files:
     """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused."""
-    name = "this machine" if where == THIS_MACHINE else where
-    ran = _run_script(name, where, [])
-    if _has_rejected_key(ran):
-        with any_known_key(where) as options:
-            again = _run_script(name, where, options)
+    name = "this machine" if target == THIS_MACHINE else target
+    result = _run_script(name, target, [])
+    if _has_rejected_key(result):
+        with any_known_key(target) as options:
+            retry = _run_script(name, target, options)
         # The first error shows whether the key is unknown or has changed.
-        ran = ran if _has_rejected_key(again) else again
-    return unpacked(_archive(ran, name, where), name, where)
+        result = result if _has_rejected_key(retry) else retry
+    return unpack_archive(_archive(result, name, target), name, target)
 
 
-def _run_script(name: str, where: str, options: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
-    if where == THIS_MACHINE:
-        words = ["sh", "-c", AS_ROOT]
-    elif SSH_TARGET.fullmatch(where):
-        own = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
-        words = [*(own or [*SSH, *options]), where, f"sh -c {shlex.quote(AS_ROOT)}"]
+def _run_script(name: str, target: str, options: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
+    if target == THIS_MACHINE:
+        command = ["sh", "-c", AS_ROOT]
+    elif SSH_TARGET.fullmatch(target):
+        custom_ssh = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
+        command = [*(custom_ssh or [*SSH, *options]), target, f"sh -c {shlex.quote(AS_ROOT)}"]
     else:
-        fact = f"{where!r} is not a valid SSH target"
+        fact = f"{target!r} is not a valid SSH target"
         raise Refused(Problem(fact, key=name, hint="write [USER@]HOST", code="invalid-ssh-target"))
-    sent = f"echo '{MARK}'\n{script()}".encode()
+    stdin = f"echo '{OUTPUT_MARKER}'\n{collect_script_text()}".encode()
     try:
-        return subprocess.run(words, input=sent, capture_output=True, timeout=SECONDS, check=False)
+        return subprocess.run(command, input=stdin, capture_output=True, timeout=TIMEOUT_SECONDS, check=False)
     except subprocess.TimeoutExpired:
-        fact = f"timed out after {SECONDS} s waiting for {name}"
-        raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-timeout")) from None
+        fact = f"timed out after {TIMEOUT_SECONDS} s waiting for {name}"
+        raise Refused(Problem(fact, target, name, SSH_HINT.format(target), code="ssh-timeout")) from None
     except OSError as error:
-        fact = f"cannot run {words[0]}: {error.strerror}"
-        raise Refused(Problem(fact, where, name, code="ssh-not-runnable")) from None
+        fact = f"cannot run {command[0]}: {error.strerror}"
+        raise Refused(Problem(fact, target, name, code="ssh-not-runnable")) from None
 
 
-def _has_rejected_key(ran: subprocess.CompletedProcess[bytes]) -> bool:
-    return ran.returncode != 0 and b"Host key verification failed" in ran.stderr
+def _has_rejected_key(result: subprocess.CompletedProcess[bytes]) -> bool:
+    return result.returncode != 0 and b"Host key verification failed" in result.stderr
 
 
-def _archive(ran: subprocess.CompletedProcess[bytes], name: str, where: str) -> bytes:
+def _archive(result: subprocess.CompletedProcess[bytes], name: str, target: str) -> bytes:
     """Return the archive in the script's output. Raises Refused if ssh or the script has failed."""
-    if _has_rejected_key(ran):
-        raise Refused(_host_key_problem(name, where, has_changed=b"IDENTIFICATION HAS CHANGED" in ran.stderr))
-    if ran.returncode:
-        said = ran.stderr.decode("utf-8", "replace").strip().splitlines() or [f"exit status {ran.returncode}"]
-        why = re.sub(r"[^ -~]", "?", said[-1])[:300]
-        fact = f"could not collect the facts of {name}: {why}"
+    if _has_rejected_key(result):
+        raise Refused(_host_key_problem(name, target, has_changed=b"IDENTIFICATION HAS CHANGED" in result.stderr))
+    if result.returncode:
+        error_lines = result.stderr.decode("utf-8", "replace").strip().splitlines() or [
+            f"exit status {result.returncode}"
+        ]
+        reason = re.sub(r"[^ -~]", "?", error_lines[-1])[:300]
+        fact = f"could not collect the facts of {name}: {reason}"
         # collect.sh puts its name before its own errors. In that case SSH and sudo have worked.
-        if why.startswith(SCRIPT) or where == THIS_MACHINE:
-            raise Refused(Problem(fact, where, name, code="collect-script-failed"))
-        raise Refused(Problem(fact, where, name, HINT.format(where), code="ssh-failed"))
-    return ran.stdout.split(f"{MARK}\n".encode(), 1)[-1]
+        if reason.startswith(SCRIPT) or target == THIS_MACHINE:
+            raise Refused(Problem(fact, target, name, code="collect-script-failed"))
+        raise Refused(Problem(fact, target, name, SSH_HINT.format(target), code="ssh-failed"))
+    return result.stdout.split(f"{OUTPUT_MARKER}\n".encode(), 1)[-1]
 
 
-def _host_key_problem(name: str, where: str, has_changed: bool) -> Problem:
+def _host_key_problem(name: str, target: str, has_changed: bool) -> Problem:
     if has_changed:
         fact = f"the SSH host key of {name} differs from the one in known_hosts"
-        return Problem(fact, where, name, CHANGED_KEY_HINT, code="host-key-changed")
-    return Problem(f"the SSH host key of {name} is not known", where, name, UNKNOWN_KEY_HINT, code="host-key-unknown")
+        return Problem(fact, target, name, CHANGED_KEY_HINT, code="host-key-changed")
+    return Problem(f"the SSH host key of {name} is not known", target, name, UNKNOWN_KEY_HINT, code="host-key-unknown")
 
 
-def unpacked(archive: bytes, name: str, where: str) -> Files:
-    """The files that facts have, and no other. Raises Refused for what is no such archive, and where a key is in it."""
+def unpack_archive(archive: bytes, name: str, target: str) -> Files:
+    """Return the expected files in an archive. Raises Refused if it is invalid, too large or contains a secret."""
     files: Files = {}
     try:
         with tarfile.open(fileobj=io.BytesIO(archive), mode="r:") as tar:
             for member in tar:
                 path = member.name.removeprefix("./")
-                if member.isreg() and WANTED.fullmatch(path) and (content := tar.extractfile(member)):
-                    if member.size > LARGEST or len(files) >= 100:
+                if member.isreg() and EXPECTED_FILE.fullmatch(path) and (content := tar.extractfile(member)):
+                    if member.size > limits.FILE_BYTES or len(files) >= 100:
                         hint = (
                             "move everything that is not a manifest out of the manifests directory: kubelet reads "
                             "every file in it"
@@ -250,7 +283,7 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
                         raise Refused(
                             Problem(
                                 f"{name} sent too many files or a file that is too large; stopped at {path}",
-                                where,
+                                target,
                                 name,
                                 hint,
                                 code="facts-too-large",
@@ -258,26 +291,26 @@ def unpacked(archive: bytes, name: str, where: str) -> Files:
                         )
                     files[path] = content.read()
     except tarfile.TarError as error:
-        hint = HINT.format(where)
+        hint = SSH_HINT.format(target)
         raise Refused(
             Problem(
-                f"the output from {name} is not a tar archive: {error}", where, name, hint, code="facts-not-archive"
+                f"the output from {name} is not a tar archive: {error}", target, name, hint, code="facts-not-archive"
             )
         ) from None
     for path, text in _texts(files).items():
-        is_key = has_key(files[path])
+        is_key = has_private_key(files[path])
         if is_key or TOKEN.search(text):
             code, secret = ("private-key-in-facts", "private key") if is_key else ("token-in-facts", "token")
             hint = (
                 "remove the secret from that file on the host, because every reviewer of the change can read the facts"
             )
             raise Refused(
-                Problem(f"{path} on {name} contains a {secret}; nothing was written", where, name, hint, code=code)
+                Problem(f"{path} on {name} contains a {secret}; nothing was written", target, name, hint, code=code)
             )
     return files
 
 
-def passwords_in(found: Mapping[str, Files], facts: Path) -> list[Problem]:
+def passwords_in(collected: Mapping[str, Files], facts: Path) -> list[Problem]:
     """Return a warning for each manifest or service file with a password. The facts contain these files unchanged."""
     return [
         Problem(
@@ -288,9 +321,9 @@ def passwords_in(found: Mapping[str, Files], facts: Path) -> list[Problem]:
             "warning",
             code="password-in-manifest",
         )
-        for name, files in found.items()
+        for name, files in collected.items()
         for path, text in _texts(files).items()
-        if path not in (ABOUT, CA) and (names := secret_names(text))
+        if path not in (HOST_FILE, CA) and (names := secret_names(text))
     ]
 
 
@@ -299,7 +332,7 @@ def _texts(files: Files) -> dict[str, str]:
 
 
 def flags_of_etcd(files: Files) -> Mapping[str, str]:
-    """Those that a host's etcd is started with; none where it has none."""
+    """Return the flags with which the host's etcd is started, or no flags if it has no etcd."""
     texts = _texts(files)
     of_unit = {path: text for path, text in texts.items() if path.startswith("etcd.")}
     if of_unit and (unit := unit_of(of_unit, "")[0]):
@@ -309,13 +342,21 @@ def flags_of_etcd(files: Files) -> Mapping[str, str]:
 
 
 def write(folder: Path, files: Files) -> int:
-    """Put a host's files into its folder, take away those that it has no more; how many are other than before."""
-    there = {str(p.relative_to(folder)): p for p in folder.rglob("*") if p.is_file()}
-    gone = [p for path, p in there.items() if WANTED.fullmatch(path) and path not in files]
-    new = {path: text for path, text in files.items() if path not in there or there[path].read_bytes() != text}
-    for path in gone:
+    """Update a host's folder, and remove facts that the host no longer has. Return the number of changed files."""
+    existing = {str(p.relative_to(folder)): p for p in folder.rglob("*") if p.is_file()}
+    obsolete = [p for path, p in existing.items() if EXPECTED_FILE.fullmatch(path) and path not in files]
+    changed = {
+        path: text for path, text in files.items() if path not in existing or existing[path].read_bytes() != text
+    }
+    for path in obsolete:
         path.unlink()
-    for name, content in new.items():
+    for name, content in changed.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
-    return len(gone) + len(new)
+    return len(obsolete) + len(changed)
+
+
+@cache
+def collect_script_text() -> str:
+    """Return the text of collect.sh, which is joined from the files in templates/collect/."""
+    return "\n".join([*(template(f"collect/{part}.sh") for part in SCRIPT_PARTS), SCRIPT_END])

@@ -30,11 +30,16 @@ class Destination:
     gateway: Address | None = None
 
 
-def open_draft(cluster: str, change: str, found: FoundCluster) -> Draft:
-    """Return a draft without new addresses. Workers and the API's address are comments, so that only the members move."""
-    members = tuple(DraftHost(one.name, one.address, None, one.target, _other_addresses(one)) for one in found.members)
-    workers = tuple(DraftHost(one.name, one.address, None, one.target) for one in found.workers)
-    api = next(_api_addresses(found), None)
+def open_draft(cluster: str, change: str, discovered: FoundCluster) -> Draft:
+    """Return a draft without new addresses.
+
+    Workers and the API's address are comments, so that only the members move.
+    """
+    members = tuple(
+        DraftHost(host.name, host.address, None, host.target, _other_addresses(host)) for host in discovered.members
+    )
+    workers = tuple(DraftHost(host.name, host.address, None, host.target) for host in discovered.workers)
+    api = next(_api_addresses(discovered), None)
     return Draft(
         cluster,
         change,
@@ -46,12 +51,12 @@ def open_draft(cluster: str, change: str, found: FoundCluster) -> Draft:
     )
 
 
-def complete_draft(cluster: str, change: str, found: FoundCluster, to: Destination) -> Draft:
+def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Destination) -> Draft:
     """Return a draft in which the subnet of the first member moves. Raises Refused if that is not possible."""
-    _require_nodes(found)
-    network = Network(_old_subnet(found.members[0], to), to.subnet, to.gateway)
-    api = next((address for address in _api_addresses(found) if address in network.old), None)
-    moving = [host for host in found.hosts if host.address in network.old]
+    _require_nodes(discovered)
+    network = Network(_old_subnet(discovered.members[0], to), to.subnet, to.gateway)
+    api = next((address for address in _api_addresses(discovered) if address in network.old), None)
+    moving = [host for host in discovered.hosts if host.address in network.old]
     olds = {host.address: host.name for host in moving} | ({api: THE_API} if api else {})
     moves = _moves(olds, network)
 
@@ -61,8 +66,8 @@ def complete_draft(cluster: str, change: str, found: FoundCluster, to: Destinati
     return Draft(
         cluster,
         change,
-        members=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in found.members),
-        workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in found.workers),
+        members=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.members),
+        workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.workers),
         networks=(network,),
         api_address=DraftAddress(api, moves[api]) if api else None,
         settings={"objects": "kubeadm", "hosts_file": True, "host_network": "manual" if reason else "auto"},
@@ -71,32 +76,37 @@ def complete_draft(cluster: str, change: str, found: FoundCluster, to: Destinati
 
 
 def _other_addresses(host: FoundHost) -> str:
-    """One of them may be the new address. A VIP is usually a /32, so such addresses come last."""
+    """Return a comment that lists the host's other addresses, one of which may be the new one.
+
+    A VIP is usually a /32, so such addresses come last.
+    """
     others = [own for own, _ in host.about.addresses if own.ip != host.address and own.version == host.address.version]
     others.sort(key=lambda own: own.network.num_addresses == 1)
     return f"the host also has {', '.join(str(own.ip) for own in others[:5])}" if others else ""
 
 
-def _api_addresses(found: FoundCluster) -> Iterator[Address]:
+def _api_addresses(discovered: FoundCluster) -> Iterator[Address]:
     """Yield the addresses through which clients reach the API, other than those of nodes."""
-    endpoint = url_of(f"https://{found.api.control_plane_endpoint or ''}")
+    endpoint = url_of(f"https://{discovered.api.control_plane_endpoint or ''}")
     candidates = [endpoint.address]
-    for host in found.hosts:
+    for host in discovered.hosts:
         candidates += [url_of(server).address for _, server in host.about.servers]
         candidates += [address for _, addresses in host.about.server_names for address in addresses]
-    vips = {vip for host in found.hosts for vip, _ in host.about.vips}
-    of_nodes = {host.address for host in found.hosts}
+    vips = {vip for host in discovered.hosts for vip, _ in host.about.vips}
+    of_nodes = {host.address for host in discovered.hosts}
     # kube-vip's DaemonSet is in no node's files, but it adds its VIP as a /32.
-    of_nodes |= {own.ip for host in found.hosts for own, _ in host.about.addresses if own.network.num_addresses > 1}
+    of_nodes |= {
+        own.ip for host in discovered.hosts for own, _ in host.about.addresses if own.network.num_addresses > 1
+    }
     for address in dict.fromkeys(candidates):
         if address and not address.is_loopback and (address in vips or address not in of_nodes):
             yield address
 
 
-def _require_nodes(found: FoundCluster) -> None:
-    if found.api.nodes is not None:
+def _require_nodes(discovered: FoundCluster) -> None:
+    if discovered.api.nodes is not None:
         return
-    first = found.members[0]
+    first = discovered.members[0]
     reason = next((reason for query, reason in first.about.not_checked if query in ("api", "nodes")), "")
     fact = f"could not list the Nodes, so the workers are unknown: {reason or 'no member runs kube-apiserver'}"
     hint = (
@@ -161,7 +171,10 @@ def _require_gateway(moving: Sequence[FoundHost], to: Destination) -> None:
 
 
 def _moved_host(host: FoundHost, new: Address) -> DraftHost:
-    """run.sh follows USER@OLD to USER@NEW by itself. A name that leads to the old address needs a second target."""
+    """Return the entry of a host.
+
+    run.sh switches from USER@OLD to USER@NEW by itself. A name that resolves to the old address needs a second target.
+    """
     is_old_address = host.target.rpartition("@")[2] == str(host.address)
     if new != host.address and not is_old_address and host.about.reached == str(host.address):
         return DraftHost(host.name, host.address, new, (host.target, as_same_user(host.target, new)))
@@ -169,7 +182,7 @@ def _moved_host(host: FoundHost, new: Address) -> DraftHost:
 
 
 def _reason_for_manual(moving: Sequence[FoundHost]) -> str:
-    """Return why `host_network: auto` would not work, or an empty string. `plan` checks hosts that have no facts yet."""
+    """Return why `host_network: auto` would not work, or "". `plan` checks hosts that have no facts yet."""
     names_by_reason: dict[str, list[str]] = {}
     for host in moving:
         if host.files and (reason := _obstacle(host)):

@@ -27,7 +27,7 @@ class FoundHost:
 
     @cached_property
     def about(self) -> AboutHost:
-        """Its host.txt."""
+        """Return the parsed host.txt."""
         return about_of(self.files)
 
 
@@ -41,34 +41,34 @@ class FoundCluster:
 
     @property
     def hosts(self) -> tuple[FoundHost, ...]:
-        """The members, and then the workers."""
+        """Return the members, and then the workers."""
         return (*self.members, *self.workers)
 
 
 def discover(targets: Sequence[str]) -> tuple[FoundCluster, list[Problem], list[Problem]]:
     """Return the cluster, the problems of the given hosts, and the problems of the hosts that were discovered."""
-    answers, problems = fetch({target: [target] for target in targets})
-    given, wrong = _given_members(answers)
+    collected, problems = fetch({target: [target] for target in targets})
+    given, member_problems = _given_members(collected)
     if not given:
-        return FoundCluster(), problems + wrong, []
+        return FoundCluster(), problems + member_problems, []
 
     login = given[0].target
     # A VIP can move to another host at any time, so it is no SSH target.
     settled = [member for member in given if not _was_reached_at_vip(member)]
     members, unreached = _reach(list(_listed_members(given, settled, login)), login, are_members=True)
-    members, strangers = _of_one_cluster([*settled, *members])
+    members, ca_problems = _of_one_cluster([*settled, *members])
 
     api = merged(member.about.cluster for member in members)
     workers, unreached_workers = _reach(list(_listed_workers(api, members, login)), login, are_members=False)
     missing = [_not_collected(member) for member in members if not member.files]
-    found = FoundCluster(tuple(members), tuple(workers), api)
-    return found, problems + wrong, [*unreached, *strangers, *missing, *unreached_workers]
+    cluster = FoundCluster(tuple(members), tuple(workers), api)
+    return cluster, problems + member_problems, [*unreached, *ca_problems, *missing, *unreached_workers]
 
 
-def _given_members(answers: dict[str, Files]) -> tuple[list[FoundHost], list[Problem]]:
+def _given_members(collected: dict[str, Files]) -> tuple[list[FoundHost], list[Problem]]:
     members: dict[str, FoundHost] = {}
     problems = []
-    for target, files in answers.items():
+    for target, files in collected.items():
         flags = flags_of_etcd(files)
         member = _member(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""), target)
         if member is None:
@@ -123,22 +123,22 @@ def _reach(hosts: Sequence[FoundHost], login: str, are_members: bool) -> tuple[l
     reached, problems = _fetch_from(hosts, are_members)
     if address_or_none(login.rpartition("@")[2]) is None:
         by_name = [replace(host, target=as_same_user(login, host.name)) for host in hosts if host.name not in reached]
-        again, _ = _fetch_from(by_name, are_members)
+        retried, _ = _fetch_from(by_name, are_members)
         # Another cluster may have a host of the same name.
-        reached |= {name: host for name, host in again.items() if host.about.interface_of(host.address)}
+        reached |= {name: host for name, host in retried.items() if host.about.interface_of(host.address)}
     return [reached.get(host.name, host) for host in hosts], [p for p in problems if p.key not in reached]
 
 
 def _fetch_from(hosts: Sequence[FoundHost], are_members: bool) -> tuple[dict[str, FoundHost], list[Problem]]:
     targets = {host.name: [host.target] for host in hosts}
-    found, problems = fetch(targets, members=targets) if are_members else fetch(targets, workers=targets)
-    return {host.name: replace(host, files=found[host.name]) for host in hosts if host.name in found}, problems
+    collected, problems = fetch(targets, members=targets) if are_members else fetch(targets, workers=targets)
+    return {host.name: replace(host, files=collected[host.name]) for host in hosts if host.name in collected}, problems
 
 
 def _of_one_cluster(members: Sequence[FoundHost]) -> tuple[list[FoundHost], list[Problem]]:
     targets = {member.name: [member.target] for member in members}
-    found, problems = without_other_clusters({member.name: member.files for member in members}, targets)
-    return [replace(member, files=found.get(member.name, {})) for member in members], problems
+    collected, problems = without_other_clusters({member.name: member.files for member in members}, targets)
+    return [replace(member, files=collected.get(member.name, {})) for member in members], problems
 
 
 def _not_collected(member: FoundHost) -> Problem:

@@ -1,4 +1,4 @@
-"""The facts folder: the manifests of each host as they are, etcd's public CA, and never a key."""
+"""Reads the facts folder: the unchanged manifests of each host, and etcd's public CA. Private keys are rejected."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from pathlib import Path
 
 import yaml
 
-from etcd_renumber.inputs import located_yaml
-from etcd_renumber.inputs.which_etcd import owned, the_etcd
+from etcd_renumber.inputs import limits, located_yaml
+from etcd_renumber.inputs.etcd_detection import check_distribution, find_etcd_manifest
+from etcd_renumber.manifests.apiserver import FILE as APISERVER_MANIFEST
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
@@ -23,20 +24,22 @@ from etcd_renumber.model.etcd_on_host import Etcd
 from etcd_renumber.model.problem import Problem, Refused
 
 # What a private key looks like: as PEM, or as base64 inside a kubeconfig.
-KEYS = (
+PRIVATE_KEY_PATTERNS = (
     rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----",
     rb"client-key-data:",
     rb"LS0tLS1CRUdJTi[A-Za-z0-9+/]*(UFJJVkFURS|QUklWQVRF|BSSVZBVE)",
 )
-ABOUT = "host.txt"
+HOST_FILE = "host.txt"
 MANIFEST_SUFFIXES = (".yaml", ".yml", ".json", ".manifest")
-TAKE_IT_AWAY = "remove the file from the facts folder, because every reviewer of the change can read the facts"
+REMOVE_KEY_HINT = "remove the file from the facts folder, because every reviewer of the change can read the facts"
 
 
-def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> tuple[dict[str, Facts], list[Problem]]:
-    """Member name to its facts, and what is wrong. A folder with a key in it is not read on.
+def facts_of(
+    folder: Path, members: list[str], other_hosts: Collection[str] = ()
+) -> tuple[dict[str, Facts], list[Problem]]:
+    """Return the facts of each member by name, and their problems. A folder with a private key is not read.
 
-    `beside` are hosts without a member whose folders are there too.
+    `other_hosts` are not members, but may also have a subfolder.
     """
     if not folder.is_dir():
         hint = (
@@ -44,15 +47,15 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
             "this folder"
         )
         return {}, [Problem("the facts folder does not exist", str(folder), "facts", hint, code="facts-folder-missing")]
-    keys = keys_in(folder)
+    keys = find_private_keys(folder)
     if keys:
         return {}, keys
     facts: dict[str, Facts] = {}
     problems = []
-    there = {p.name for p in folder.iterdir() if p.is_dir()}
-    for name in sorted(there - {*members, *beside}):
+    subfolders = {p.name for p in folder.iterdir() if p.is_dir()}
+    for name in sorted(subfolders - {*members, *other_hosts}):
         # `collect` also finds workers that the mapping does not need to list.
-        if _is_of_worker(folder / name):
+        if _is_worker_folder(folder / name):
             continue
         hint = "add the member to the mapping (with `stays: true` if it keeps its address), or remove this folder"
         problems.append(
@@ -65,7 +68,7 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
             )
         )
     for name in members:
-        if name not in there:
+        if name not in subfolders:
             hint = f"run `etcd-renumber collect {folder.parent}`. A VIP is not a member: move it with `api_address`"
             problems.append(
                 Problem(
@@ -74,28 +77,28 @@ def facts_of(folder: Path, members: list[str], beside: Collection[str] = ()) -> 
             )
             continue
         try:
-            facts[name], found = _of_host(folder / name, name)
-            problems += found
+            facts[name], host_problems = _read_host(folder / name, name)
+            problems += host_problems
         except Refused as refused:
             problems += refused.problems
     return facts, problems
 
 
-def worker_facts(mapping: Mapping) -> tuple[dict[str, AboutHost], list[Problem]]:
+def read_worker_facts(mapping: Mapping) -> tuple[dict[str, AboutHost], list[Problem]]:
     """Return the host.txt of each worker that has one. Only a move of the whole cluster reads them."""
-    found: dict[str, AboutHost] = {}
+    workers: dict[str, AboutHost] = {}
     problems: list[Problem] = []
     for worker in mapping.workers if mapping.moves_cluster else ():
-        path = mapping.facts / worker.name / ABOUT
+        path = mapping.facts / worker.name / HOST_FILE
         try:
             if path.is_file():
-                found[worker.name] = about_host(located_yaml.read_text(path))
+                workers[worker.name] = about_host(located_yaml.read_text(path))
         except Refused as refused:
             problems += refused.problems
-    return found, problems
+    return workers, problems
 
 
-def stray_files(cluster: Cluster) -> list[Problem]:
+def warn_about_stray_files(cluster: Cluster) -> list[Problem]:
     """Return a warning for each file among the manifests that kubelet cannot run, such as a README."""
     hint = (
         "if this file should be a pod, collect it again or correct it on the host. Otherwise, nothing is needed. "
@@ -123,45 +126,48 @@ def _is_stray(file: str, text: str) -> bool:
     return main_command_of(text).program not in PROGRAMS
 
 
-def _is_of_worker(folder: Path) -> bool:
+def _is_worker_folder(folder: Path) -> bool:
     try:
-        return b"role\tworker" in (folder / ABOUT).read_bytes().splitlines()
+        return b"role\tworker" in (folder / HOST_FILE).read_bytes().splitlines()
     except OSError:
         return False
 
 
-def keys_in(folder: Path) -> list[Problem]:
-    """Files that look like a private key, by name or content; the content is never shown."""
-    paths = (os.path.join(below, name) for below, _, names in os.walk(folder) for name in names)
-    keys = sorted(path for path in paths if os.path.isfile(path) and (path.endswith(".key") or _holds_key(path)))
+def find_private_keys(folder: Path) -> list[Problem]:
+    """Return a problem for each file whose name or content suggests a private key. The content is never shown."""
+    paths = (os.path.join(parent, name) for parent, _, names in os.walk(folder) for name in names)
+    keys = sorted(
+        path for path in paths if os.path.isfile(path) and (path.endswith(".key") or _file_has_private_key(path))
+    )
     return [
         Problem(
             "this file looks like a private key, so no facts were read",
             path,
-            hint=TAKE_IT_AWAY,
+            hint=REMOVE_KEY_HINT,
             code="private-key-in-facts",
         )
         for path in keys
     ]
 
 
-def has_key(content: bytes) -> bool:
-    """Whether a private key is in it."""
-    return any(re.search(key, content) for key in KEYS)
+def has_private_key(content: bytes) -> bool:
+    """Return whether the content contains a private key."""
+    return any(re.search(key, content) for key in PRIVATE_KEY_PATTERNS)
 
 
-def _holds_key(path: str) -> bool:
+def _file_has_private_key(path: str) -> bool:
     try:
         with open(path, "rb") as file:
-            return has_key(file.read(min(os.path.getsize(path), located_yaml.LARGEST)))
+            return has_private_key(file.read(min(os.path.getsize(path), limits.FILE_BYTES)))
     except OSError:
-        return False  # reading it for real says why
+        # The error is reported later, when the file is read.
+        return False
 
 
-def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
-    """One host. Every file of its manifests folder that kubelet would run is kept as text, byte for byte."""
+def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
+    """Read the facts of one host. Every manifest that kubelet would run is kept as text, byte for byte."""
     manifests = folder / "manifests"
-    beside = {
+    service_files = {
         p.name: located_yaml.read_text(p) for p in sorted(folder.iterdir()) if is_unit_file(p.name) and p.is_file()
     }
     texts: dict[str, str] = {}
@@ -179,9 +185,9 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
             )
         elif not path.name.startswith("."):
             texts[path.name] = located_yaml.read_text(path)
-    if problem := owned(beside, folder, name) or owned(texts, manifests, name):
-        raise Refused(*problem)
-    unit_files = select_etcd_files(beside)
+    if unsupported := check_distribution(service_files, folder, name) or check_distribution(texts, manifests, name):
+        raise Refused(*unsupported)
+    unit_files = select_etcd_files(service_files)
     if not manifests.is_dir() and not unit_files:
         hint = f"run `etcd-renumber collect {folder.parents[1]}`"
         raise Refused(
@@ -189,23 +195,30 @@ def _of_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
         )
     ca = folder / "pki" / "etcd" / "ca.crt"
     ca_pem = located_yaml.read_text(ca) if ca.is_file() else None
-    no_pods = {file: wrong for file, text in texts.items() if (wrong := check_pod_schema(text, str(manifests / file)))}
-    damaged = [p for file, wrong in no_pods.items() if not _is_stray(file, texts[file]) for p in wrong]
+    non_pods = {
+        file: pod_problems
+        for file, text in texts.items()
+        if (pod_problems := check_pod_schema(text, str(manifests / file)))
+    }
+    damaged: list[Problem] = []
+    for file, pod_problems in non_pods.items():
+        if not _is_stray(file, texts[file]):
+            damaged += pod_problems
     problems += damaged
-    pods = {file: text for file, text in texts.items() if file not in no_pods}
+    pods = {file: text for file, text in texts.items() if file not in non_pods}
     if unit_files:
         etcd = _etcd_of_unit(unit_files, pods, folder, problems)
     else:
-        etcd = _etcd(pods, manifests, name, problems, is_whole=not damaged)
-    said = folder / ABOUT
-    about = about_host(located_yaml.read_text(said)) if said.is_file() else None
+        etcd = _etcd_of_pods(pods, manifests, name, problems, all_are_readable=not damaged)
+    host_file = folder / HOST_FILE
+    about = about_host(located_yaml.read_text(host_file)) if host_file.is_file() else None
     return Facts(name, folder, texts, ca_pem, etcd, unit_files, about), problems
 
 
 def _etcd_of_unit(
     unit_files: dict[str, str], texts: dict[str, str], folder: Path, problems: list[Problem]
 ) -> Etcd | None:
-    pods = [f for f, text in texts.items() if is_etcd(text)]
+    pods = [file for file, text in texts.items() if is_etcd(text)]
     if pods:
         fact = f"both {pods[0]} and {next(iter(unit_files))} run etcd"
         problems.append(
@@ -223,17 +236,45 @@ def _etcd_of_unit(
                 f"{file} exists both in manifests/ and next to it", str(folder), hint=hint, code="unit-file-name-clash"
             )
         )
-    etcd, found = etcd_of_unit(unit_files, str(folder))
-    problems += found
+    etcd, unit_problems = etcd_of_unit(unit_files, str(folder))
+    problems += unit_problems
     return etcd
 
 
-def _etcd(texts: dict[str, str], folder: Path, name: str, problems: list[Problem], is_whole: bool) -> Etcd | None:
-    """`is_whole`: no file is missing among the texts, as one that is no pod and may be etcd's."""
-    file, problem = the_etcd(texts, folder, name)
-    problems += problem if is_whole else []
+def _etcd_of_pods(
+    texts: dict[str, str], folder: Path, name: str, problems: list[Problem], all_are_readable: bool
+) -> Etcd | None:
+    """Return the etcd that a static pod runs.
+
+    `all_are_readable` is false if a damaged manifest, which may be etcd's, is missing from `texts`.
+    """
+    file, search_problems = find_etcd_manifest(texts, folder, name)
+    problems += search_problems if all_are_readable else []
     if file is None:
         return None
-    etcd, found = etcd_of(texts[file], str(folder / file))
-    problems += found
+    etcd, flag_problems = etcd_of(texts[file], str(folder / file))
+    problems += flag_problems
     return etcd
+
+
+def read_apiserver_manifests(mapping: Mapping) -> tuple[dict[str, str], list[Problem]]:
+    """Return the kube-apiserver.yaml of each host under `apiservers` by name, and their problems."""
+    manifests: dict[str, str] = {}
+    problems: list[Problem] = []
+    for host in mapping.apiservers or ():
+        path = mapping.facts / host.name / "manifests" / APISERVER_MANIFEST
+        if path.is_file():
+            manifests[host.name] = located_yaml.read_text(path)
+            problems += check_pod_schema(manifests[host.name], str(path))
+        else:
+            hint = f"run `etcd-renumber collect {mapping.facts.parent}`"
+            problems.append(
+                Problem(
+                    f"the facts of {host.name} contain no {APISERVER_MANIFEST}",
+                    str(path),
+                    host.name,
+                    hint,
+                    code="apiserver-manifest-missing",
+                )
+            )
+    return manifests, problems

@@ -48,7 +48,7 @@ def _under_alias(lines: Iterator[str]) -> Iterator[str]:
 def _settings(target: str) -> dict[str, str]:
     """Return ssh's configuration for this target. Nothing connects to it."""
     try:
-        ran = subprocess.run(["ssh", "-G", "--", target], capture_output=True, timeout=10, check=False)
+        result = subprocess.run(["ssh", "-G", "--", target], capture_output=True, timeout=10, check=False)
     except (OSError, subprocess.TimeoutExpired):
         return {}
-    return dict(line.partition(" ")[::2] for line in ran.stdout.decode(errors="replace").splitlines())
+    return dict(line.partition(" ")[::2] for line in result.stdout.decode(errors="replace").splitlines())

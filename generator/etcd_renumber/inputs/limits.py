@@ -74,22 +74,23 @@ def check_yaml(text: str, place: str) -> None:
 
 def yaml_events(text: str, place: str, most_values: int, loader: Any = SAFE_LOADER) -> Iterator[Any]:
     """Yield the parser's events. Raises Refused as soon as a limit is exceeded, and YAMLError for a syntax error."""
-    room = [most_values]  # how many more keys and values each open list or mapping may have
+    # How many more keys and values each open list or mapping may have.
+    remaining = [most_values]
     values = 0
     for event in yaml.parse(text, Loader=loader):
         if isinstance(event, yaml.NodeEvent):
             values += 1
-            room[-1] -= 1
+            remaining[-1] -= 1
             if values > most_values:
                 raise too_many("keys and values", most_values, place)
-            if room[-1] < 0:
+            if remaining[-1] < 0:
                 raise too_many("entries in one list or mapping", ENTRIES, _line_of(event, place))
             if isinstance(event, yaml.CollectionStartEvent):
-                if len(room) > DEPTH:
+                if len(remaining) > DEPTH:
                     raise too_deep(_line_of(event, place))
-                room.append(2 * ENTRIES if isinstance(event, yaml.MappingStartEvent) else ENTRIES)
+                remaining.append(2 * ENTRIES if isinstance(event, yaml.MappingStartEvent) else ENTRIES)
         elif isinstance(event, yaml.CollectionEndEvent):
-            room.pop()
+            remaining.pop()
         yield event
 
 
@@ -100,7 +101,11 @@ def check_data(data: Any, place: str) -> None:
         if not level:
             return
         check_count(max(map(len, level)), ENTRIES, "entries in one list or mapping", place)
-        values = (value for one in level for value in (one.values() if isinstance(one, dict) else one))
+        values = (
+            value
+            for collection in level
+            for value in (collection.values() if isinstance(collection, dict) else collection)
+        )
         level = [value for value in values if isinstance(value, dict | list)]
     if level:
         raise too_deep(place)

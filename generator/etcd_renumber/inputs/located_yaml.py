@@ -1,4 +1,4 @@
-"""YAML with the place of every key: a mistake is named by line and column, and a key that stands twice is one."""
+"""Reads YAML together with the line and column of every key. A duplicate key is reported as a problem."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from etcd_renumber.manifests.yaml_nodes import CONSTRUCTOR_ERRORS, SAFE_LOADER
 from etcd_renumber.model import decoding
 from etcd_renumber.model.problem import Problem, Refused
 
-HALF = re.compile("[\ud800-\udfff]")  # as `\uD83D` alone makes it: no file can hold it
-LARGEST = limits.FILE_BYTES
+# An escape such as `\uD83D` gives an unpaired surrogate, which cannot be written to a file.
+SURROGATE = re.compile("[\ud800-\udfff]")
 # What follows the value in `on_call: team in #sre-oncall`
 HASH_WORD = re.compile(r" +#[^\s#]")
 YAML_TAG = "tag:yaml.org,2002:"
@@ -38,21 +38,21 @@ class _FastLoader(SAFE_LOADER):  # type: ignore[misc]
 
 
 def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
-    """(data, places, problems) of one YAML file; places maps `members.0.new` to `FILE:LINE:COLUMN`.
+    """Return the data, places and problems of a YAML file. `places` maps `members.0.new` to `FILE:LINE:COLUMN`.
 
     Scalars are text, except for true, false and null. `places` also has `PATH:key` for the key itself, `PATH:blank` if
     nothing was typed as the value, and `PATH:comment` if a word that starts with # follows the value.
 
-    Raises Refused when there is nothing that could be read as one YAML document.
+    Raises Refused if the file is not exactly one valid YAML document.
     """
-    content = _content(path)
+    content = _read_bytes(path)
     text = decoding.text_of(content, str(path))
     if text is None:
         raise Refused(decoding.unknown(content, str(path)))
     limits.check_yaml(text, str(path))
     try:
-        node = _composed(text)
-        has_alias = node is not None and _stands_twice(node)
+        node = _compose(text)
+        has_alias = node is not None and _has_alias(node)
         data = yaml.SafeLoader("").construct_document(node) if node is not None and not has_alias else None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
@@ -100,8 +100,8 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         )
     places, problems = places_of(node, path, text)
     for key, place in places.items():
-        if key.endswith(":key") and (sign := next(filter(decoding.is_mistyped, key.rpartition(".")[2]), "")):
-            problems.append(decoding.mistyped(sign, place))
+        if key.endswith(":key") and (character := next(filter(decoding.is_mistyped, key.rpartition(".")[2]), "")):
+            problems.append(decoding.mistyped(character, place))
     problems += decoding.mistyped_in(text, str(path), decoding.BESIDE)
     return data, places, problems
 
@@ -111,7 +111,7 @@ def is_safe_for_libyaml(text: str) -> bool:
     return text.isascii() and "\t" not in text
 
 
-def _composed(text: str) -> Any:
+def _compose(text: str) -> Any:
     """Return the document's root node. A syntax error comes from PyYAML's own parser, which has better messages."""
     if is_safe_for_libyaml(text):
         with suppress(yaml.YAMLError):
@@ -120,14 +120,14 @@ def _composed(text: str) -> Any:
 
 
 def places_of(node: yaml.Node | None, path: Path | str, text: str = "") -> tuple[dict[str, str], list[Problem]]:
-    """The place of every key of a document, and a problem for each that stands twice."""
+    """Return the place of every key in a document, and a problem for each duplicate key."""
     places: dict[str, str] = {}
     return places, list(_walk(node, "", path, places, text)) if node is not None else []
 
 
 def read_text(path: Path) -> str:
-    """The text of a host's file, byte for byte. Raises Refused if it is unreadable, exceeds a limit or is not UTF-8."""
-    content = _content(path)
+    """Return a host's file unchanged. Raises Refused if it is unreadable, exceeds a limit or is not UTF-8."""
+    content = _read_bytes(path)
     try:
         text = content.decode("utf-8")
     except UnicodeDecodeError:
@@ -137,10 +137,10 @@ def read_text(path: Path) -> str:
     return text
 
 
-def _content(path: Path) -> bytes:
+def _read_bytes(path: Path) -> bytes:
     try:
         with open(path, "rb") as file:
-            content = file.read(LARGEST + 1)
+            content = file.read(limits.FILE_BYTES + 1)
     except OSError as error:
         raise Refused(
             Problem(
@@ -150,13 +150,13 @@ def _content(path: Path) -> bytes:
                 code="file-unreadable",
             )
         ) from None
-    if len(content) > LARGEST:
-        raise limits.too_large(LARGEST, str(path))
+    if len(content) > limits.FILE_BYTES:
+        raise limits.too_large(limits.FILE_BYTES, str(path))
     return content
 
 
-def _stands_twice(document: yaml.Node) -> bool:
-    """Whether any node of it is in two places: only an alias does that."""
+def _has_alias(document: yaml.Node) -> bool:
+    """Return whether the document has an alias, which makes one node appear in two places."""
     todo, seen = [document], set()
     while todo:
         node = todo.pop()
@@ -171,27 +171,27 @@ def _stands_twice(document: yaml.Node) -> bool:
 
 
 def _walk(node: yaml.Node, key: str, path: Path | str, places: dict[str, str], text: str) -> Iterator[Problem]:
-    """Notes the place of every value; yields keys that stand twice."""
+    """Record the place of every value. Yield a problem for each duplicate key and unpaired surrogate."""
     places[key] = _place(path, node)
     if isinstance(node, yaml.MappingNode):
         seen: set[str] = set()
         for name, value in node.value:
-            below = f"{key}.{name.value}" if key else str(name.value)
+            child_key = f"{key}.{name.value}" if key else str(name.value)
             if name.value in seen:
                 yield Problem(
                     f"the key {name.value} appears twice",
                     _place(path, name),
-                    below,
+                    child_key,
                     "remove one of them",
                     code="duplicate-key",
                 )
             seen.add(name.value)
-            yield from _walk(value, below, path, places, text)
-            places[below + ":key"] = _place(path, name)
+            yield from _walk(value, child_key, path, places, text)
+            places[child_key + ":key"] = _place(path, name)
     elif isinstance(node, yaml.SequenceNode):
         for number, value in enumerate(node.value):
             yield from _walk(value, f"{key}.{number}" if key else str(number), path, places, text)
-    elif HALF.search(node.value):
+    elif SURROGATE.search(node.value):
         hint = "write the character itself instead of a \\u escape"
         yield Problem(
             f"{node.value!a} contains an incomplete Unicode character (an unpaired surrogate)",

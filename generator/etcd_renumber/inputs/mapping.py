@@ -9,8 +9,8 @@ from typing import Any, get_type_hints
 
 from pydantic import TypeAdapter, ValidationError
 
-from etcd_renumber.inputs import apiservers, located_yaml, mapping_form, unfit
-from etcd_renumber.inputs.facts import facts_of, worker_facts
+from etcd_renumber.inputs import located_yaml, mapping_form, mapping_rules
+from etcd_renumber.inputs.facts import facts_of, read_apiserver_manifests, read_worker_facts
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping, adapter
 from etcd_renumber.model.problem import Problem, Refused
@@ -46,8 +46,8 @@ def read(path: Path, method: str | None = None) -> tuple[Cluster, list[Problem]]
 
     Raises Refused if the mapping does not even show which hosts must have facts.
     """
-    document = _document(path, method)
-    mapping, problems = _mapping(document)
+    document = _read_document(path, method)
+    mapping, problems = _build_mapping(document)
     if not mapping.change and not any(p.key == "change" for p in problems):
         hint = (
             "write an ID after `change:`, for example the ticket number. It is used to name this change's directory "
@@ -56,74 +56,79 @@ def read(path: Path, method: str | None = None) -> tuple[Cluster, list[Problem]]
         place = mapping_form.place_of("change", mapping.places)
         problems.append(Problem("the change has no ID", place, "change", hint, code="change-id-missing"))
     others = [*_names(document, "workers"), *_names(document, "apiservers")]
-    facts, found = facts_of(mapping.facts, _names(document, "members"), others)
-    of_apis, missing = apiservers.manifests_of(mapping) if mapping.facts.is_dir() else ({}, [])
-    workers, unreadable = worker_facts(mapping)
-    problems += [*found, *missing, *unreadable]
-    return Cluster(mapping, {} if problems else facts, apiservers=of_apis, workers=workers), problems
+    facts, fact_problems = facts_of(mapping.facts, _names(document, "members"), others)
+    api_manifests, missing = read_apiserver_manifests(mapping) if mapping.facts.is_dir() else ({}, [])
+    workers, unreadable = read_worker_facts(mapping)
+    problems += [*fact_problems, *missing, *unreadable]
+    return Cluster(mapping, {} if problems else facts, apiservers=api_manifests, workers=workers), problems
 
 
 def load_mapping(path: Path, method: str | None = None) -> Mapping:
-    """Return the mapping alone, which needs no change ID yet. Raises Refused with every problem."""
-    mapping, problems = _mapping(_document(path, method))
+    """Return the mapping without its facts. It needs no change ID yet. Raises Refused with every problem."""
+    mapping, problems = _build_mapping(_read_document(path, method))
     if problems:
         raise Refused(*problems)
     return mapping
 
 
-def raw(path: Path, method: str | None = None) -> tuple[Path, Any, dict[str, str], list[Problem]]:
+def read_plain_mapping(path: Path, method: str | None = None) -> tuple[Path, Any, dict[str, str], list[Problem]]:
     """Return the file, its plain data, the place of each key, and the problems of its form.
 
     Addresses are not checked, and may be missing. Keys without a value are left out.
     """
-    document = _document(path, method)
+    document = _read_document(path, method)
     return document.path, document.data, document.places, document.form_problems
 
 
-def _document(path: Path, method: str | None) -> _Document:
+def _read_document(path: Path, method: str | None) -> _Document:
     """Read a mapping file, or the one in a folder, and validate it."""
     path = path / FILE if path.is_dir() else path
     data, places, problems = located_yaml.read(path)
     mapping_form.check_counts(data, places)
-    data, key_problems = mapping_form.cleaned(data, places)
-    key_problems += mapping_form.ssh_ports(data, places)
+    data, key_problems = mapping_form.normalize_data(data, places)
+    key_problems += mapping_form.check_ssh_ports(data, places)
     if isinstance(data, dict) and method is not None:
-        data, places = data | {"method": method}, places | {"method": "--method"}
-    mapping, errors = None, []
+        data = data | {"method": method}
+        places = places | {"method": "--method"}
+    mapping = None
+    errors = []
     try:
         mapping = adapter().validate_python(_with_new_addresses(data))
     except ValidationError as failure:
         errors = [e for e in failure.errors() if e["type"] != "missing" or e["loc"][-1] not in FILLED_IN_LATER]
-    found = [mapping_form.problem_of(error, places) for error in errors]
+    value_problems = [mapping_form.problem_of(error, places) for error in errors]
     # The `new` of a host that stays is a copy of its `old`, whose problem is reported already.
-    found = [p for p in found if not p.key.endswith(".new") or (p.key in places and f"{p.key}:blank" not in places)]
-    problems += key_problems + [p for p in found if p.code not in INVALID_ADDRESS]
-    return _Document(path, data, places, mapping, problems, [p for p in found if p.code in INVALID_ADDRESS])
+    value_problems = [
+        p for p in value_problems if not p.key.endswith(".new") or (p.key in places and f"{p.key}:blank" not in places)
+    ]
+    problems += key_problems + [p for p in value_problems if p.code not in INVALID_ADDRESS]
+    return _Document(path, data, places, mapping, problems, [p for p in value_problems if p.code in INVALID_ADDRESS])
 
 
-def _mapping(document: _Document) -> tuple[Mapping, list[Problem]]:
+def _build_mapping(document: _Document) -> tuple[Mapping, list[Problem]]:
     """Return the mapping without the keys that are wrong, and every problem."""
-    data, places = document.data, document.places
+    data = document.data
+    places = document.places
     if not isinstance(data, dict):
         raise Refused(*document.form_problems)
-    problems = [*document.form_problems, *unfit.keys_of_others(data, places)]
+    problems = [*document.form_problems, *mapping_rules.check_method_keys(data, places)]
     wrong = _top_keys(problems)
     if "members" not in data or wrong & {"members", "facts", "apiservers"}:
         raise Refused(*problems, *document.address_problems)
     data = {key: value for key, value in data.items() if key not in wrong}
-    incomplete = [*unfit.missing_addresses(data, places), *document.address_problems]
-    problems += [*unfit.never_both(data, places), *unfit.stays_and_moves(data, places), *incomplete]
+    incomplete = [*mapping_rules.check_missing_addresses(data, places), *document.address_problems]
+    problems += [*mapping_rules.check_old_stays(data, places), *mapping_rules.check_stays(data, places), *incomplete]
     mapping = document.mapping
     if mapping is None or problems:
         # Rules that compare addresses would report errors that only follow from the missing ones.
         left_out = _top_keys(incomplete) | ({"members"} if incomplete else set())
-        mapping = _of_valid_keys({key: value for key, value in data.items() if key not in left_out})
+        mapping = _partial_mapping({key: value for key, value in data.items() if key not in left_out})
     first = next((member.name for member in mapping.members if not member.stays), "")
     workers = tuple(replace(worker, calls=worker.calls or first) for worker in mapping.workers)
     return replace(mapping, facts=document.path.parent / mapping.facts, workers=workers, places=places), problems
 
 
-def _of_valid_keys(data: dict[str, Any]) -> Mapping:
+def _partial_mapping(data: dict[str, Any]) -> Mapping:
     """Return a mapping with these keys, even if required ones are missing."""
     types = get_type_hints(Mapping, include_extras=True)
     values = {key: TypeAdapter(types[key]).validate_python(value) for key, value in _with_new_addresses(data).items()}

@@ -31,7 +31,7 @@ EXPECTED = {
 }
 
 
-def cleaned(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
+def normalize_data(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
     """Return the data as the model expects it, and the problems of its keys.
 
     Unknown keys and keys without a value are left out. Switches and numbers are converted from text.
@@ -45,19 +45,20 @@ def cleaned(data: Any, places: dict[str, str]) -> tuple[Any, list[Problem]]:
             return [_scalar(value, key)] if key.is_list and not known else _scalar(value, key)
         if isinstance(value, list) and key.is_list:
             entry = replace(key, is_list=False)
-            return [clean(one, entry, _below(path, number)) for number, one in enumerate(value)]
+            return [clean(item, entry, _child_path(path, number)) for number, item in enumerate(value)]
         if not isinstance(value, dict) or not known or key.is_list:
             return value
         kept = {}
         for name, inner in value.items():
-            below = _below(path, name)
+            below = _child_path(path, name)
             if name not in known:
                 problems.append(_unknown_key(str(name), inner, known, below, places))
             elif inner is not None:
                 kept[name] = clean(inner, known[name], below)
             elif known[name].kind is bool and f"{below}:blank" in places:
                 # Someone who writes only `old_stays` does not mean the default, which is false.
-                fact, hint = f"{name} has no value", f"write `{name}: true` or `{name}: false`"
+                fact = f"{name} has no value"
+                hint = f"write `{name}: true` or `{name}: false`"
                 problems.append(Problem(fact, places[f"{below}:key"], below, hint, code="empty-value"))
         return kept
 
@@ -69,7 +70,7 @@ def check_counts(data: Any, places: dict[str, str]) -> None:
     limits.check_count(len(_list_at(data, "networks")), limits.NETWORKS, "networks", place_of("networks", places))
 
 
-def ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
+def check_ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
     """Yield a problem for each SSH target with a port, which ssh would take as a part of the host name.
 
     This is not a rule of the type, because change.json of earlier releases may contain such a target.
@@ -77,19 +78,19 @@ def ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
     for kind in ("members", "workers", "apiservers"):
         for number, host in enumerate(_list_at(data, kind)):
             for target in _list_at(host, "ssh"):
-                if isinstance(target, str) and (found := WITH_PORT.fullmatch(target)):
+                if isinstance(target, str) and (match := WITH_PORT.fullmatch(target)):
                     key = f"{kind}.{number}.ssh"
                     fact = f"the SSH target {shown(target)} has a port, which ssh would take as a part of the host name"
-                    hint = f"write {found[1]}, and set `Port {found[2]}` for this host in ~/.ssh/config"
+                    hint = f"write {match[1]}, and set `Port {match[2]}` for this host in ~/.ssh/config"
                     yield Problem(fact, place_of(key, places), key, hint, code="ssh-target-with-port")
 
 
 def _list_at(data: Any, key: str) -> list[Any]:
-    found = data.get(key) if isinstance(data, dict) else None
-    return found if isinstance(found, list) else []
+    value = data.get(key) if isinstance(data, dict) else None
+    return value if isinstance(value, list) else []
 
 
-def cut_texts(places: Dict[str, str]) -> Iterator[Problem]:
+def find_truncated_texts(places: Dict[str, str]) -> Iterator[Problem]:
     """Yield a note for each text that a word such as #sre-oncall follows. YAML reads that as a comment."""
     for path in (path.removesuffix(":comment") for path in places if path.endswith(":comment")):
         key = key_at(Mapping, path)
@@ -109,7 +110,7 @@ def problem_of(error: ErrorDetails, places: dict[str, str]) -> Problem:
         path, _, name = path.rpartition(".")
         hint = "add the key. `etcd-renumber init DIR` writes a mapping with all required keys"
         return Problem(f"the key {name!r} is missing", place_of(path, places), path, hint, code="missing-key")
-    invalid = _explained(error, path)
+    invalid = _explain_error(error, path)
     return Problem(str(invalid), place_of(path, places), path, invalid.hint, code=invalid.code)
 
 
@@ -120,26 +121,28 @@ def place_of(path: str, places: Dict[str, str]) -> str:
     return places[path]
 
 
-def _explained(error: ErrorDetails, path: str) -> InvalidValue:
-    kind, context, found = error["type"], error.get("ctx", {}), shown(error["input"])
+def _explain_error(error: ErrorDetails, path: str) -> InvalidValue:
+    kind = error["type"]
+    context = error.get("ctx", {})
+    value = shown(error["input"])
     if isinstance(context.get("error"), InvalidValue):
         return context["error"]  # type: ignore[no-any-return]
     if kind == "literal_error":
         return not_a_choice(error["input"], context["expected"])
     if kind == "greater_than_equal":
         hint = f"use {context['ge']} or more"
-        return InvalidValue(f"{found} is less than the minimum of {context['ge']}", hint, code="number-too-small")
+        return InvalidValue(f"{value} is less than the minimum of {context['ge']}", hint, code="number-too-small")
     if kind in EXPECTED:
         expected, hint = EXPECTED[kind]
-        return InvalidValue(f"expected {expected}, but found {found}", hint, code="wrong-type")
+        return InvalidValue(f"expected {expected}, but found {value}", hint, code="wrong-type")
     if not path:
         hint = "this is not a mapping file. To create one from a table, run `etcd-renumber init DIR --from FILE`"
-        return InvalidValue(f"expected keys with values, but found {found}", hint, code="not-a-mapping-file")
+        return InvalidValue(f"expected keys with values, but found {value}", hint, code="not-a-mapping-file")
     key = key_at(Mapping, path)
     if key and (names := list(keys_of(key.kind))):
         hint = f"write {{{names[0]}: VALUE}}. Known keys: {', '.join(names)}"
-        return InvalidValue(f"expected keys with values, but found {found}", hint, code="wrong-type")
-    return InvalidValue(f"{found} is not valid here: {error['msg']}", "correct the value", code="invalid-value")
+        return InvalidValue(f"expected keys with values, but found {value}", hint, code="wrong-type")
+    return InvalidValue(f"{value} is not valid here: {error['msg']}", "correct the value", code="invalid-value")
 
 
 def _scalar(text: str, key: Key) -> Any:
@@ -170,5 +173,5 @@ def _unknown_key(name: str, value: object, known: dict[str, Key], path: str, pla
     return Problem(f"unknown key {name}", place, path, hint, code="unknown-key")
 
 
-def _below(path: str, name: object) -> str:
+def _child_path(path: str, name: object) -> str:
     return f"{path}.{name}" if path else str(name)

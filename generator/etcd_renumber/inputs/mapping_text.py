@@ -147,7 +147,7 @@ def _braces(**values: object) -> str:
 
 
 def _scalar(value: object) -> str:
-    """Return a value as YAML: plain if every parser reads it as this value, and otherwise quoted (`on`, `007`, IPv6)."""
+    """Return a value as YAML. Text that a parser could misread, such as `on`, `007` or IPv6, is quoted."""
     if isinstance(value, bool | int):
         return json.dumps(value)
     if isinstance(value, tuple):

@@ -13,7 +13,7 @@ from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.discovery import as_same_user
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, mapping_text
-from etcd_renumber.inputs.scaffold import begin
+from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.model.change import Address, Mapping, Member, Worker
 from etcd_renumber.model.checksums import digest_of, fingerprint
@@ -71,7 +71,9 @@ def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
         api_address=DraftAddress(api.old, api.new) if api else None,
         settings={"method": RECOVER.name, "objects": "kubeadm", "hosts_file": True},
     )
-    begin(parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _format_known_hosts(diagnosis).encode()})
+    write_new_files(
+        parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _format_known_hosts(diagnosis).encode()}
+    )
     for node in diagnosis.nodes:
         with refusing(parent / change):
             collect.write(parent / change / "facts" / node.host.name, node.host.files)

@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.inputs.collect import flags_of_etcd, unpacked
-from etcd_renumber.inputs.collect_script import script
+from etcd_renumber.inputs.collect import collect_script_text, flags_of_etcd, unpack_archive
 from etcd_renumber.model.about_host import about_host
 from harness.scenario import hosts, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
@@ -52,8 +51,8 @@ def test_the_files_of_a_stopped_etcd_service_are_collected(shape: str, tmp_path:
     with Rig(made, "3.5") as rig:
         host = rig["master1"]
         host.stop_unit()
-        assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=script()).exit == 0
-        files = unpacked(host.path("/root/sent.tar").read_bytes(), "master1", "")
+        assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=collect_script_text()).exit == 0
+        files = unpack_archive(host.path("/root/sent.tar").read_bytes(), "master1", "")
     assert flags_of_etcd(files)["name"] == "master1" and files.pop("pki/etcd/ca.crt").decode() == ca_pem()
     assert about_host(files.pop("host.txt").decode()).has_ca_key
     assert {Path(path).name: text.decode() for path, text in files.items()} == facts

@@ -8,8 +8,8 @@ import pytest
 from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
-from etcd_renumber.importers.choice import choice
-from etcd_renumber.importers.read import read_table
+from etcd_renumber.importers.options import parse_import_options
+from etcd_renumber.importers.reader import read_table
 from etcd_renumber.inputs.mapping import load_mapping
 from tests.support.expected import Expected
 from tests.support.pasted import BOTH, OLD, members, table
@@ -130,6 +130,8 @@ def test_the_option_cluster_selects_the_rows(columns: list[str], tmp_path: Path)
 
 
 def test_the_option_cluster_selects_the_workers_of_an_inventory() -> None:
-    read = read_table(INVENTORY, "t", choice(None, None, "stage"))
+    read = read_table(INVENTORY, "t", parse_import_options(None, None, "stage"))
     assert ([row.name for row in (*read.rows, *read.workers)], read.problems) == (["cp2", "w2"], ())
-    assert read_table(INVENTORY, "t", choice(None, None, "test")).problems == (Expected("table-several-clusters"),)
+    assert read_table(INVENTORY, "t", parse_import_options(None, None, "test")).problems == (
+        Expected("table-several-clusters"),
+    )

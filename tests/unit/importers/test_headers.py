@@ -9,9 +9,9 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcd_renumber.importers.choice import choice
-from etcd_renumber.importers.read import read_table
-from etcd_renumber.importers.titles import meaning
+from etcd_renumber.importers.options import parse_import_options
+from etcd_renumber.importers.reader import read_table
+from etcd_renumber.importers.tables.titles import meaning_of
 from tests.support.pasted import BOTH, members, table
 
 TITLES = {
@@ -26,7 +26,7 @@ TITLES = {
 
 @pytest.mark.parametrize(("means", "title"), [(m, title) for m, titles in TITLES.items() for title in titles])
 def test_a_title_is_understood(means: str, title: str) -> None:
-    assert meaning(title, means not in ("name", "other")) == means
+    assert meaning_of(title, means not in ("name", "other")) == means
 
 
 LANGUAGES = {
@@ -75,7 +75,7 @@ WORDS = st.sampled_from(
 @settings(deadline=None)
 @given(st.lists(WORDS, max_size=40), st.sampled_from([None, "name,old,new", "old=旧IP", "-,name,old"]))
 def test_whatever_is_pasted_there_are_members_or_problems(words: list[str], columns: str | None) -> None:
-    read = read_table("".join(words), "t", choice(columns, None))
+    read = read_table("".join(words), "t", parse_import_options(columns, None))
     assert read.rows or read.problems
 
 

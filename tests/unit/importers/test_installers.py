@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcd_renumber.importers.read import read_table
+from etcd_renumber.importers.reader import read_table
 from tests.support.expected import Expected
 from tests.support.pasted import BOTH, OLD, members
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcd_renumber.importers.choice import choice
-from etcd_renumber.importers.read import read_table
+from etcd_renumber.importers.options import parse_import_options
+from etcd_renumber.importers.reader import read_table
 from etcd_renumber.model.problem import Refused
 from tests.cli.test_commands import cli
 from tests.support.expected import Expected
@@ -168,7 +168,7 @@ MISUSED = [
 @pytest.mark.parametrize(("name", "columns", "group", "expected"), MISUSED, ids=[case[0] for case in MISUSED])
 def test_an_option_that_says_nothing_is_refused(name: str, columns: str, group: str | None, expected: Expected) -> None:
     with pytest.raises(Refused) as refused:
-        choice(columns, group)
+        parse_import_options(columns, group)
     assert refused.value.problems == (expected,)
 
 
@@ -208,7 +208,7 @@ UNFIT = [
 def test_an_option_that_does_not_fit_is_refused(
     name: str, text: str, columns: str | None, group: str | None, expected: Expected
 ) -> None:
-    assert expected in read_table(text, "t", choice(columns, group)).problems
+    assert expected in read_table(text, "t", parse_import_options(columns, group)).problems
 
 
 def test_the_options_of_the_command(tmp_path) -> None:  # type: ignore[no-untyped-def]

@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from etcd_renumber.importers.read import read_table
-from etcd_renumber.importers.reading import Row
+from etcd_renumber.importers.reader import read_table
+from etcd_renumber.importers.results import Row
 from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
 from tests.support.expected import Expected
 

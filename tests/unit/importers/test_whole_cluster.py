@@ -13,7 +13,7 @@ from typer.testing import CliRunner
 from etcd_renumber.cli.init import format_imported_hosts
 from etcd_renumber.cli.main import app
 from etcd_renumber.importers.draft import draft_of
-from etcd_renumber.importers.read import read_table
+from etcd_renumber.importers.reader import read_table
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.mapping_text import mapping_text
 from etcd_renumber.model.problem import Refused

@@ -15,7 +15,7 @@ from typer.testing import CliRunner
 from etcd_renumber.cli import terminal
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs import collect
-from etcd_renumber.inputs.collect import unpacked
+from etcd_renumber.inputs.collect import unpack_archive
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.validation.validator import validate_cluster
@@ -45,7 +45,7 @@ def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (folder / "ssh").write_text(SSH)
     (folder / "ssh").chmod(0o755)
     monkeypatch.setenv("ETCD_RENUMBER_SSH", str(folder / "ssh"))
-    monkeypatch.setattr(collect, "SECONDS", 2)
+    monkeypatch.setattr(collect, "TIMEOUT_SECONDS", 2)
     return folder
 
 
@@ -193,11 +193,11 @@ def test_of_an_archive_only_known_files_are_taken() -> None:
     sent = archive(
         (link, b""), *((other, b"x") for other in others), (tarfile.TarInfo("./manifests/etcd.yaml"), b"kind: Pod")
     )
-    assert unpacked(sent, "m", "m") == {"manifests/etcd.yaml": b"kind: Pod"}
+    assert unpack_archive(sent, "m", "m") == {"manifests/etcd.yaml": b"kind: Pod"}
     with pytest.raises(Refused) as with_key:
-        unpacked(archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
+        unpack_archive(archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
     with pytest.raises(Refused) as with_token:
-        unpacked(archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m")
+        unpack_archive(archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m")
     assert with_key.value.problems == (Expected("private-key-in-facts", "etcd.env"),)
     assert with_token.value.problems == (Expected("token-in-facts", "manifests/a.yaml"),)
 

@@ -13,13 +13,12 @@ from typing import Any
 import pytest
 import yaml
 
-from etcd_renumber.importers import large_document
-from etcd_renumber.importers.read import read_table
-from etcd_renumber.importers.reading import Line
-from etcd_renumber.importers.source import content_of
+from etcd_renumber.importers.formats import documents
+from etcd_renumber.importers.reader import read_source, read_table
+from etcd_renumber.importers.results import Line
 from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.mapping import load, load_mapping
-from etcd_renumber.inputs.scaffold import begin, example
+from etcd_renumber.inputs.scaffold import example_files, write_new_files
 from etcd_renumber.model.problem import Refused
 from harness.paths import ROOT
 from tests.cli.test_commands import cli, codes
@@ -85,7 +84,7 @@ def test_the_work_is_linear_in_the_number_of_hosts(form: str) -> None:
 
 def test_a_node_list_may_be_larger_than_a_table(tmp_path: Path) -> None:
     (tmp_path / "nodes.json").write_text("$ kubectl get nodes -o json\n" + json.dumps(node_list(150, 40), indent=4))
-    content = content_of(str(tmp_path / "nodes.json"))
+    content = read_source(str(tmp_path / "nodes.json"))
     assert len(content) > limits.TABLE_BYTES
     read = read_table(content.decode())
     assert (read.problems, len(read.rows), len(read.workers)) == ((), 1, 149)
@@ -94,13 +93,13 @@ def test_a_node_list_may_be_larger_than_a_table(tmp_path: Path) -> None:
 @pytest.mark.parametrize("text", [NODES_JSON, yaml.safe_dump(json.loads(NODES_JSON)), LISTED, YAML, KUBEKEY], ids=len)
 def test_a_large_document_is_read_like_a_small_one(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     small = read_table(text)
-    monkeypatch.setattr(large_document, "SMALLEST", 0)
+    monkeypatch.setattr(documents, "LARGE_CHARACTERS", 0)
     monkeypatch.setattr(limits, "TABLE_BYTES", 0)
     assert small.rows and read_table(text) == small
 
 
 def test_a_command_above_a_large_document_is_reported_as_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(large_document, "SMALLEST", 0)
+    monkeypatch.setattr(documents, "LARGE_CHARACTERS", 0)
     line = Line(2, "$ kubectl get nodes -o json")
     assert read_table(f"\n{line.text}\n{NODES_JSON}").skipped == ((line.number, line.text),)
 
@@ -109,7 +108,7 @@ def test_standard_input_is_not_read_beyond_the_limit(monkeypatch: pytest.MonkeyP
     stream = io.BytesIO(b"cp1,10.2.0.1\n" * 1_000_000)
     monkeypatch.setattr(sys, "stdin", SimpleNamespace(buffer=stream))
     with pytest.raises(Refused) as refused:
-        content_of("-")
+        read_source("-")
     assert refused.value.problems == (Expected("file-too-large", f"{limits.TABLE_BYTES:,}"),)
     assert stream.tell() == limits.TABLE_BYTES + 1
 
@@ -160,7 +159,7 @@ def test_a_mapping_beyond_a_limit_gets_one_error(case: str, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("depth", [600, 400_000])
 def test_a_deeply_nested_manifest_is_refused_for_that_reason(depth: int, tmp_path: Path) -> None:
-    begin(tmp_path, example())
+    write_new_files(tmp_path, example_files())
     with open(tmp_path / "facts/master1/manifests/kube-scheduler.yaml", "a") as file:
         file.write(f"x: {nested(depth)}\n")
     with pytest.raises(Refused) as refused:

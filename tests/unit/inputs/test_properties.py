@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from etcd_renumber.importers.draft import draft_of
-from etcd_renumber.importers.read import read_bytes
+from etcd_renumber.importers.reader import read_bytes
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.mapping_text import mapping_text
 from etcd_renumber.model.problem import Refused

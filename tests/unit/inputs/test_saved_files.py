@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.importers.read import read_bytes
-from etcd_renumber.importers.source import content_of
+from etcd_renumber.importers.reader import read_bytes, read_source
 from etcd_renumber.inputs.located_yaml import read_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.model.problem import Refused
@@ -99,9 +98,9 @@ def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, expected: Expec
 
 def test_a_file_that_is_missing_is_said(tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_bytes(b"x")
-    assert content_of(str(tmp_path / "t.csv")) == b"x"
+    assert read_source(str(tmp_path / "t.csv")) == b"x"
     with pytest.raises(Refused) as refused:
-        content_of(str(tmp_path / "other.csv"))
+        read_source(str(tmp_path / "other.csv"))
     assert refused.value.problems == (Expected("file-unreadable", "No such file", "other.csv"),)
 
 

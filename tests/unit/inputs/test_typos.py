@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.importers.read import read_bytes
+from etcd_renumber.importers.reader import read_bytes
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.validation.validator import validate_cluster

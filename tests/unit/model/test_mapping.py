@@ -16,10 +16,10 @@ from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
 from etcd_renumber.cli.validated_change import load_validated_change
-from etcd_renumber.inputs.mapping import load_mapping, raw
+from etcd_renumber.inputs.mapping import load_mapping, read_plain_mapping
 from etcd_renumber.inputs.mapping_schema import SCHEMA_FILE, SCHEMA_LINE, schema_text
 from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
-from etcd_renumber.inputs.scaffold import begin, example
+from etcd_renumber.inputs.scaffold import example_files, write_new_files
 from etcd_renumber.model.mapping import Mapping, from_json_data, to_json_data
 from etcd_renumber.model.mapping_keys import key_at, keys_of
 from etcd_renumber.model.problem import Problem, Refused
@@ -240,9 +240,9 @@ def test_a_wrong_method_on_the_command_line_is_not_blamed_on_the_file(tmp_path: 
 
 
 def test_plan_notes_text_that_a_comment_cuts_off(tmp_path: Path) -> None:
-    begin(tmp_path, example())
+    write_new_files(tmp_path, example_files())
     with open(tmp_path / "mapping.yaml", "w", encoding="utf-8") as file:
-        data = yaml.safe_load(example()["mapping.yaml"])
+        data = yaml.safe_load(example_files()["mapping.yaml"])
         yaml.safe_dump({key: data[key] for key in ("cluster", "change", "members")}, file)
         file.write("method: rolling #default\nnotes: a # comment\ncontacts:\n  on_call: team in #sre, +1 555\n")
     notes = [problem for problem in load_validated_change(tmp_path, None)[1] if problem.code == "text-ends-at-comment"]
@@ -251,7 +251,7 @@ def test_plan_notes_text_that_a_comment_cuts_off(tmp_path: Path) -> None:
 
 def test_collect_can_read_a_mapping_without_new_addresses(tmp_path: Path) -> None:
     (tmp_path / "mapping.yaml").write_text(re.sub(r"new: [\d./]+", "new: ", LARGE).replace("CHG-1", ""))
-    _, data, _, problems = raw(tmp_path)
+    _, data, _, problems = read_plain_mapping(tmp_path)
     assert problems == []
     assert data["members"][0] == {"name": "m1", "old": "10.2.0.10", "old_stays": True, "ssh": ["admin@m1"]}
 

@@ -9,8 +9,7 @@ from pathlib import Path
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.assets import templates_sha256
-from etcd_renumber.inputs.apiservers import manifests_of
-from etcd_renumber.inputs.facts import facts_of
+from etcd_renumber.inputs.facts import facts_of, read_apiserver_manifests
 from etcd_renumber.model.change import Change, Cluster
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
@@ -40,7 +39,7 @@ def render_for_lab(change: Change, facts: Path, out: Path) -> tuple[Change, Path
     host_facts, problems = facts_of(
         facts, [m.name for m in mapping.members], {a.name for a in mapping.apiservers or ()}
     )
-    apiservers, missing = manifests_of(mapping)
+    apiservers, missing = read_apiserver_manifests(mapping)
     problems += missing
     cluster = Cluster(mapping, host_facts, apiservers=apiservers)
     problems += [p for p in validate_cluster(cluster) if p.severity == "error"] if not problems else []
