@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,7 @@ from typing import Any
 import yaml
 
 from etcd_renumber.inputs import limits
-from etcd_renumber.manifests.yaml_nodes import CONSTRUCTOR_ERRORS, SAFE_LOADER
+from etcd_renumber.manifests.yaml_nodes import CONSTRUCTOR_ERRORS
 from etcd_renumber.model import decoding
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -33,10 +32,6 @@ class _Loader(yaml.SafeLoader):
     yaml_implicit_resolvers: Any = {None: [(YAML_TAG + tag, pattern) for tag, pattern in NOT_TEXT]}  # noqa: RUF012
 
 
-class _FastLoader(SAFE_LOADER):  # type: ignore[misc]
-    yaml_implicit_resolvers = _Loader.yaml_implicit_resolvers
-
-
 def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     """Return the data, places and problems of a YAML file. `places` maps `members.0.new` to `FILE:LINE:COLUMN`.
 
@@ -51,7 +46,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         raise Refused(decoding.unknown(content, str(path)))
     limits.check_yaml(text, str(path))
     try:
-        node = _compose(text)
+        node = yaml.compose(text, Loader=_Loader)
         has_alias = node is not None and _has_alias(node)
         data = yaml.SafeLoader("").construct_document(node) if node is not None and not has_alias else None
     except yaml.MarkedYAMLError as error:
@@ -104,19 +99,6 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
             problems.append(decoding.mistyped(character, place))
     problems += decoding.mistyped_in(text, str(path), decoding.BESIDE)
     return data, places, problems
-
-
-def is_safe_for_libyaml(text: str) -> bool:
-    """Return whether libyaml reads this text as PyYAML's own parser does, which is ten times slower."""
-    return text.isascii() and "\t" not in text
-
-
-def _compose(text: str) -> Any:
-    """Return the document's root node. A syntax error comes from PyYAML's own parser, which has better messages."""
-    if is_safe_for_libyaml(text):
-        with suppress(yaml.YAMLError):
-            return yaml.compose(text, Loader=_FastLoader)
-    return yaml.compose(text, Loader=_Loader)
 
 
 def places_of(node: yaml.Node | None, path: Path | str, text: str = "") -> tuple[dict[str, str], list[Problem]]:

@@ -19,7 +19,7 @@ from etcd_renumber.importers.tables.rows import read_records
 from etcd_renumber.importers.tables.titles import is_address_title
 from etcd_renumber.importers.tables.values import mapping_of, mappings_of
 from etcd_renumber.inputs import limits
-from etcd_renumber.inputs.located_yaml import is_safe_for_libyaml, places_of
+from etcd_renumber.inputs.located_yaml import places_of
 
 JSON = re.compile(r"\s*(\{\s*(\"|\})|\[\s*[\[{\"\]])")
 # Possibly YAML: `---`, the start of a Kubernetes object, a key without a value, or a list of mappings.
@@ -141,7 +141,8 @@ def _read_yaml(text: str, builder: TableBuilder) -> bool:
 
 def _select_loader(text: str) -> Any:
     """Return libyaml's loader if it can read the text. Otherwise return PyYAML's, which has better messages."""
-    if is_safe_for_libyaml(text):
+    # The two parsers treat tabs and some other characters differently.
+    if text.isascii() and "\t" not in text:
         with suppress(yaml.YAMLError):
             deque(yaml.parse(text, Loader=FAST_LOADER), maxlen=0)
             return FAST_LOADER
