@@ -6,7 +6,7 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from etcd_renumber.planning.shape import MANIFESTS
+from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.rehearsal.kubeadm import configs
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import Real

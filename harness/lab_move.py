@@ -14,7 +14,7 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.driver import KILL_SCRIPT, KILL_SCRIPT_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.kubeadm import acceptance
@@ -54,7 +54,7 @@ class Move:
     def change(self) -> Change:
         return open_change_folder(self.folder)
 
-    def lines(self, phase: str) -> list[Line]:
+    def lines(self, phase: str) -> list[PlanStep]:
         return [line for line in self.change.order if line.phase == phase]
 
     def run_sh(self, *words: object, expect: int = 0) -> CommandResult:
@@ -66,7 +66,7 @@ class Move:
         assert "Broken pipe" not in ran.text
         return ran
 
-    def kill_at_every_command(self, line: Line) -> int:
+    def kill_at_every_command(self, line: PlanStep) -> int:
         """Run this step on its host again and again, and kill it one command later each time. Return how often."""
         machine = self.cluster[line.host]
         machine.write_text(KILL_SCRIPT_ON_HOST, KILL_SCRIPT.read_text())

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, ExitStack
 from types import TracebackType
 
 from etcd_renumber.manifests.systemd_service import is_unit_file
-from etcd_renumber.model.change import Line
+from etcd_renumber.model.change import PlanStep
 from etcd_renumber.rehearsal import subnets
 from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands
 from etcd_renumber.rehearsal.host_setup import apiserver_specs_of
@@ -152,7 +152,7 @@ class Rig(ChangeDriver):
             elif doing:
                 self.do_address_step(line.host, what)
 
-    def carry_out(self, line: Line, *words: str) -> CommandResult:
+    def carry_out(self, line: PlanStep, *words: str) -> CommandResult:
         """Run one step. In a restore, use the output of the earlier steps and copy the snapshot to every host."""
         host = line.host
         ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host), *words)

@@ -1,3 +1,3 @@
-"""etcd-renumber: reviewed runbooks that give every member of a Kubernetes control plane's etcd a new address."""
+"""etcd-renumber renders reviewable runbooks that give a Kubernetes cluster new IP addresses."""
 
 __version__ = "0.3.0"

@@ -1,4 +1,4 @@
-"""`python -m etcd_renumber`: the same as the command `etcd-renumber`."""
+"""Makes `python -m etcd_renumber` run the command `etcd-renumber`."""
 
 from etcd_renumber.cli.main import main
 

@@ -10,8 +10,8 @@ import pytest
 
 from etcd_renumber.artifacts.earlier_releases import RELEASES
 from etcd_renumber.artifacts.files import read_checksums
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from tests.support.recorded import VERSIONS, command, recorded_files, unpack
 

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.model.change import Address, ApiAddress
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.nodes import Node
 from tests.support.endpoint_lab import (
     CHECK_SCRIPT,

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from harness.scenario import hosts, scenario
 from tests.support.external import external
 from tests.support.ordinary import WHOEVER_TESTS

@@ -7,8 +7,9 @@ from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import ApiAddress, Change, Network
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.mapping import ApiAddress, Network
 from etcd_renumber.model.nodes import ConfigFile, Node
 from tests.support.whole_cluster import (
     CHECKSUM,

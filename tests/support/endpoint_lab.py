@@ -11,8 +11,10 @@ from itertools import pairwise
 from pathlib import Path
 
 from etcd_renumber.artifacts.folder_writer import write_folder
-from etcd_renumber.model.change import Address, ApiAddress, Change
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.nodes import ConfigFile, Node
 from etcd_renumber.rehearsal.kubeadm import lab
 from etcd_renumber.rehearsal.kubeadm.machine import Machine

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 from etcd_renumber.inputs.collect import Files, collect_script_text, unpack_archive
-from etcd_renumber.model.about_host import AboutHost, about_host
+from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 
 TOOLS = (
     "awk base64 bash cat cut date df du find grep install mkdir mktemp paste readlink rm sed sha256sum sleep sort "
@@ -77,8 +77,8 @@ class FakeHost:
         files = unpack_archive(ran.stdout, "host", "host")
         return {path: content.replace(bytes(self.root), b"") for path, content in files.items()}
 
-    def about(self) -> AboutHost:
-        return about_host(self.collect()["host.txt"].decode())
+    def about(self) -> HostFacts:
+        return parse_host_facts(self.collect()["host.txt"].decode())
 
     def _below_root(self, text: str) -> str:
         return HOST_PATH.sub(f"{self.root}/", text)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from pathlib import Path
 
-from etcd_renumber.model.about_host import Link
+from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.nodes import Addons, ConfigFile, Node
 from etcd_renumber.planning.command_values import is_allowed
 from etcd_renumber.rehearsal.kubeadm import lab

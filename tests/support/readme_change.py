@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from etcd_renumber.model.about_host import about_host
+from etcd_renumber.model.host_facts import parse_host_facts
 from harness.scenario import hosts
 from tests.support.ssh import ADMIN
 
@@ -40,7 +40,7 @@ def follow_readme(bed, operator: Callable[..., str], address_command: str, tmp: 
     assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]
     said = (tmp / "prod/facts/master2/host.txt").read_text()
     print(said)
-    about = about_host(said)
+    about = parse_host_facts(said)
     assert about.members == tuple((host.name, f"https://{host.old}:2380") for host in hosts(3))
     assert [address for address, _ in about.virtual] == ["192.168.110.100/24", "2001:db8::1"]
     assert about.reached == "192.168.100.11" and about.etcd.startswith("3.") and about.servers and about.data

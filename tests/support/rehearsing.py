@@ -12,7 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from etcd_renumber.artifacts.files import SHA256SUMS
-from etcd_renumber.model.run import Run, last_rehearsal
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
+from etcd_renumber.model.run import Run
 from harness.paths import ROOT
 from tests.support.ordinary import NOBODY, WHOEVER_TESTS, User, ordinary_user
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.model.change import Member, Worker
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand, start
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster

@@ -7,8 +7,9 @@ from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import ApiAddress, Change, Member, Network, Worker
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.mapping import ApiAddress, Member, Network, Worker
 from etcd_renumber.model.nodes import Addons, ConfigFile, Node
 from etcd_renumber.planning.plan import plan
 from harness.scenario import Host, scenario

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from etcd_renumber.model.change import Line
+from etcd_renumber.model.change import PlanStep
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
@@ -58,7 +58,7 @@ class WithWorkers(Rig):
         for one in self.has_kubelets:
             command_coverage.note(self[one.name].path(command_coverage.NOTES))
 
-    def carry_out(self, line: Line, *words: str) -> CommandResult:
+    def carry_out(self, line: PlanStep, *words: str) -> CommandResult:
         if self.made.change.cluster.mapping.is_worker(line.host):
             return self.apply(line.host, line.phase, *words)
         return super().carry_out(line, *words)

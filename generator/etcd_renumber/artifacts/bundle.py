@@ -15,7 +15,7 @@ from pathlib import Path
 from etcd_renumber.artifacts.files import SHA256SUMS, is_safe_path, mode_of, write_file
 from etcd_renumber.artifacts.integrity import require_change_folder
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 MAX_UNPACKED_BYTES = 200 << 20
 GZIP_MAGIC = b"\x1f\x8b"
@@ -61,7 +61,7 @@ def write_bundle(folder: Path, target: Path) -> str:
     if target.resolve().is_relative_to(folder.resolve()):
         hint = "use -o to write it outside the change folder"
         raise Refused(Problem("the bundle would contain itself", str(target), hint=hint, code="bundle-inside-folder"))
-    with refusing(folder):
+    with refuse_os_errors(folder):
         archive = pack_folder(folder, folder.resolve().name)
     write_file(target, archive)
     return sha256(archive)
@@ -100,7 +100,7 @@ def _is_archive(path: Path) -> bool:
     """Recognise an archive by its name or by its first bytes, because `bundle -o` accepts any name."""
     if not path.is_file():
         return False
-    with refusing(path), path.open("rb") as file:
+    with refuse_os_errors(path), path.open("rb") as file:
         return path.name.endswith((".tar.gz", ".tgz")) or file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from etcd_renumber.artifacts.files import SHA256SUMS, mode_of, read_checksums
 from etcd_renumber.artifacts.folder_writer import check_writable, write_folder
-from etcd_renumber.model.problem import refusing
+from etcd_renumber.model.problem import refuse_os_errors
 
 
 @contextmanager
@@ -23,7 +23,7 @@ def drafts_folder(out: Path) -> Iterator[Path]:
     If `out` was created here and is still empty, it is removed too.
     """
     is_new = not out.exists()
-    with refusing(out, "choose another folder with -o"):
+    with refuse_os_errors(out, "choose another folder with -o"):
         out.mkdir(parents=True, exist_ok=True)
         drafts = tempfile.TemporaryDirectory(prefix=".drafts-", dir=out)
     try:
@@ -37,7 +37,7 @@ def drafts_folder(out: Path) -> Iterator[Path]:
 
 def write_draft(draft: Path, folder: Path, files: dict[str, str], digest: str) -> None:
     """Write the files for `folder` into `draft`. Raises Refused in the same cases as `write_folder`."""
-    with refusing(folder, "fix the cause and render again; nothing was written"):
+    with refuse_os_errors(folder, "fix the cause and render again; nothing was written"):
         check_writable(folder, files, digest)
         for subfolder in sorted({os.path.dirname(name) for name in files}):
             os.makedirs(f"{draft}/{subfolder}")
@@ -52,7 +52,7 @@ def install_draft(draft: Path, folder: Path, digest: str) -> str:
 
     A new folder appears with one rename. An existing folder keeps the files that people have added.
     """
-    with refusing(folder, "fix the cause and render again"):
+    with refuse_os_errors(folder, "fix the cause and render again"):
         if not folder.exists():
             draft.rename(folder)
             return "new"

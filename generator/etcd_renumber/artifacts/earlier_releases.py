@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 ARCHIVES = Path(__file__).parent / "releases"
 
@@ -72,7 +72,7 @@ def run_in_release(release: Release, code: str, request: object) -> Any:
     Return the result. Raises Refused if the code fails.
     """
     archive = ARCHIVES / f"{release.version}.tar.gz"
-    with refusing(archive), tempfile.TemporaryDirectory(prefix="etcd-renumber-") as checkout:
+    with refuse_os_errors(archive), tempfile.TemporaryDirectory(prefix="etcd-renumber-") as checkout:
         _unpack(archive, Path(checkout))
         process = subprocess.run(
             [sys.executable, "-B", "-c", PROGRAM.format(code=code)],

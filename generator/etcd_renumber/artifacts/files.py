@@ -6,7 +6,7 @@ import os
 import re
 from pathlib import Path
 
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 SHA256SUMS = "SHA256SUMS"
 CHANGE_JSON = "change.json"
@@ -21,7 +21,7 @@ def write_file(path: Path, content: bytes) -> Path:
 
     The file is written completely or not at all. Raises Refused if it cannot be written.
     """
-    with refusing(path):
+    with refuse_os_errors(path):
         write_atomically(path, content)
     return path
 

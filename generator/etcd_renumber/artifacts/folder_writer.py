@@ -19,7 +19,7 @@ from etcd_renumber.artifacts.files import (
     write_atomically,
 )
 from etcd_renumber.model.checksums import digest_of, sha256
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 # This checksum list is written before the first file, and removed after SHA256SUMS has been replaced.
 # If rendering is killed in between, the two lists together let the next run recognise every file as rendered.
@@ -48,7 +48,7 @@ def write_folder(folder: Path, files: dict[str, str], digest: str) -> WriteSumma
     Raises Refused before the first change if any file is in the way, if this tool did not render the folder, or if
     another plan was started from it.
     """
-    with refusing(folder, "fix the cause and render again; no partly written file was left behind"):
+    with refuse_os_errors(folder, "fix the cause and render again; no partly written file was left behind"):
         return _replace_files(folder, files, check_writable(folder, files, digest))
 
 
@@ -73,7 +73,7 @@ def check_writable(folder: Path, files: dict[str, str], digest: str) -> dict[str
 
 def check_voided_signatures(folder: Path, new_checksums: bytes) -> list[Problem]:
     """Return a warning if the folder is signed, and its SHA256SUMS is about to be replaced with another one."""
-    with refusing(folder):
+    with refuse_os_errors(folder):
         signers = sorted(path.stem for path in (folder / "signatures").glob("*.sig"))
         if not signers or ((folder / SHA256SUMS).is_file() and (folder / SHA256SUMS).read_bytes() == new_checksums):
             return []

@@ -19,7 +19,7 @@ from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, cluster_name, mapping_text
 from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.model.mapping_types import NAME
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 COLLECT_STATUS = "collecting facts over SSH"
 
@@ -167,7 +167,7 @@ def _store_facts(facts: Path, files_by_host: dict[str, Files], workers: Collecti
     worker_count = 0
     changed_worker_count = 0
     for name, files in files_by_host.items():
-        with refusing(facts / name):
+        with refuse_os_errors(facts / name):
             changed_file_count = write(facts / name, files)
         if name in workers:
             worker_count += 1

@@ -30,12 +30,13 @@ from etcd_renumber.cli.terminal import (
 )
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.mapping import FILE
-from etcd_renumber.methods.rolling import NO_WRITES
-from etcd_renumber.model.change import Change, Line, Member
+from etcd_renumber.methods.rolling import WRITE_PAUSE_DURATION
+from etcd_renumber.model.change import Change, PlanStep
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.method import Action
 from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, VIP_KINDS, Node
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.quorum import silence, tolerance
+from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
 
 
 def plan_command(
@@ -211,7 +212,7 @@ def format_steps(change: Change) -> str:
     return "\n".join(f"{numbers:>{number_width}}  {hosts:<{host_width}}  {text}" for numbers, hosts, text in rows)
 
 
-def _step_row(change: Change, steps: Sequence[Line]) -> tuple[str, str, str]:
+def _step_row(change: Change, steps: Sequence[PlanStep]) -> tuple[str, str, str]:
     """Return the step numbers, the hosts and the text of one step, or of the steps of one batch."""
     first = steps[0]
     last = steps[-1]
@@ -228,7 +229,7 @@ def _step_row(change: Change, steps: Sequence[Line]) -> tuple[str, str, str]:
 
 def _format_fault_tolerance(member_count: int) -> str:
     """Return one sentence with the quorum of a cluster of this size and the number of failures that it tolerates."""
-    majority, failures = tolerance(member_count)
+    majority, failures = quorum_and_tolerance_of(member_count)
     return (
         f"With {format_count(member_count, 'member')}, etcd needs {majority} for quorum "
         f"and tolerates {format_count(failures, 'failure')}."
@@ -245,8 +246,10 @@ def _format_availability(change: Change) -> str:
         return "No member moves, so etcd does not restart."
     if change.topology.one_address_at_a_time:
         return "Each member is down from its `leave` until it has its new address and its `move` has run."
-    text = change.method.meaning(len(mapping.members))
-    return text.replace(NO_WRITES, silence(NO_WRITES, change.cluster.election_timeouts))
+    text = change.method.describe_availability(len(mapping.members))
+    return text.replace(
+        WRITE_PAUSE_DURATION, describe_write_pause(WRITE_PAUSE_DURATION, change.cluster.election_timeouts)
+    )
 
 
 def _format_systemd_services(change: Change) -> str:

@@ -12,10 +12,10 @@ from etcd_renumber.artifacts.lint import lint
 from etcd_renumber.cli.terminal import print_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.render.reconnect import PORTS, reconnect_script
+from etcd_renumber.planning.reconnect import DEFAULT_CLIENT_PORT, DEFAULT_PEER_PORT, plan_reconnect
+from etcd_renumber.render.reconnect import render_reconnect_sh
 
 DEFAULT_SCRIPT = Path("reconnect.sh")
-DEFAULT_CLIENT_PORT, DEFAULT_PEER_PORT = PORTS
 # Every reconnect script contains this text. The command does not overwrite any other file.
 SCRIPT_MARKER = "# reconnect.sh -- "
 
@@ -38,7 +38,7 @@ def reconnect_command(
     in the mapping, and no facts. For a permanent repair, use `recover`.
     """
     loaded_mapping = load_mapping(mapping)
-    script = reconnect_script(loaded_mapping, client_port, peer_port)
+    script = render_reconnect_sh(plan_reconnect(loaded_mapping, client_port, peer_port))
     if problems := lint({out.name: script}):
         raise Refused(*problems)
     if out.is_file() and SCRIPT_MARKER not in out.read_text(encoding="utf-8", errors="replace"):

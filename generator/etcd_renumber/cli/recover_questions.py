@@ -12,7 +12,7 @@ import typer
 
 from etcd_renumber.cli.terminal import print_text
 from etcd_renumber.inputs.discovery import as_same_user
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused

@@ -11,6 +11,7 @@ import typer
 
 from etcd_renumber.artifacts.bundle import open_folder_or_bundle
 from etcd_renumber.artifacts.files import SHA256SUMS
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.artifacts.review import OTHER_RELEASE, review
 from etcd_renumber.cli.json_output import print_cluster_json, print_refusal_as_json, print_results_json
 from etcd_renumber.cli.many_clusters import ClusterResult, create_results, print_problem_table, run_for_each_cluster
@@ -18,7 +19,7 @@ from etcd_renumber.cli.options import JobsOption, JsonOption
 from etcd_renumber.cli.terminal import print_problems, print_text
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.run import Run, last_rehearsal
+from etcd_renumber.model.run import Run
 from etcd_renumber.reports.run_report import rehearsal_verdict
 
 REHEARSAL_FAILED = "rehearsal-failed"

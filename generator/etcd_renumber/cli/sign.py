@@ -9,12 +9,12 @@ from typing import Annotated
 import typer
 
 from etcd_renumber.artifacts.integrity import require_change_folder
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.artifacts.signatures import sign_folder
 from etcd_renumber.cli.options import FolderArgument
 from etcd_renumber.cli.review import REHEARSAL_FAILED, check_rehearsal
 from etcd_renumber.cli.terminal import print_problems, print_text
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.model.run import last_rehearsal
 
 
 def sign_command(

@@ -19,9 +19,9 @@ from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE, WHOLE_CLUSTER
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import digest_of, sha256
-from etcd_renumber.model.problem import Problem, Refused, refusing
+from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 from etcd_renumber.planning.change_json import read_change
-from etcd_renumber.render.change_folder import sums
+from etcd_renumber.render.change_folder import format_checksums
 
 INVENTORY = "inventory.yml"
 TASKS = ("host", "phase", "timed", "address", "manual", "earlier_manual")
@@ -70,7 +70,7 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
         try:
             change = _read_verified_change(folder, [*RESERVED_NAMES, *clusters])
             name = change["mapping"]["cluster"]
-            with refusing(folder):
+            with refuse_os_errors(folder):
                 archives[name] = pack_folder(folder, name, without=("evidence",))
         except Refused as refused:
             problems += refused.problems
@@ -88,7 +88,7 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     if problems:
         raise Refused(*problems)
     files[INVENTORY] = _to_yaml(_inventory(clusters, nodes))
-    summary = write_folder(fleet, files | {SHA256SUMS: sums(files)}, "")
+    summary = write_folder(fleet, files | {SHA256SUMS: format_checksums(files)}, "")
     dropped = [Path(file).stem for file in summary.removed]
     for name, archive in archives.items():
         write_file(fleet / "changes" / f"{name}.tar.gz", archive)
@@ -175,7 +175,7 @@ def _read_verified_change(folder: Path, taken_names: list[str]) -> dict[str, Any
     """Return the change.json of an unaltered change folder. Raises Refused if its cluster name is already taken."""
     if problems := verify_checksums(folder):
         raise Refused(*problems)
-    with refusing(folder):
+    with refuse_os_errors(folder):
         change, problems = read_change((folder / CHANGE_JSON).read_text(encoding="utf-8"), str(folder / CHANGE_JSON))
     if change is None:
         raise Refused(*problems)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.importers.results import Row, TableBuilder
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.problem import Problem
 
 TWO_CHANGES = "for a planned move, make two changes: first to addresses that no host uses, then to the final addresses"

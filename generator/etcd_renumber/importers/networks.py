@@ -9,7 +9,8 @@ from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
 from etcd_renumber.importers.results import Row
 from etcd_renumber.inputs import limits
-from etcd_renumber.model.change import Address, Network
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.mapping import Network
 
 Subnet = IPv4Network | IPv6Network
 # 192.168.110.10/24

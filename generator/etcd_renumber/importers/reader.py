@@ -28,9 +28,8 @@ from etcd_renumber.importers.tables.incomplete_hosts import refuse_hosts_without
 from etcd_renumber.importers.tables.noise import is_noise
 from etcd_renumber.importers.tables.roles import assign_roles_by_name
 from etcd_renumber.importers.tables.titles import count_non_ascii_titles, is_header
-from etcd_renumber.inputs import limits
-from etcd_renumber.model import decoding
-from etcd_renumber.model.addresses import may_hold_an_address
+from etcd_renumber.inputs import decoding, limits
+from etcd_renumber.model.addresses import may_contain_address
 from etcd_renumber.model.problem import Problem, Refused
 
 # A line with which JSON or YAML can start: `{`, `[`, `apiVersion: v1` or `all:`.
@@ -47,16 +46,16 @@ def read_bytes(content: bytes, place: str = "input", options: ImportOptions | No
     If it is not Unicode, the encodings in which the most titles are known words are tried. They must all give the same
     result.
     """
-    text = decoding.text_of(content, place)
+    text = decoding.decode_text(content, place)
     if text is not None:
         return read_table(text, place, options)
     if len(content) > limits.TABLE_BYTES:
-        return Table(problems=(decoding.unknown(content, place),))
-    scores = {guess: count_non_ascii_titles(guess) for guess in decoding.guesses(content)}
+        return Table(problems=(decoding.unknown_encoding_problem(content, place),))
+    scores = {guess: count_non_ascii_titles(guess) for guess in decoding.decode_legacy(content)}
     tables = [read_table(guess, place, options) for guess, score in scores.items() if score == max(scores.values())]
     if len({(table.rows, table.workers, table.api_address, table.problems) for table in tables}) == 1:
         return tables[0]
-    return Table(problems=(decoding.unknown(content, place),))
+    return Table(problems=(decoding.unknown_encoding_problem(content, place),))
 
 
 def read_table(text: str, place: str = "input", options: ImportOptions | None = None) -> Table:
@@ -155,7 +154,7 @@ def _check_limits(lines: list[Line], builder: TableBuilder) -> None:
     for line in lines:
         if len(line.text) > limits.LINE_CHARACTERS:
             raise limits.too_many("characters in this line", limits.LINE_CHARACTERS, builder.place_of(line.number))
-    hosts = sum(may_hold_an_address(line.text) for line in lines)
+    hosts = sum(may_contain_address(line.text) for line in lines)
     limits.check_count(hosts, limits.ENTRIES, "lines with IP addresses", builder.place)
 
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from etcd_renumber.importers.options import ImportOptions
-from etcd_renumber.model.change import Address, Network
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.mapping import Network
 from etcd_renumber.model.problem import Problem
 
 Role = Literal["member", "worker", "vip"]

@@ -27,9 +27,9 @@ from etcd_renumber.manifests.etcd import environment_flags_of, flags_of_variable
 from etcd_renumber.manifests.secrets import secret_names
 from etcd_renumber.manifests.static_pod import container_of
 from etcd_renumber.manifests.systemd_service import unit_of
-from etcd_renumber.model.about_host import AboutHost, about_host
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import fingerprint
+from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -194,9 +194,9 @@ def _node_mismatch(name: str, files: Files) -> tuple[str, str] | None:
     return "worker-name-mismatch", f"the Node on this host is named {actual_name}, but {name} was expected"
 
 
-def about_of(files: Files) -> AboutHost:
+def about_of(files: Files) -> HostFacts:
     """Return the host.txt among these files."""
-    return about_host(files.get(HOST_FILE, b"").decode(errors="replace"))
+    return parse_host_facts(files.get(HOST_FILE, b"").decode(errors="replace"))
 
 
 def _collect_known_host(name: str, target: str, known_as: str) -> Files:

@@ -8,8 +8,8 @@ from ipaddress import IPv4Network, IPv6Network
 
 from etcd_renumber.inputs.discovery import FoundCluster, FoundHost, as_same_user
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost
-from etcd_renumber.model.addresses import addresses_in, url_of
-from etcd_renumber.model.change import Address, Network
+from etcd_renumber.model.addresses import Address, addresses_in, url_of
+from etcd_renumber.model.mapping import Network
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem, Refused
 

@@ -7,11 +7,10 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from etcd_renumber.inputs.collect import Files, about_of, fetch, flags_of_etcd, without_other_clusters
-from etcd_renumber.model.about_cluster import AboutCluster, merged
-from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
 from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping_types import NAME
 from etcd_renumber.model.problem import Problem
 
@@ -26,7 +25,7 @@ class FoundHost:
     files: Files = field(default_factory=dict)
 
     @cached_property
-    def about(self) -> AboutHost:
+    def about(self) -> HostFacts:
         """Return the parsed host.txt."""
         return about_of(self.files)
 
@@ -37,7 +36,7 @@ class FoundCluster:
 
     members: tuple[FoundHost, ...] = ()
     workers: tuple[FoundHost, ...] = ()
-    api: AboutCluster = field(default_factory=AboutCluster)
+    api: ClusterFacts = field(default_factory=ClusterFacts)
 
     @property
     def hosts(self) -> tuple[FoundHost, ...]:
@@ -58,7 +57,7 @@ def discover(targets: Sequence[str]) -> tuple[FoundCluster, list[Problem], list[
     members, unreached = _reach(list(_listed_members(given, settled, login)), login, are_members=True)
     members, ca_problems = _of_one_cluster([*settled, *members])
 
-    api = merged(member.about.cluster for member in members)
+    api = merge_cluster_facts(member.about.cluster for member in members)
     workers, unreached_workers = _reach(list(_listed_workers(api, members, login)), login, are_members=False)
     missing = [_not_collected(member) for member in members if not member.files]
     cluster = FoundCluster(tuple(members), tuple(workers), api)
@@ -101,7 +100,7 @@ def _listed_members(given: Sequence[FoundHost], settled: Sequence[FoundHost], lo
         yield FoundHost(name, addresses[name], as_same_user(login, addresses[name]))
 
 
-def _listed_workers(api: AboutCluster, members: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
+def _listed_workers(api: ClusterFacts, members: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
     """Yield the Linux Nodes that are not on a member's host. `plan` reports Nodes that are missing from the mapping."""
     names = {name for member in members for name in (member.name, member.about.node_name)}
     addresses = {member.address for member in members}

@@ -18,9 +18,10 @@ from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file, select_etcd_files
 from etcd_renumber.manifests.yaml_nodes import parse_documents
-from etcd_renumber.model.about_host import AboutHost, about_host
-from etcd_renumber.model.change import Cluster, Facts, Mapping
-from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.change import Cluster, Facts
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem, Refused
 
 # What a private key looks like: as PEM, or as base64 inside a kubeconfig.
@@ -84,15 +85,15 @@ def facts_of(
     return facts, problems
 
 
-def read_worker_facts(mapping: Mapping) -> tuple[dict[str, AboutHost], list[Problem]]:
+def read_worker_facts(mapping: Mapping) -> tuple[dict[str, HostFacts], list[Problem]]:
     """Return the host.txt of each worker that has one. Only a move of the whole cluster reads them."""
-    workers: dict[str, AboutHost] = {}
+    workers: dict[str, HostFacts] = {}
     problems: list[Problem] = []
     for worker in mapping.workers if mapping.moves_cluster else ():
         path = mapping.facts / worker.name / HOST_FILE
         try:
             if path.is_file():
-                workers[worker.name] = about_host(located_yaml.read_text(path))
+                workers[worker.name] = parse_host_facts(located_yaml.read_text(path))
         except Refused as refused:
             problems += refused.problems
     return workers, problems
@@ -211,7 +212,7 @@ def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
     else:
         etcd = _etcd_of_pods(pods, manifests, name, problems, all_are_readable=not damaged)
     host_file = folder / HOST_FILE
-    about = about_host(located_yaml.read_text(host_file)) if host_file.is_file() else None
+    about = parse_host_facts(located_yaml.read_text(host_file)) if host_file.is_file() else None
     return Facts(name, folder, texts, ca_pem, etcd, unit_files, about), problems
 
 

@@ -10,9 +10,9 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.inputs import limits
+from etcd_renumber.inputs import decoding, limits
 from etcd_renumber.manifests.yaml_nodes import CONSTRUCTOR_ERRORS
-from etcd_renumber.model import decoding
+from etcd_renumber.model import lookalikes
 from etcd_renumber.model.problem import Problem, Refused
 
 # An escape such as `\uD83D` gives an unpaired surrogate, which cannot be written to a file.
@@ -41,9 +41,9 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     Raises Refused if the file is not exactly one valid YAML document.
     """
     content = _read_bytes(path)
-    text = decoding.text_of(content, str(path))
+    text = decoding.decode_text(content, str(path))
     if text is None:
-        raise Refused(decoding.unknown(content, str(path)))
+        raise Refused(decoding.unknown_encoding_problem(content, str(path)))
     limits.check_yaml(text, str(path))
     try:
         node = yaml.compose(text, Loader=_Loader)
@@ -52,7 +52,7 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         before = "\n".join(text.splitlines()[: mark.line + 1]) if mark else text
-        if mistyped := list(decoding.mistyped_in(before, str(path))):
+        if mistyped := list(lookalikes.find_lookalikes(before, str(path))):
             raise Refused(*mistyped) from None
         place = f"{path}:{mark.line + 1}:{mark.column + 1}" if mark else str(path)
         hint = "indent with spaces, put a space after each colon, and quote values that start with a special character"
@@ -95,9 +95,9 @@ def read(path: Path) -> tuple[Any, dict[str, str], list[Problem]]:
         )
     places, problems = places_of(node, path, text)
     for key, place in places.items():
-        if key.endswith(":key") and (character := next(filter(decoding.is_mistyped, key.rpartition(".")[2]), "")):
-            problems.append(decoding.mistyped(character, place))
-    problems += decoding.mistyped_in(text, str(path), decoding.BESIDE)
+        if key.endswith(":key") and (character := next(filter(lookalikes.is_lookalike, key.rpartition(".")[2]), "")):
+            problems.append(lookalikes.lookalike_problem(character, place))
+    problems += lookalikes.find_lookalikes(text, str(path), lookalikes.NEXT_TO_ADDRESS)
     return data, places, problems
 
 
@@ -114,7 +114,7 @@ def read_text(path: Path) -> str:
         text = content.decode("utf-8")
     except UnicodeDecodeError:
         hint = "copy the file from the host again with scp. An editor or a Windows shell has changed its encoding"
-        raise Refused(replace(decoding.unknown(content, str(path)), hint=hint)) from None
+        raise Refused(replace(decoding.unknown_encoding_problem(content, str(path)), hint=hint)) from None
     limits.check_yaml(text, str(path))
     return text
 

@@ -16,7 +16,7 @@ from pydantic_core import ErrorDetails
 from etcd_renumber.inputs import limits
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.mapping_keys import Key, key_at, keys_of
-from etcd_renumber.model.mapping_types import InvalidValue, not_a_choice, shown
+from etcd_renumber.model.mapping_types import InvalidValue, describe_value, invalid_choice_error
 from etcd_renumber.model.problem import Problem
 
 # 1_000_000. Anything else, such as 22:00, is not read as a number.
@@ -80,7 +80,7 @@ def check_ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
             for target in _list_at(host, "ssh"):
                 if isinstance(target, str) and (match := WITH_PORT.fullmatch(target)):
                     key = f"{kind}.{number}.ssh"
-                    fact = f"the SSH target {shown(target)} has a port, which ssh would take as a part of the host name"
+                    fact = f"the SSH target {describe_value(target)} has a port, which ssh would take as a part of the host name"
                     hint = f"write {match[1]}, and set `Port {match[2]}` for this host in ~/.ssh/config"
                     yield Problem(fact, place_of(key, places), key, hint, code="ssh-target-with-port")
 
@@ -124,11 +124,11 @@ def place_of(path: str, places: Dict[str, str]) -> str:
 def _explain_error(error: ErrorDetails, path: str) -> InvalidValue:
     kind = error["type"]
     context = error.get("ctx", {})
-    value = shown(error["input"])
+    value = describe_value(error["input"])
     if isinstance(context.get("error"), InvalidValue):
         return context["error"]  # type: ignore[no-any-return]
     if kind == "literal_error":
-        return not_a_choice(error["input"], context["expected"])
+        return invalid_choice_error(error["input"], context["expected"])
     if kind == "greater_than_equal":
         hint = f"use {context['ge']} or more"
         return InvalidValue(f"{value} is less than the minimum of {context['ge']}", hint, code="number-too-small")

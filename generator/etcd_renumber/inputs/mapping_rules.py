@@ -39,7 +39,7 @@ def check_old_stays(data: Data, places: Places) -> Iterator[Problem]:
         "remove `old_stays`, because the address is replaced while etcd is stopped. If other services need the old "
         "address, add it again afterwards"
     )
-    if not METHODS[method].has_both:
+    if not METHODS[method].allows_both_addresses:
         setting = f"method: {method}"
     elif addresses != "both":
         setting = f"addresses: {addresses}"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from etcd_renumber.inputs.mapping_schema import SCHEMA_LINE
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping import Mapping, Network
 from etcd_renumber.model.mapping_keys import keys_of
 

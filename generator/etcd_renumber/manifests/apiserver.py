@@ -9,9 +9,8 @@ import re
 from collections.abc import Mapping
 
 from etcd_renumber.manifests.static_pod import process_of_pod
-from etcd_renumber.model.addresses import addresses_in, url_of
+from etcd_renumber.model.addresses import Address, addresses_in, url_of
 from etcd_renumber.model.change import ApiManifests
-from etcd_renumber.model.etcd_on_host import Address
 from etcd_renumber.model.problem import Problem
 
 FILE = "kube-apiserver.yaml"

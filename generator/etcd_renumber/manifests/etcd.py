@@ -18,9 +18,8 @@ from etcd_renumber.manifests.static_pod import (
     document_of,
     main_command_of,
 )
-from etcd_renumber.model.addresses import is_loopback, url_of
-from etcd_renumber.model.change import Address
-from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.addresses import Address, is_loopback, url_of
+from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.problem import Problem, Refused
 
 REQUIRED_FLAGS = (

@@ -10,8 +10,9 @@ from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_unit_file
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.manifests.systemd_service import process_of_unit, unit_of
 from etcd_renumber.manifests.verify import verify_manifest, verify_unit_file
-from etcd_renumber.model.addresses import renumber
-from etcd_renumber.model.change import Address, Facts, Manifest, Member
+from etcd_renumber.model.addresses import Address, renumber
+from etcd_renumber.model.change import Facts, Manifest
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem, Refused
 
 

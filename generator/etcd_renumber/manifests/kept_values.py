@@ -16,8 +16,8 @@ import yaml
 
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
 from etcd_renumber.manifests.yaml_nodes import ParsedYaml, child_of, line_of, parse_yaml, text_of
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address, Cluster
+from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.change import Cluster
 
 # The reasons for keeping a value. Each is the code of the problem that reports it.
 ISSUER = "kept-token-issuer"

@@ -13,7 +13,7 @@ import yaml
 
 from etcd_renumber.manifests.static_pod import as_list, containers_of, document_of
 from etcd_renumber.manifests.yaml_nodes import child_of, first_document, text_of
-from etcd_renumber.model.decoding import mistyped_in
+from etcd_renumber.model.lookalikes import find_lookalikes
 from etcd_renumber.model.problem import Problem
 
 # These scalars are null if they have no quotes.
@@ -55,7 +55,7 @@ def check_pod_schema(text: str, place: str) -> list[Problem]:
     if not problems:
         return []
     # libyaml already reports tabs.
-    return [*mistyped_in(text.replace("\t", " "), place), *problems]
+    return [*find_lookalikes(text.replace("\t", " "), place), *problems]
 
 
 def _check_file(text: str, place: str) -> list[Problem]:

@@ -11,8 +11,7 @@ from collections.abc import Mapping
 import yaml
 
 from etcd_renumber.manifests.kept_values import KEPT_ARGUMENT, kept_spans_of_manifest, kept_spans_of_unit
-from etcd_renumber.model.addresses import renumber
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, renumber
 
 
 def rewrite_manifest(text: str, moves: Mapping[Address, Address]) -> str:

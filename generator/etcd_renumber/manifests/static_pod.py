@@ -14,7 +14,7 @@ from typing import Any, Literal
 import yaml
 
 from etcd_renumber.manifests.yaml_nodes import child_of, first_document, items_of, parse_yaml, strings_of, text_of
-from etcd_renumber.model.etcd_on_host import Process
+from etcd_renumber.model.etcd_config import Process
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 # A shell operator or a redirection, which ends the arguments of a command. Examples: && and 2>/dev/null

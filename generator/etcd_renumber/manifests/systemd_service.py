@@ -18,7 +18,7 @@ from etcd_renumber.manifests.systemd_syntax import (
     parse_service_section,
     split_arguments,
 )
-from etcd_renumber.model.etcd_on_host import Etcd, Process, Unit
+from etcd_renumber.model.etcd_config import Etcd, Process, Unit
 from etcd_renumber.model.problem import Problem
 
 # The directory for unit files that an administrator has written.

@@ -11,7 +11,7 @@ import yaml
 from etcd_renumber.manifests.kept_values import classify_scalars
 from etcd_renumber.manifests.rewrite import rewrite_scalar, rewrite_unit_file
 from etcd_renumber.manifests.yaml_nodes import line_of, parse_yaml
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.problem import Problem
 
 

@@ -9,6 +9,6 @@ from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.method import Method
 
-METHODS: dict[str, Method] = {m.name: m for m in (ROLLING, BRIDGE, RESTORE, RECOVER)}
+METHODS: dict[str, Method] = {method.name: method for method in (ROLLING, BRIDGE, RESTORE, RECOVER)}
 # `method: rolling` has another order if the mapping moves the whole cluster.
 ALL_ORDERS = (*METHODS.values(), WHOLE_CLUSTER)

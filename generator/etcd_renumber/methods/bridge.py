@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods import rolling
-from etcd_renumber.model.quorum import tolerance
+from etcd_renumber.model.quorum import quorum_and_tolerance_of
 from etcd_renumber.phases import manual, workers
 from etcd_renumber.phases.cluster import CLUSTER
 from etcd_renumber.phases.finish import FINISH
@@ -17,9 +17,10 @@ from etcd_renumber.phases.reconnect import RECONNECT
 from etcd_renumber.phases.release import RELEASE_AFTER_RECONNECT
 
 
-def meaning(size: int) -> str:
+def describe_availability(size: int) -> str:
     """Describe what is available during the change."""
-    return f"etcd is down until `reconnect` is done on {tolerance(size)[0]} of {size} hosts. {rolling.meaning(size)}"
+    quorum, _ = quorum_and_tolerance_of(size)
+    return f"etcd is down until `reconnect` is done on {quorum} of {size} hosts. {rolling.describe_availability(size)}"
 
 
 FINISH_AFTER_RECONNECT = replace(
@@ -44,7 +45,7 @@ BRIDGE = replace(
         manual.CHECK_CLEANUP,
         NARROW,
     ),
-    meaning=meaning,
+    describe_availability=describe_availability,
     keys=("snapshots",),
     begins_down=True,
 )

@@ -6,7 +6,7 @@ from etcd_renumber.model.method import InBatches, Method
 from etcd_renumber.phases import recovery
 
 
-def meaning(size: int) -> str:
+def describe_availability(size: int) -> str:
     """Describe what is available during the change."""
     return "The control plane restarts on all members whose manifests change, at the same time."
 
@@ -26,8 +26,8 @@ RECOVER = Method(
         InBatches((recovery.FINISH,)),
         recovery.VERIFY_CLUSTER,
     ),
-    meaning=meaning,
-    gated=(),
+    describe_availability=describe_availability,
+    health_checked_phases=(),
     begins_down=True,
     recovers=True,
     page="recover",

@@ -12,12 +12,12 @@ from etcd_renumber.phases.preflight import PREFLIGHT
 from etcd_renumber.phases.prepare import PREPARE
 
 
-def meaning(size: int) -> str:
+def describe_availability(size: int) -> str:
     """Describe what is available during the change."""
     return (
         "restore creates a new cluster from one database, and the API is down meanwhile. Use it if data is lost, or to "
-        f"return to a snapshot. If {size // 2 + 1} of {size} hosts still have their data, another method loses nothing: "
-        "rolling, or bridge if the addresses have already changed. "
+        f"return to a snapshot. If {size // 2 + 1} of {size} hosts still have their data, another method loses "
+        "nothing: rolling, or bridge if the addresses have already changed. "
         "Before you upgrade this cluster to etcd 3.6, upgrade every member to 3.5.26 or later."
     )
 
@@ -39,10 +39,10 @@ RESTORE = Method(
         manual.CHECK_NETWORK,
         NARROW,
     ),
-    meaning=meaning,
-    gated=(),
+    describe_availability=describe_availability,
+    health_checked_phases=(),
     keys=("accept_loss", "bump_revision"),
     same_cluster=False,
-    has_both=False,
+    allows_both_addresses=False,
     page="restore",
 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.method import Method
-from etcd_renumber.model.quorum import tolerance
+from etcd_renumber.model.quorum import quorum_and_tolerance_of
 from etcd_renumber.phases import addresses, api_servers, manual, workers
 from etcd_renumber.phases.cluster import CLUSTER
 from etcd_renumber.phases.finish import FINISH
@@ -13,16 +13,18 @@ from etcd_renumber.phases.preflight import PREFLIGHT
 from etcd_renumber.phases.prepare import PREPARE
 from etcd_renumber.phases.release import RELEASE
 
-# How long one of one or two members needs to restart, and how long writes stop, with the default election timeout.
-RESTART, NO_WRITES = "3 to 5 s", "4 to 5 s"
+# These apply to a cluster of one or two members with the default election timeout.
+RESTART_DURATION = "3 to 5 s"
+WRITE_PAUSE_DURATION = "4 to 5 s"
 
 
-def meaning(size: int) -> str:
+def describe_availability(size: int) -> str:
     """Describe what is available during the change."""
-    failures = tolerance(size)[1]
+    _, failures = quorum_and_tolerance_of(size)
     if failures == 0:
         return (
-            f"Each restart loses quorum: writes stop for {NO_WRITES} in each `move`. Nothing else may fail meanwhile."
+            f"Each restart loses quorum: writes stop for {WRITE_PAUSE_DURATION} in each `move`. "
+            "Nothing else may fail meanwhile."
         )
     others = "no other member may be down" if failures == 1 else f"{failures - 1} more may be down"
     return f"etcd continues to accept writes. The member that moves is down for some seconds; meanwhile {others}."
@@ -57,8 +59,8 @@ ROLLING = Method(
         FINISH,
         NARROW,
     ),
-    meaning=meaning,
-    gated=("leave", "move"),
+    describe_availability=describe_availability,
+    health_checked_phases=("leave", "move"),
     last_change="move",
     keys=("addresses", "snapshots"),
     keeps_quorum=True,

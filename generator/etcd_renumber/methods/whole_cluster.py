@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
-from etcd_renumber.model.method import InBatches
+from etcd_renumber.model.method import InBatches, Phase
 from etcd_renumber.phases import addons, endpoint, host_network, nodes
 from etcd_renumber.phases.narrow import NARROW
 
@@ -45,6 +45,5 @@ WHOLE_CLUSTER = replace(
 
 # Each of these phases arms a rollback timer on its host. The other phase stops it, over a new connection.
 CONFIRMING_PHASE = {
-    host_network.GATEWAY.name: host_network.CONFIRM_GATEWAY.name,
-    host_network.REMOVE_ADDRESS.name: nodes.RELEASE.name,
+    step.name: step.confirmed_by for step in WHOLE_CLUSTER.all_steps() if isinstance(step, Phase) and step.confirmed_by
 }

@@ -1,1 +1,1 @@
-"""What a run came to: the schema of run.json, for a rehearsal and for the real change."""
+"""The immutable types that all other packages share: mapping, facts, plan, problems and run records. No I/O."""

@@ -1,6 +1,6 @@
-"""The words of the tool as frozen values: what a user gave, what the hosts said, what will be done.
+"""The immutable values from the input to the plan: the facts, the cluster and the change.
 
-Nothing here reads, prints or decides. Addresses are ipaddress objects everywhere; text only at the edges.
+Addresses are `ipaddress` objects. They are text only in input and output.
 """
 
 from __future__ import annotations
@@ -10,23 +10,22 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from etcd_renumber.model.about_host import AboutHost, Link
-from etcd_renumber.model.etcd_on_host import Address as Address
-from etcd_renumber.model.etcd_on_host import Etcd
-from etcd_renumber.model.mapping import ApiAddress as ApiAddress
-from etcd_renumber.model.mapping import Apiserver as Apiserver
-from etcd_renumber.model.mapping import Mapping as Mapping
-from etcd_renumber.model.mapping import Member as Member
-from etcd_renumber.model.mapping import Network as Network
-from etcd_renumber.model.mapping import Worker as Worker
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.host_facts import HostFacts, Link
+from etcd_renumber.model.host_layout import HostLayout
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Action, Method, Phase, folders_of
-from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.model.nodes import Addons, NewVip, Node, NodePorts
 from etcd_renumber.model.topology import Topology
 
 
-@dataclass(frozen=True, eq=False)  # known by identity, so that what follows from it can be kept
+# Facts are compared by identity, so that they can be the key of a cache.
+@dataclass(frozen=True, eq=False)
 class Facts:
-    """What was read from one host before: manifests by name, etcd's public CA where given, and the files of etcd's unit."""
+    """The files that were collected from a member's host.
+
+    These are its manifests by name, etcd's CA certificate if available, and the files of etcd's systemd service.
+    """
 
     member: str
     folder: Path
@@ -34,12 +33,15 @@ class Facts:
     ca_pem: str | None = None
     etcd: Etcd | None = None
     unit_files: Dict[str, str] = field(default_factory=dict)
-    about: AboutHost | None = None
+    about: HostFacts | None = None
 
 
 @dataclass(frozen=True)
 class HostNetwork:
-    """The links of a member's two addresses, if known. `connects_directly`: its kubeconfigs use no name or load balancer."""
+    """The links of a member's two addresses, if they are known.
+
+    `connects_directly` is true if its kubeconfigs use neither a name nor a load balancer.
+    """
 
     old_link: Link | None = None
     new_link: Link | None = None
@@ -63,7 +65,7 @@ class Cluster:
     ca_fingerprint: str = ""
     apiservers: Dict[str, str] = field(default_factory=dict)
     networks: Dict[str, HostNetwork] = field(default_factory=dict)
-    workers: Dict[str, AboutHost] = field(default_factory=dict)
+    workers: Dict[str, HostFacts] = field(default_factory=dict)
     nodes: Dict[str, Node] = field(default_factory=dict)
     addons: Addons = field(default_factory=Addons)
 
@@ -73,15 +75,17 @@ class Cluster:
 
     @property
     def election_timeouts(self) -> list[str]:
-        """Milliseconds as text, of every member whose etcd has the flag."""
-        every = (facts.etcd.flags.get("election-timeout", "") for facts in self.facts.values() if facts.etcd)
-        return [timeout for timeout in every if timeout]
+        """The value of --election-timeout, in milliseconds, of each member that has the flag."""
+        timeouts = (facts.etcd.flags.get("election-timeout", "") for facts in self.facts.values() if facts.etcd)
+        return [timeout for timeout in timeouts if timeout]
 
 
 @dataclass(frozen=True)
 class Manifest:
-    """One manifest of one host before and after. `old` equals `new` where it holds no address that moves. `path`: where the
-    host has it, for a file of etcd's unit; empty for one of kubelet's folder."""
+    """A manifest of one host, before and after the change. `old` equals `new` if it contains no address that moves.
+
+    `path` is set only for a file of etcd's systemd service. Other files are in kubelet's manifest directory.
+    """
 
     file: str
     old: str
@@ -90,13 +94,16 @@ class Manifest:
 
     @property
     def changes(self) -> bool:
-        """True when the new bytes are other bytes."""
+        """Whether the change rewrites this file."""
         return self.old != self.new
 
 
 @dataclass(frozen=True)
 class ApiManifests:
-    """kube-apiserver.yaml of a host that has no member: as it is, with old and new addresses of etcd, with the new ones alone."""
+    """The versions of kube-apiserver.yaml on a host without a member.
+
+    `widened` has both the old and the new addresses of etcd. `switched` has only the new ones.
+    """
 
     old: str
     widened: str
@@ -104,7 +111,7 @@ class ApiManifests:
 
 
 @dataclass(frozen=True)
-class Line:
+class PlanStep:
     """One numbered step of RUNBOOK.md: a `phase` that runs on `host`, or an `action` on its addresses."""
 
     line: int
@@ -115,26 +122,80 @@ class Line:
     text: str = ""
     command: str = ""  # what is run in that host's folder; empty for an action
     manual: bool = False  # the operator does the work, and the phase only checks it
-    batch: int = (
-        0  # steps with the same number, other than 0, are one phase on several hosts and may run at the same time
-    )
+    # Steps with the same number, other than 0, are one phase on several hosts. They may run at the same time.
+    batch: int = 0
+
+
+@dataclass(frozen=True)
+class MemberPlan:
+    """The values that planning derives for one member."""
+
+    # The topology as it applies to this member. For example, systemd may run etcd only on some members.
+    topology: Topology
+    layout: HostLayout
+    # The manifests in which placeholders replace secrets.
+    masked_manifests: tuple[Manifest, ...]
+
+
+@dataclass(frozen=True)
+class ApiServerPlan:
+    """The values that planning derives for a kube-apiserver that connects to external etcd."""
+
+    port: int
+    # The certificate, the key and the CA with which it connects to etcd.
+    etcd_tls: tuple[str, str, str]
+
+
+@dataclass(frozen=True)
+class ReconnectPlan:
+    """The values of reconnect.sh. `services` and `files` are the systemd services and the files that run etcd."""
+
+    mapping: Mapping
+    client_port: int
+    peer_port: int
+    services: tuple[str, ...]
+    files: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class UnchangedValue:
+    """A value in the manifests that is not rewritten, although it contains an address that moves."""
+
+    name: str
+    value: str
+    reason: str
+    # Example: etcd.yaml of master1, master2
+    locations: str
 
 
 @dataclass(frozen=True)
 class Change:
-    """The plan as data: all that is rendered comes from here and from the templates.
-
-    `json` is the text of change.json, `digest` the first 12 hex digits of its sha256.
-    """
+    """The plan. The change folder is rendered only from these values and from the templates."""
 
     cluster: Cluster
     method: Method
     topology: Topology
-    order: tuple[Line, ...]
+    order: tuple[PlanStep, ...]
     manifests: Dict[str, tuple[Manifest, ...]]
+    # The text of change.json, and the first 12 hex digits of its SHA-256 checksum.
     json: str
     digest: str
-    apiservers: Dict[str, ApiManifests] = field(default_factory=dict)
+    apiservers: Dict[str, ApiManifests]
+    # A member is missing if a change.json contains no etcd for it. Such a change cannot be rendered.
+    member_plans: Dict[str, MemberPlan]
+    api_server_plans: Dict[str, ApiServerPlan]
+    # None if reconnect.sh cannot work for this mapping.
+    reconnect: ReconnectPlan | None
+    # Empty if the facts do not contain etcd's CA.
+    ca_fingerprint: str
+    # The networks that contain an old address but not its new one, such as "192.0.2.0/24".
+    old_networks: tuple[str, ...]
+    unchanged_values: tuple[UnchangedValue, ...]
+    # The text that replaces a secret in a masked manifest.
+    secret_placeholder: str
+    new_vip: NewVip
+    # None unless kube-proxy limits the addresses on which NodePorts answer.
+    node_ports: NodePorts | None
 
     @property
     def state_directory(self) -> str:
@@ -159,13 +220,13 @@ class Change:
         """Return this phase of a host. A folder of an older release may have one that no longer exists."""
         return next((phase for phase in self.phases_of(host) if phase.name == name), None)
 
-    def step(self, line: Line) -> Phase | Action:
+    def step(self, line: PlanStep) -> Phase | Action:
         """Return the declaration behind a step of this release's plan."""
         if phase := self.phase_named(line.host, line.phase):
             return phase
         return next(step for step in self.method.steps(self.topology) if step.name == line.action)
 
-    def order_with(self, *beside: str) -> tuple[Line, ...]:
-        """The lines of the order, but for those on other workers and apiservers than these."""
-        is_beside = self.cluster.mapping.is_beside
-        return tuple(line for line in self.order if line.host in beside or not is_beside(line.host))
+    def member_steps_with(self, *other_hosts: str) -> tuple[PlanStep, ...]:
+        """Return the steps on the members, and on the given workers and API servers."""
+        lacks_member = self.cluster.mapping.is_non_member
+        return tuple(line for line in self.order if line.host in other_hosts or not lacks_member(line.host))

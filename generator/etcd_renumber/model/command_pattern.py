@@ -113,16 +113,16 @@ SPECIAL_IN_SED = re.compile(r"[\].\[]")
 def matches(command: Command, values: Values, line: str) -> bool:
     """Return whether a line of a journal is this command."""
     try:
-        words = "\t".join(shlex.split(line))
+        joined = "\t".join(shlex.split(line))
     except ValueError:  # a quote is not closed
         return False
-    return bool(_compile(command.pattern, tuple(sorted(values.items()))).fullmatch(words))
+    return bool(_compile(command.pattern, tuple(sorted(values.items()))).fullmatch(joined))
 
 
 def describe(command: Command, values: Values) -> str:
     """Return the pattern with the host's values filled in. Sets and placeholders keep their names."""
     texts = {name: value for name, value in values.items() if isinstance(value, str)}
-    return VALUE.sub(lambda found: texts.get(found[1], found[0]), command.pattern)
+    return VALUE.sub(lambda reference: texts.get(reference[1], reference[0]), command.pattern)
 
 
 @lru_cache(maxsize=1024)
@@ -140,7 +140,7 @@ def _compile(pattern: str, items: tuple[tuple[str, Value], ...]) -> re.Pattern[s
         elif value:
             expression += f"(?P<{name}>{_expression_of(value, values)})"
         else:
-            allowed = VALUE.sub(lambda found: _expression_of(found[1], values), PLACEHOLDERS[placeholder])
+            allowed = VALUE.sub(lambda reference: _expression_of(reference[1], values), PLACEHOLDERS[placeholder])
             expression += f"(?P<{name}>{allowed})"
     return re.compile(expression + re.escape(text[position:]))
 

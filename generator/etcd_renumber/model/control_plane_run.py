@@ -1,4 +1,4 @@
-"""What a rehearsal on a real control plane saw beside what every rehearsal sees, as frozen values. Times are seconds."""
+"""The additional results of a rehearsal on a real control plane. Times are in seconds."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class HostSeen:
-    """One host of a real control plane: each time that its API and its etcd were away, its Node's InternalIP at the end.
+class ControlPlaneHost:
+    """The results of one host: the duration of each outage of its API and its etcd, and its final InternalIP.
 
-    `runs`: "api", "etcd" or both; etcd may have hosts of its own, which are no Nodes.
+    `runs` contains "api", "etcd" or both. The hosts of external etcd are not Nodes.
     """
 
     name: str
@@ -21,7 +21,7 @@ class HostSeen:
 
 @dataclass(frozen=True)
 class Lease:
-    """How often a Lease was seen renewed, the longest time without, and whether it was renewed after the last line."""
+    """The renewals of a Lease: their number, the longest gap, and whether there was one after the last step."""
 
     name: str
     renewals: int
@@ -79,15 +79,20 @@ class Traffic:
     def by_kind(self) -> dict[str, Traffic]:
         """Split the paths by their kind."""
         kinds = dict.fromkeys(path.kind for path in self.paths)
-        return {kind: Traffic(tuple(p for p in self.paths if p.kind == kind), self.restarted) for kind in kinds}
+        return {
+            kind: Traffic(tuple(path for path in self.paths if path.kind == kind), self.restarted) for kind in kinds
+        }
 
 
 @dataclass(frozen=True)
 class ControlPlane:
-    """What a real control plane showed. `acked` and what follows are writes through the API, `timeouts` are among `failed`.
+    """The results of a real control plane.
 
-    `own_bytes`: the folder's own runbooks and manifests were run; else the same mapping was rendered from the replica's
-    facts. `left` still names an old address at the end, `unlike` is what was not like the cluster of the facts.
+    The fields from `acked` to `gap_at` describe writes through the API. `failed` includes `timeouts`.
+    `own_bytes` is true if the folder's own runbooks and manifests were run.
+    Otherwise the same mapping was rendered from the facts of the test cluster.
+    `left` lists the references to old addresses that remained at the end.
+    `unlike` lists how the test cluster differed from the cluster in the facts.
     `traffic` is None in the records of releases that had no probes.
     """
 
@@ -101,7 +106,7 @@ class ControlPlane:
     lost_count: int
     gap: float
     gap_at: float
-    hosts: tuple[HostSeen, ...]
+    hosts: tuple[ControlPlaneHost, ...]
     leases: tuple[Lease, ...]
     left: tuple[str, ...]
     unlike: tuple[str, ...]

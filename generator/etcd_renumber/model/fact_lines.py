@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from functools import lru_cache
 from ipaddress import ip_address
 
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address
 
 
 class FactLines:
@@ -43,7 +43,7 @@ class FactLines:
 
 @lru_cache(maxsize=16384)
 def address_or_none(text: str) -> Address | None:
-    """Return the address that the text is, without any prefix length."""
+    """Parse an address and ignore any prefix length. Return None if the text is not an address."""
     try:
         return None if "%" in text else ip_address(text.partition("/")[0])
     except ValueError:
@@ -52,7 +52,7 @@ def address_or_none(text: str) -> Address | None:
 
 @lru_cache(maxsize=64)
 def time_or_none(text: str) -> datetime | None:
-    """Return the time that a text such as 2030-01-02T03:04:05Z is."""
+    """Parse a time such as 2030-01-02T03:04:05Z. Return None if the text has another form."""
     try:
         return datetime.strptime(text, "%Y-%m-%dT%H:%M:%SZ").replace(tzinfo=timezone.utc)
     except ValueError:
@@ -60,5 +60,5 @@ def time_or_none(text: str) -> datetime | None:
 
 
 def addresses_of(text: str) -> tuple[Address, ...]:
-    """Return the addresses in a list with blanks or commas. Other words are skipped."""
+    """Return the addresses in a list that is separated by spaces or commas. Other words are skipped."""
     return tuple(address for word in text.replace(",", " ").split() if (address := address_or_none(word)))

@@ -14,10 +14,11 @@ from typing import Annotated, Any, Literal
 from pydantic import ConfigDict, Field, StrictBool, StrictInt, TypeAdapter, with_config
 from typing_extensions import TypedDict
 
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping_keys import Section, key
 from etcd_renumber.model.mapping_types import (
     NOT_EMPTY,
+    RECOVERY_METHOD,
     Folder,
     FreeText,
     IpAddress,
@@ -28,7 +29,6 @@ from etcd_renumber.model.mapping_types import (
     SshTargets,
     Subnet,
 )
-from etcd_renumber.model.method import RECOVERY_METHOD
 
 OLD = "The IP address before the change."
 NEW = "The IP address after the change."
@@ -172,8 +172,8 @@ class Mapping(Section):
     places: Dict[str, str] = field(default_factory=dict, compare=False)
 
     def moves(self) -> dict[Address, Address]:
-        """Old address to new one, of every member that does not stay, in the mapping's order."""
-        return {old: m.new for m in self.members if not m.stays for old in (m.old, *m.earlier)}
+        """Return the new address for each old one, of the members that move, in the order of the mapping."""
+        return {old: member.new for member in self.members if not member.stays for old in (member.old, *member.earlier)}
 
     @property
     def recovers(self) -> bool:
@@ -188,20 +188,20 @@ class Mapping(Section):
 
     def all_moves(self) -> dict[Address, Address]:
         """Return the new address for each old one: of members, of workers and of the API."""
-        pairs = [(one.old, one.new) for one in (*self.workers, self.api_address) if one]
+        pairs = [(entry.old, entry.new) for entry in (*self.workers, self.api_address) if entry]
         pairs += [(address, worker.new) for worker in self.workers for address in worker.earlier]
         return {old: new for old, new in pairs if old and new and old != new} | self.moves()
 
     def is_worker(self, host: str) -> bool:
-        """Whether this host is one of the workers."""
-        return any(w.name == host for w in self.workers)
+        """Return whether this host is one of the workers."""
+        return any(worker.name == host for worker in self.workers)
 
     def is_apiserver(self, host: str) -> bool:
-        """Whether this host is one of the apiservers."""
-        return any(a.name == host for a in self.apiservers or ())
+        """Return whether this host is one of the API servers of external etcd."""
+        return any(server.name == host for server in self.apiservers or ())
 
-    def is_beside(self, host: str) -> bool:
-        """Whether this host has no member: a worker or an apiserver."""
+    def is_non_member(self, host: str) -> bool:
+        """Return whether this host is a worker or an API server, and therefore has no etcd member."""
         return self.is_worker(host) or self.is_apiserver(host)
 
 

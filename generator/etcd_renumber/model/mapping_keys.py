@@ -61,23 +61,23 @@ def keys_of(kind: Any) -> dict[str, Key]:
     if is_typeddict(kind):
         return {name: _key_of_type(annotation) for name, annotation in types.items()}
     return {
-        one.name: replace(
-            _key_of_type(types[one.name]),
-            default=one.default if one.default_factory is MISSING else one.default_factory(),
-            **one.metadata,
+        declared.name: replace(
+            _key_of_type(types[declared.name]),
+            default=declared.default if declared.default_factory is MISSING else declared.default_factory(),
+            **declared.metadata,
         )
-        for one in fields(kind)
-        if one.metadata
+        for declared in fields(kind)
+        if declared.metadata
     }
 
 
 def key_at(kind: Any, path: str) -> Key | None:
     """Return the declaration for a path such as `members.0.new`, or None if there is no such key."""
-    found: Key | None = Key(kind)
+    declaration: Key | None = Key(kind)
     for name in path.split("."):
-        if found and name and not name.isdigit():
-            found = keys_of(found.kind).get(name)
-    return found
+        if declaration and name and not name.isdigit():
+            declaration = keys_of(declaration.kind).get(name)
+    return declaration
 
 
 def _key_of_type(annotation: Any) -> Key:
@@ -87,5 +87,5 @@ def _key_of_type(annotation: Any) -> Key:
         return Key(annotation)
     if any(get_args(text)[1] in inner for text in (FreeText, OneLine)):
         return Key(str, is_text=True)
-    found = _key_of_type(inner[0])
-    return replace(found, is_list=True) if get_origin(annotation) is tuple else found
+    declaration = _key_of_type(inner[0])
+    return replace(declaration, is_list=True) if get_origin(annotation) is tuple else declaration

@@ -11,8 +11,11 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, PlainSerializer, PlainValidator, WithJsonSchema
 
-from etcd_renumber.model.etcd_on_host import Address
-from etcd_renumber.model.method import METHOD_NAMES
+from etcd_renumber.model.addresses import Address
+
+RECOVERY_METHOD = "recover"
+# The values of `method` in a mapping. methods/ has one `Method` for each.
+METHOD_NAMES = ("rolling", "bridge", "restore", RECOVERY_METHOD)
 
 # master-1.prod
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
@@ -35,7 +38,7 @@ class InvalidValue(ValueError):
         self.code = code
 
 
-def shown(value: object) -> str:
+def describe_value(value: object) -> str:
     """Return a value for a message, in YAML's terms and shortened."""
     if isinstance(value, str):
         return repr(value if len(value) <= 100 else f"{value[:70]} … {value[-25:]}")
@@ -48,10 +51,10 @@ def shown(value: object) -> str:
     return "no value" if value is None else "a value of another type"
 
 
-def not_a_choice(value: object, choices: str) -> InvalidValue:
+def invalid_choice_error(value: object, choices: str) -> InvalidValue:
     """Return the error for a value that is not one of those that its key allows."""
     return InvalidValue(
-        f"expected {choices}, but found {shown(value)}", "use one of the listed values", code="invalid-choice"
+        f"expected {choices}, but found {describe_value(value)}", "use one of the listed values", code="invalid-choice"
     )
 
 
@@ -59,7 +62,7 @@ def _text(value: object) -> str:
     if isinstance(value, str):
         return value
     hint = "write a single value. Put quotes around text that starts with [ or {, contains `: `, or is true or false"
-    raise InvalidValue(f"expected text, but found {shown(value)}", hint, code="wrong-type")
+    raise InvalidValue(f"expected text, but found {describe_value(value)}", hint, code="wrong-type")
 
 
 def _free_text(value: object) -> str:
@@ -72,7 +75,7 @@ def _line(value: object) -> str:
     text = _text(value)
     if CONTROL_CHARACTER.search(text):
         hint = "write the value on one line. To wrap a long value, use `>` instead of `|`, and indent all lines equally"
-        fact = f"{shown(text)} contains a line break or another control character"
+        fact = f"{describe_value(text)} contains a line break or another control character"
         raise InvalidValue(fact, hint, code="value-not-one-line")
     return text
 
@@ -85,7 +88,7 @@ def _name(pattern: re.Pattern[str], length: int) -> Callable[[object], str]:
             f"use at most {length} letters, digits, dots, underscores and hyphens, and start with a letter or digit. "
             "A comma or = would break --initial-cluster, and a slash would break the folder name"
         )
-        raise InvalidValue(f"{shown(text)} is not a valid name", hint, code="invalid-name")
+        raise InvalidValue(f"{describe_value(text)} is not a valid name", hint, code="invalid-name")
 
     return validate
 
@@ -94,7 +97,7 @@ def _method(value: object) -> str:
     if isinstance(value, str) and value in METHOD_NAMES:
         return value
     *first, last = map(repr, METHOD_NAMES)
-    raise not_a_choice(value, f"{', '.join(first)} or {last}")
+    raise invalid_choice_error(value, f"{', '.join(first)} or {last}")
 
 
 def _ssh_targets(value: object) -> tuple[str, ...]:
@@ -102,7 +105,7 @@ def _ssh_targets(value: object) -> tuple[str, ...]:
     for target in targets:
         if not isinstance(target, str) or not SSH_TARGET.fullmatch(target):
             hint = "write [USER@]HOST, or a list of such targets"
-            raise InvalidValue(f"{shown(target)} is not a valid SSH target", hint, code="invalid-ssh-target")
+            raise InvalidValue(f"{describe_value(target)} is not a valid SSH target", hint, code="invalid-ssh-target")
     return tuple(targets)
 
 
@@ -114,7 +117,7 @@ def _address(value: object) -> Address:
         with suppress(ValueError):
             return ip_address(text)
     hint = "write only the IP address, without a prefix length, port or host name"
-    raise InvalidValue(f"{shown(text)} is not an IP address", hint, code="address-not-ip")
+    raise InvalidValue(f"{describe_value(text)} is not an IP address", hint, code="address-not-ip")
 
 
 def _subnet(value: object) -> IPv4Network | IPv6Network:
@@ -126,7 +129,7 @@ def _subnet(value: object) -> IPv4Network | IPv6Network:
             if given.ip == given.network.network_address:
                 return given.network
             hint = f"this is the address of a host. Its subnet is {given.network}"
-    raise InvalidValue(f"{shown(text)} is not a subnet", hint, code="network-not-cidr")
+    raise InvalidValue(f"{describe_value(text)} is not a subnet", hint, code="network-not-cidr")
 
 
 def _entries(entries: tuple[Any, ...]) -> tuple[Any, ...]:

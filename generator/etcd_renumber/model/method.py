@@ -9,10 +9,6 @@ from typing import Literal, get_args
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.topology import Condition, Topology, always, never
 
-RECOVERY_METHOD = "recover"
-# The values of `method` in a mapping. methods/ has one `Method` for each.
-METHOD_NAMES = ("rolling", "bridge", "restore", RECOVERY_METHOD)
-
 MemberHosts = Literal[
     "all members",
     "moving members",
@@ -60,7 +56,13 @@ class Phase:
     undo_commands: tuple[Command, ...] = ()
     undo_swaps_addresses: bool = False  # in undo_commands, {old} and {new} have changed places
     manual: bool = False  # the operator does the work, and the phase only checks it
+    # RUNBOOK.md has a section "Manual step NAME", to which the table of steps links.
+    has_instructions: bool = False
     arguments: str = ""
+    # If true, the preflight of a member that has this phase checks kubectl.
+    needs_kubectl: bool = False
+    # If this phase starts a rollback timer: the phase that stops the timer, over a new connection.
+    confirmed_by: str = ""
     when: Condition = always
 
 
@@ -102,13 +104,15 @@ class Method:
 
     name: str
     order: tuple[Step | tuple[Step, ...] | InBatches, ...]
-    meaning: Callable[[int], str]  # what `plan` prints about availability, for a number of members
-    gated: tuple[str, ...]  # the phases that check the health of every other member before their first change
+    describe_availability: Callable[[int], str]  # what `plan` prints about availability, for a number of members
+    health_checked_phases: tuple[
+        str, ...
+    ]  # the phases that check the health of every other member before their first change
     last_change: str = ""  # the phase whose `verify` must pass before an old address is removed
     keys: tuple[str, ...] = ()  # the keys of the mapping that not every method has
     keeps_quorum: bool = False  # etcd accepts writes while members move
     same_cluster: bool = True  # the cluster ID and the member IDs stay
-    has_both: bool = True  # a host may have its old and its new address at the same time
+    allows_both_addresses: bool = True  # a host may have its old and its new address at the same time
     begins_down: bool = False  # the addresses have already changed, and etcd has no leader
     recovers: bool = False  # every node already has its new address, and no step makes an old one work
     page: str = "rolling"  # its part of RUNBOOK.md, in templates/pages/runbook/

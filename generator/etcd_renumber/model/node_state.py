@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.fact_lines import FactLines, addresses_of
 
 # Example: ssh-ed25519 AAAAC3Nza
@@ -28,7 +28,7 @@ class NodeState:
     stored_members: tuple[tuple[str, str], ...] = ()
 
 
-def node_state(lines: FactLines) -> NodeState:
+def parse_node_state(lines: FactLines) -> NodeState:
     """Read these facts from the lines of a host.txt."""
     node_ips = addresses_of(lines.value("configured-node-ip"))
     return NodeState(

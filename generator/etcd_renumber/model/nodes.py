@@ -1,6 +1,6 @@
 """What a move of the whole cluster needs to know about each node, and about the cluster's add-ons.
 
-`planning/nodes.py` derives these values from the mapping and the facts, and change.json stores them.
+planning/ derives these values from the mapping and the facts. change.json stores the nodes and the add-ons.
 """
 
 from __future__ import annotations
@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.host_facts import Link
 
 EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 NetworkKind = Literal["netplan", "networkd", "networkmanager", "ifupdown"]
@@ -20,6 +20,19 @@ VIP_KINDS = ("keepalived", "kube-vip")
 NETWORK_KINDS = ("netplan", "networkd", "networkmanager", "ifupdown")
 
 Plugin = Literal["", "flannel", "calico", "cilium", "antrea", "kube-router", "kube-ovn", "weave", "unknown"]
+# For the label of each plugin's pods: the plugin, and its type in the CNI configuration.
+# kube-router is last, because it often runs beside another plugin, only for network policies.
+PLUGINS_BY_LABEL: dict[str, tuple[Plugin, str]] = {
+    "k8s-app=calico-node": ("calico", "calico"),
+    "k8s-app=canal": ("flannel", "calico"),
+    "app=flannel": ("flannel", "flannel"),
+    "k8s-app=flannel": ("flannel", "flannel"),
+    "k8s-app=cilium": ("cilium", "cilium-cni"),
+    "component=antrea-agent": ("antrea", "antrea"),
+    "app=kube-ovn-cni": ("kube-ovn", "kube-ovn"),
+    "name=weave-net": ("weave", "weave-net"),
+    "k8s-app=kube-router": ("kube-router", "bridge"),
+}
 
 
 @dataclass(frozen=True)
@@ -93,3 +106,25 @@ class Addons:
     def switches_plugin_early(self) -> bool:
         """Whether the plugin can take a node's new address while the node still has the old one."""
         return bool(self.plugin_selector) and (self.plugin != "flannel" or self.flannel_takes_annotation)
+
+
+@dataclass(frozen=True)
+class NewVip:
+    """What keepalived or kube-vip needs besides the address. The prefix "-" keeps that of the old VIP."""
+
+    router_id: int
+    prefix: str
+
+
+@dataclass(frozen=True)
+class NodePorts:
+    """kube-proxy's nodePortAddresses over time. Without entries, kube-proxy uses the default of its mode."""
+
+    before: tuple[str, ...]
+    during: tuple[str, ...]
+    after: tuple[str, ...]
+
+    @property
+    def known(self) -> tuple[str, ...]:
+        """The entries that the setting has at any time."""
+        return tuple(dict.fromkeys((*self.before, *self.during)))

@@ -31,16 +31,16 @@ class Problem:
 
 
 class Refused(Exception):
-    """What the user gave cannot be used. Carries every problem found, at least one."""
+    """The input cannot be used. The exception has all problems that were found, and at least one."""
 
     def __init__(self, *problems: Problem) -> None:
-        super().__init__("; ".join(p.fact for p in problems))
+        super().__init__("; ".join(problem.fact for problem in problems))
         self.problems = problems
 
 
 @contextmanager
-def refusing(place: Path, hint: str = "") -> Iterator[None]:
-    """A file that cannot be read or written in this block is a problem of that place."""
+def refuse_os_errors(place: Path, hint: str = "") -> Iterator[None]:
+    """Turn an OSError in this block into Refused, with a problem at this place."""
     try:
         yield
     except OSError as error:

@@ -1,6 +1,6 @@
-"""What one run of a change folder left, a rehearsal or the change itself. How it looks is the business of `report`.
+"""The record of one run of a change folder: a rehearsal or the real change. run.json stores the fields by name.
 
-Times are seconds: `at` since the run began, everything else a duration.
+Times are in seconds. `at` counts from the start of the run; all other times are durations.
 """
 
 from __future__ import annotations
@@ -8,19 +8,20 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, fields
-from pathlib import Path
 from typing import Any, Literal, TypeVar
 
-from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease, Outage, PathResult, Traffic
+from etcd_renumber.model.control_plane_run import ControlPlane, ControlPlaneHost, Lease, Outage, PathResult, Traffic
 
 T = TypeVar("T")
 FORMAT = 1
-FOLDER, FILE = "rehearsal", "run.json"
+# A change folder has the record of its last rehearsal in FOLDER/FILE.
+FOLDER = "rehearsal"
+FILE = "run.json"
 
 
 @dataclass(frozen=True)
-class Seat:
-    """One member before or after, as the cluster's own list says: name, id (hex), peer and client URLs."""
+class RegisteredMember:
+    """An entry of etcd's member list, before or after the run. `id` is in hex; `peer` and `client` are URLs."""
 
     name: str
     id: str
@@ -29,8 +30,8 @@ class Seat:
 
 
 @dataclass(frozen=True)
-class Moved:
-    """One line of the mapping, addresses as text."""
+class MappedMember:
+    """A member of the mapping, with its addresses as text."""
 
     name: str
     old: str
@@ -39,15 +40,21 @@ class Moved:
 
 
 @dataclass(frozen=True)
-class Done:
-    """One line of the order as it was carried out; `line` 0 is what happened beside the order, such as a crash.
+class StepRecord:
+    """The result of one step of the plan. `line` is 0 for an event outside the plan, such as a crash.
 
-    `kind` is phase, address or event. `gap` is the longest time without an acknowledged write in it, `acked` counts those
-    since the run's beginning, `term` is etcd's raft term afterwards (0: nobody said). `said` are the last lines of a run
-    that did not end as it was expected to, `ran` the commands that a rehearsal's runbook carried out. Of a real change: who
-    did it (`by`), when by the host's own clock (`began`), and how many runs of that phase there were; `exit` -1 where nobody
-    knows. On a real control plane: `api_gap`, as `gap` of writes through the API, and `api_away`, how long this host's own
-    API was away.
+    `kind` is "phase", "address" or "event".
+    `gap` is the longest time in this step without an acknowledged write.
+    `acked` counts the acknowledged writes since the start of the run.
+    `term` is etcd's raft term after the step, or 0 if it is unknown.
+    `said` has the last lines of output if the exit status was not the expected one.
+    `ran` has the commands that the runbook ran in a rehearsal.
+
+    In a real change, `by` is the operator, and `began` is the start time by the host's clock.
+    `tries` is the number of runs of the phase. `exit` is -1 if it is unknown.
+
+    On a real control plane, `api_gap` is the `gap` of writes through the API.
+    `api_away` is the downtime of this host's own API server.
     """
 
     line: int
@@ -73,8 +80,11 @@ class Done:
 
 
 @dataclass(frozen=True)
-class Load:
-    """What writers and reader saw. `rate` are acknowledged writes per `bin` seconds, `gap_at` is where the largest began."""
+class LoadRecord:
+    """The results of the writers and the reader.
+
+    `rate` has the number of acknowledged writes per `bin` seconds. `gap_at` is the start of the longest gap.
+    """
 
     writers: int
     acked: int
@@ -93,9 +103,10 @@ class Load:
 
 @dataclass(frozen=True)
 class Run:
-    """One run. `folder_sha256` is the hash of SHA256SUMS, so of every rendered byte; `faults` is empty when all held.
+    """The record of one run.
 
-    A rehearsal has a load, a real change has none that anybody measured.
+    `folder_sha256` is the checksum of SHA256SUMS, so it covers every rendered byte.
+    `faults` is empty if all checks passed. Only a rehearsal has a `load`.
     """
 
     kind: Literal["rehearsal", "change"]
@@ -107,13 +118,13 @@ class Run:
     began: str
     seconds: float
     faults: tuple[str, ...]
-    members: tuple[Moved, ...]
-    lines: tuple[Done, ...]
-    before: tuple[Seat, ...]
-    after: tuple[Seat, ...]
+    members: tuple[MappedMember, ...]
+    lines: tuple[StepRecord, ...]
+    before: tuple[RegisteredMember, ...]
+    after: tuple[RegisteredMember, ...]
     cluster_ids: tuple[str, str]
     terms: tuple[int, int] = (0, 0)
-    load: Load | None = None
+    load: LoadRecord | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
     assumed: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
@@ -123,57 +134,55 @@ class Run:
 
     @property
     def passed(self) -> bool:
-        """Everything held and nothing was lost."""
+        """Whether all checks passed and no write was lost."""
         return not self.faults
 
 
 def to_json(run: Run) -> str:
-    """One text, keys sorted."""
+    """Return the text of run.json, with sorted keys."""
     return json.dumps(asdict(run), indent=1, sort_keys=True, ensure_ascii=False) + "\n"
 
 
 def from_json(text: str) -> Run:
-    """The run again. Raises ValueError for anything else than to_json() of this format wrote."""
+    """Parse run.json. Raises ValueError if `to_json` did not write the text in this format."""
     data = json.loads(text)
     try:
         if data["format"] != FORMAT:
             raise ValueError(f"format {data['format']}, not {FORMAT}")
         data |= {
-            "members": tuple(Moved(**m) for m in data["members"]),
-            "lines": tuple(_made(Done, d) for d in data["lines"]),
-            "load": data["load"] and _made(Load, data["load"]),
-            "before": tuple(Seat(**s) for s in data["before"]),
-            "after": tuple(Seat(**s) for s in data["after"]),
+            "members": tuple(MappedMember(**member) for member in data["members"]),
+            "lines": tuple(_build(StepRecord, step) for step in data["lines"]),
+            "load": data["load"] and _build(LoadRecord, data["load"]),
+            "before": tuple(RegisteredMember(**member) for member in data["before"]),
+            "after": tuple(RegisteredMember(**member) for member in data["after"]),
             "control_plane": _control_plane(data.get("control_plane")),
         }
-        return _made(Run, data)
+        return _build(Run, data)
     except (KeyError, TypeError) as error:
-        raise ValueError(f"it is no record of a run: {error}") from None
+        raise ValueError(f"this is not the record of a run: {error}") from None
 
 
 def _control_plane(data: Mapping[str, Any] | None) -> ControlPlane | None:
     if not data:
         return None
-    hosts, leases = (tuple(_made(kind, d) for d in data[key]) for key, kind in (("hosts", HostSeen), ("leases", Lease)))
-    return _made(ControlPlane, {**data, "hosts": hosts, "leases": leases, "traffic": _traffic(data.get("traffic"))})
+    hosts = tuple(_build(ControlPlaneHost, host) for host in data["hosts"])
+    leases = tuple(_build(Lease, lease) for lease in data["leases"])
+    return _build(ControlPlane, {**data, "hosts": hosts, "leases": leases, "traffic": _traffic(data.get("traffic"))})
 
 
 def _traffic(data: Mapping[str, Any] | None) -> Traffic | None:
     if not data:
         return None
-    paths = [_made(PathResult, {**p, "outages": [_made(Outage, o) for o in p["outages"]]}) for p in data["paths"]]
-    return _made(Traffic, {**data, "paths": paths})
+    paths = []
+    for path in data["paths"]:
+        outages = [_build(Outage, outage) for outage in path["outages"]]
+        paths.append(_build(PathResult, {**path, "outages": outages}))
+    return _build(Traffic, {**data, "paths": paths})
 
 
-def _made(kind: type[T], data: Mapping[str, Any]) -> T:
-    """JSON knows no tuples, and a field that is missing is an error."""
-    names = {f.name for f in fields(kind)}  # type: ignore[arg-type]
-    return kind(**{k: tuple(v) if isinstance(v, list) else v for k, v in data.items() if k in names})
-
-
-def last_rehearsal(folder: Path) -> Run | None:
-    """The change folder's own record; None where there is none that can be read."""
-    try:
-        return from_json((folder / FOLDER / FILE).read_text(encoding="utf-8"))
-    except (OSError, ValueError):
-        return None
+def _build(kind: type[T], data: Mapping[str, Any]) -> T:
+    """Build a dataclass from JSON data. Lists become tuples, unknown keys are ignored, and missing ones raise."""
+    names = {declared.name for declared in fields(kind)}  # type: ignore[arg-type]
+    return kind(
+        **{name: tuple(value) if isinstance(value, list) else value for name, value in data.items() if name in names}
+    )

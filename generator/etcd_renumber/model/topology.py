@@ -5,11 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from etcd_renumber.model.mapping import Mapping
+
 
 @dataclass(frozen=True)
 class Topology:
-    """What differs from three kubeadm control plane nodes with the default mapping."""
+    """The properties on which phases and commands can depend.
 
+    The defaults are those of three kubeadm control plane nodes with the default mapping.
+    A condition can read any key of the mapping, as in `when=lambda topology: topology.mapping.hosts_file`.
+    Add a field only for a property that is derived from the facts.
+    """
+
+    mapping: Mapping
     etcd_service: bool = False  # systemd runs etcd
     has_kubelet: bool = True
     external_etcd: bool = False  # no member has a kube-apiserver

@@ -36,6 +36,7 @@ WIDEN = Phase(
     "widen-addons",
     template="node/widen_addons",
     hosts="first member",
+    needs_kubectl=True,
     description="Prepares the add-ons for the time in which each node has both addresses.",
     rollback="`bash runbook.sh undo widen-addons`",
     commands=(*SET_NODE_PORTS, *SET_TUNNEL_SOURCES, *SET_CALICO_METHOD),

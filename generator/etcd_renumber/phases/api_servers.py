@@ -41,6 +41,7 @@ CHECK_REFERENCES = Phase(
     template="api_server/check_references",
     hosts="first api server",
     manual=True,
+    has_instructions=True,
     description="Replace the old addresses of etcd with the new ones in the ConfigMap kubeadm-config.",
     rollback="Change them back.",
     when=lambda topology: not topology.updates_configmaps,

@@ -20,6 +20,7 @@ CLUSTER = Phase(
     "cluster",
     template="member/cluster",
     hosts="first member",
+    needs_kubectl=True,
     description=(
         "Writes the new address of each member that has moved into kubeadm's ConfigMaps. "
         "Restarts kube-proxy if its ConfigMap has changed."

@@ -58,6 +58,7 @@ CHECK_BALANCERS = Phase(
     template="node/check_balancers",
     hosts="first member",
     manual=True,
+    has_instructions=True,
     description=(
         "Add the new addresses to the API's external load balancer, beside the old ones. "
         "If the API has a DNS name, replace its old addresses."

@@ -19,8 +19,8 @@ def _is_manual(topology: Topology) -> bool:
     return not topology.automates_network
 
 
-def _add_address(words: str) -> tuple[Command, ...]:
-    return (Command(f"ip address add {words}"), Command(f"ip address add {words} broadcast +"))
+def _add_address(arguments: str) -> tuple[Command, ...]:
+    return (Command(f"ip address add {arguments}"), Command(f"ip address add {arguments} broadcast +"))
 
 
 def _write_files(version: str) -> tuple[Command, ...]:
@@ -98,6 +98,7 @@ GATEWAY = Phase(
     hosts="nodes with a new gateway",
     description="Switches the default route to {new_gateway}. A timer reverts that unless the next step confirms it.",
     rollback="`bash runbook.sh undo gateway`",
+    confirmed_by="confirm-gateway",
     commands=(*_arm_timer("gateway"), REPLACE_ROUTE),
     undo_commands=(*_write_files("both"), REPLACE_ROUTE, *_forget_rollback("gateway"), *RELOAD_MANAGER),
     when=_is_automatic,
@@ -120,6 +121,7 @@ REMOVE_ADDRESS = Phase(
     hosts="nodes that lose an address",
     description="Removes {old}. A timer adds it again unless the next step confirms the removal.",
     rollback="`bash runbook.sh undo remove-address`",
+    confirmed_by="release",
     commands=(
         *_arm_timer("remove-address"),
         PROMOTE_SECONDARIES,

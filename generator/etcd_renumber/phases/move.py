@@ -26,7 +26,7 @@ START = (
     Command("systemctl start --no-block {unit}", required=True, when=lambda topology: topology.etcd_service),
     Command("systemctl start kubelet", required=True, when=lambda topology: topology.has_kubelet),
 )
-AS_NEEDED = (
+OPTIONAL_COMMANDS = (
     *ADD_ROUTES,
     REMOVE_ROUTE,
     Command("sysctl -qw net.ipv4.conf.all.promote_secondaries=1"),
@@ -49,8 +49,8 @@ MOVE = Phase(
     hosts="moving members",
     description="Restarts {services} on {new}. On this host, the outage normally lasts less than 30 s.",
     rollback="`bash runbook.sh undo move`",
-    commands=(*STOP, *START, *AS_NEEDED, UNMASK_MANIFEST),
-    undo_commands=(*STOP, *START, *AS_NEEDED),
+    commands=(*STOP, *START, *OPTIONAL_COMMANDS, UNMASK_MANIFEST),
+    undo_commands=(*STOP, *START, *OPTIONAL_COMMANDS),
     undo_swaps_addresses=True,
     when=lambda topology: not topology.one_address_at_a_time,
 )
@@ -62,13 +62,13 @@ LEAVE = replace(
     template="member/leave",
     description="Registers {new} and stops {services}. The outage lasts until the next two steps have run.",
     rollback="`bash runbook.sh undo leave`",
-    commands=(*STOP, *_optional(START), *AS_NEEDED),
+    commands=(*STOP, *_optional(START), *OPTIONAL_COMMANDS),
     when=lambda topology: topology.one_address_at_a_time,
 )
 
 MOVE_AFTER_LEAVE = replace(
     MOVE,
     description="Starts {services} on {new}.",
-    commands=(*_optional(STOP), *START, *AS_NEEDED),
+    commands=(*_optional(STOP), *START, *OPTIONAL_COMMANDS),
     when=LEAVE.when,
 )

@@ -30,14 +30,18 @@ PREFLIGHT = replace(
 PREPARE = replace(
     prepare.PREPARE,
     hosts="members with new certificates",
-    description="Backs up the manifests and certificates, and adds {new_names} to the certificates. Nothing restarts.",
+    description=(
+        "Backs up the manifests and certificates, and adds {new_names} to the certificates. Nothing restarts."
+    ),
 )
 
 TEST_PATHS = Phase(
     "test-paths",
     template="node/test_paths",
     hosts="all nodes",
-    description="Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing.",
+    description=(
+        "Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing."
+    ),
     rollback="`bash runbook.sh undo test-paths`, which checks that the node has left the new addresses",
 )
 
@@ -56,6 +60,7 @@ CHECK_CONFIGMAPS = Phase(
     template="node/check_configmaps",
     hosts="first member",
     manual=True,
+    has_instructions=True,
     description="Replace the API's old addresses with the new ones in kubeadm's ConfigMaps.",
     rollback="Change them back, then run `kubectl -n kube-system rollout restart daemonset/kube-proxy`.",
     when=lambda topology: not topology.updates_configmaps and topology.moves_api,
@@ -103,6 +108,7 @@ CHECK_REFERENCES = Phase(
     template="node/check_references",
     hosts="all nodes",
     manual=True,
+    has_instructions=True,
     description="Point everything outside the cluster to the new addresses: kubeconfigs, DNS, monitoring, firewalls.",
     rollback="Change them back.",
 )
@@ -111,7 +117,9 @@ RELEASE = Phase(
     "release",
     template="node/release",
     hosts="nodes that lose an address",
-    description="{confirms_removal}Closes the connections that still use {old}{late_plugin}, and checks the node again.",
+    description=(
+        "{confirms_removal}Closes the connections that still use {old}{late_plugin}, and checks the node again."
+    ),
     rollback="Continue with the step before this one.",
     commands=(
         Command("ss -Kt state established src {at_old}"),

@@ -126,7 +126,9 @@ REDIRECT = Phase(
     "redirect",
     template="recovery/redirect",
     hosts="all members",
-    description="Redirects etcd's connections to the other members' old addresses with NAT, so that it elects a leader.",
+    description=(
+        "Redirects etcd's connections to the other members' old addresses with NAT, so that it elects a leader."
+    ),
     rollback="`bash runbook.sh undo redirect`",
     commands=(*REISSUE_CERTIFICATES, *ADD_REDIRECTS),
     undo_commands=REMOVE_REDIRECTS,
@@ -158,6 +160,7 @@ CLUSTER = Phase(
     "cluster",
     template="recovery/cluster",
     hosts="first member",
+    needs_kubectl=True,
     description="Waits for the API, and writes the new addresses into kubeadm's ConfigMaps.",
     rollback="`bash runbook.sh undo cluster`",
     commands=cluster.REPLACE_CONFIGMAPS,
@@ -201,7 +204,9 @@ FINISH = Phase(
     "finish",
     template="recovery/finish",
     hosts="all nodes",
-    description="Checks that the node works, and that nothing on which it depends has an old address. Changes nothing.",
+    description=(
+        "Checks that the node works, and that nothing on which it depends has an old address. Changes nothing."
+    ),
 )
 
 VERIFY_CLUSTER = Phase(

@@ -1,1 +1,1 @@
-"""From a checked cluster to the change: what moves where, in which order, and the file that says so."""
+"""Turns a validated cluster into the plan: its steps, its new manifests and change.json."""

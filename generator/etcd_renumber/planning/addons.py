@@ -7,27 +7,15 @@ from collections.abc import Collection, Iterable
 from ipaddress import ip_network
 from typing import Literal
 
-from etcd_renumber.model.about_cluster import AboutCluster, DaemonSet
-from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import is_loopback, url_of
-from etcd_renumber.model.change import Address, Cluster, Mapping, Member, Worker
+from etcd_renumber.model.addresses import Address, is_loopback, url_of
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.cluster_facts import ClusterFacts, DaemonSet
 from etcd_renumber.model.fact_lines import address_or_none
-from etcd_renumber.model.nodes import Addons, Plugin
-from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Addons, Plugin
+from etcd_renumber.planning.host_layout import api_flags
 
-# The label of each plugin's pods: its name, and its type in the CNI configuration.
-# kube-router is last, because it often runs beside another plugin, only for network policies.
-PLUGINS: dict[str, tuple[Plugin, str]] = {
-    "k8s-app=calico-node": ("calico", "calico"),
-    "k8s-app=canal": ("flannel", "calico"),
-    "app=flannel": ("flannel", "flannel"),
-    "k8s-app=flannel": ("flannel", "flannel"),
-    "k8s-app=cilium": ("cilium", "cilium-cni"),
-    "component=antrea-agent": ("antrea", "antrea"),
-    "app=kube-ovn-cni": ("kube-ovn", "kube-ovn"),
-    "name=weave-net": ("weave", "weave-net"),
-    "k8s-app=kube-router": ("kube-router", "bridge"),
-}
 KUBE_PROXY = "k8s-app=kube-proxy"
 FIRST_FLANNEL_WITH_ANNOTATION = (0, 25, 3)
 # Example: docker.io/flannel/flannel:v0.25.3@sha256:0a1b
@@ -39,17 +27,17 @@ ProxyMode = Literal["", "iptables", "ipvs", "nftables"]
 PROXY_MODES: dict[str, ProxyMode] = {"ipvs": "ipvs", "nftables": "nftables"}
 
 
-def addons_from(cluster: Cluster, hosts: Collection[AboutHost], api: AboutCluster) -> Addons:
+def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFacts) -> Addons:
     """Return the add-ons. `hosts` are the facts of all nodes, and `api` is what the members read from the API."""
     cni_types = {about.cni for about in hosts} - {""}
     agent = _plugin_agent(api.daemon_sets or (), cni_types)
-    plugin = PLUGINS[agent.label][0] if agent else _plugin_by_cni(cni_types)
-    proxy = next((one for one in api.daemon_sets or () if one.label == KUBE_PROXY), None)
+    plugin = PLUGINS_BY_LABEL[agent.label][0] if agent else _plugin_by_cni(cni_types)
+    proxy = next((daemon_set for daemon_set in api.daemon_sets or () if daemon_set.label == KUBE_PROXY), None)
     has_proxy = proxy is not None or (api.daemon_sets is None and any(about.runs_kube_proxy for about in hosts))
     mode = _proxy_mode(api, proxy) if has_proxy else ""
     limits_node_ports = has_proxy and _limits_node_ports(api, mode)
     # The change restarts these pods itself.
-    restarted = tuple(f"{one.name}-" for one in (agent, proxy) if one)
+    restarted = tuple(f"{daemon_set.name}-" for daemon_set in (agent, proxy) if daemon_set)
     moving = _moving_nodes(cluster)
     pods = (pod.name for pod in api.pods_with_node_address or () if pod.node in moving)
     return Addons(
@@ -70,14 +58,14 @@ def addons_from(cluster: Cluster, hosts: Collection[AboutHost], api: AboutCluste
 
 def _plugin_agent(daemon_sets: Iterable[DaemonSet], cni_types: Collection[str]) -> DaemonSet | None:
     """Return the DaemonSet of the network plugin. If there are several, the CNI configuration decides."""
-    by_label = {one.label: one for one in daemon_sets}
-    labels = [label for label in PLUGINS if label in by_label]
-    in_use = [label for label in labels if PLUGINS[label][1] in cni_types]
+    by_label = {daemon_set.label: daemon_set for daemon_set in daemon_sets}
+    labels = [label for label in PLUGINS_BY_LABEL if label in by_label]
+    in_use = [label for label in labels if PLUGINS_BY_LABEL[label][1] in cni_types]
     return next((by_label[label] for label in in_use or labels), None)
 
 
 def _plugin_by_cni(cni_types: Collection[str]) -> Plugin:
-    """Return the plugin if no DaemonSet shows it. Then its pods are not known, and only a check can follow the change."""
+    """Return the plugin if no DaemonSet shows it. Its pods are then unknown, so the runbook can only check it."""
     # `plan` must recognise Kube-OVN even so, because it cannot be moved.
     if "kube-ovn" in cni_types:
         return "kube-ovn"
@@ -85,28 +73,28 @@ def _plugin_by_cni(cni_types: Collection[str]) -> Plugin:
 
 
 def _takes_annotation(flannel: DaemonSet) -> bool:
-    versions = [tuple(map(int, found.groups())) for image in flannel.images if (found := FLANNEL_VERSION.search(image))]
+    versions = [tuple(map(int, match.groups())) for image in flannel.images if (match := FLANNEL_VERSION.search(image))]
     settings = (*flannel.arguments, *(name for name, value in flannel.variables if value))
     if any(FLANNEL_ADDRESS_SETTING.match(setting) for setting in settings):
         return False
     return bool(versions) and min(versions) >= FIRST_FLANNEL_WITH_ANNOTATION
 
 
-def _proxy_mode(api: AboutCluster, proxy: DaemonSet | None) -> ProxyMode:
+def _proxy_mode(api: ClusterFacts, proxy: DaemonSet | None) -> ProxyMode:
     flags = dict(argument.partition("=")[::2] for argument in proxy.arguments) if proxy else {}
     configured = api.kube_proxy.mode if api.kube_proxy else ""
     return PROXY_MODES.get(configured or flags.get("--proxy-mode", ""), "iptables")
 
 
-def _limits_node_ports(api: AboutCluster, mode: ProxyMode) -> bool:
-    """In nftables mode, the default is the Node's address alone."""
+def _limits_node_ports(api: ClusterFacts, mode: ProxyMode) -> bool:
+    """Return whether NodePorts answer only on some addresses. In nftables mode, the default is the Node's address."""
     ranges = api.kube_proxy.node_port_addresses if api.kube_proxy else ()
     if not ranges:
         return mode == "nftables"
     return not any(subnet.endswith("/0") for subnet in ranges)
 
 
-def _other_node_addresses(mapping: Mapping, api: AboutCluster) -> tuple[Address, ...]:
+def _other_node_addresses(mapping: Mapping, api: ClusterFacts) -> tuple[Address, ...]:
     hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
     known = {address for host in hosts for address in (host.old, host.new)}
     return tuple(address for node in api.nodes or () for address in node.addresses if address not in known)
@@ -122,7 +110,7 @@ def _moving_nodes(cluster: Cluster) -> set[str]:
     return names
 
 
-def _has_external_endpoint(mapping: Mapping, hosts: Collection[AboutHost]) -> bool:
+def _has_external_endpoint(mapping: Mapping, hosts: Collection[HostFacts]) -> bool:
     """Return whether a kubeconfig has a server that no file on a node configures."""
     internal: set[Address | None] = {address for about in hosts for address, _ in about.vips}
     internal |= {address for member in mapping.members for address in (member.old, member.new)}
@@ -141,13 +129,13 @@ def _has_external_endpoint(mapping: Mapping, hosts: Collection[AboutHost]) -> bo
     return False
 
 
-def _address_in_hosts_file(about: AboutHost, name: str) -> Address | None:
+def _address_in_hosts_file(about: HostFacts, name: str) -> Address | None:
     lines = (line for file in about.files if file.kind == "hosts" for line in file.lines)
     return next((address_or_none(line.split()[0]) for line in lines if name in line.lower().split()[1:]), None)
 
 
 def _service_address(cluster: Cluster) -> Address | None:
-    """The Service `kubernetes` has the first address of the first range."""
+    """Return the address of the Service `kubernetes`, which is the first one of the first range."""
     for facts in cluster.facts.values():
         first_range = api_flags(facts).get("service-cluster-ip-range", "").partition(",")[0]
         try:

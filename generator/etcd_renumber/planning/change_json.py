@@ -1,4 +1,4 @@
-"""change.json read back: its shape is checked before anybody trusts what stands in it."""
+"""Reads change.json, and validates its structure before any value is used."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, StrictStr, TypeAdapter, ValidationError
 from typing_extensions import NotRequired, TypedDict
 
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping import adapter
 from etcd_renumber.model.mapping_types import InvalidValue, IpAddress, Name, NodeName
 from etcd_renumber.model.problem import Problem
@@ -99,12 +99,12 @@ def _problems(model: TypeAdapter[Any], data: object, place: str, *parents: str) 
     return problems
 
 
-def beside_of(change: dict[str, Any]) -> list[str]:
-    """The names of the hosts without a member: workers and apiservers, in the mapping's order."""
-    return [one["name"] for key in ("workers", "apiservers") for one in change["mapping"].get(key, [])]
+def non_member_hosts_of(change: dict[str, Any]) -> list[str]:
+    """Return the names of the workers and the API servers, in the order of the mapping."""
+    return [host["name"] for key in ("workers", "apiservers") for host in change["mapping"].get(key, [])]
 
 
 def moves_of(change: dict[str, Any]) -> dict[Address, Address]:
-    """Old address to new one, of every member that does not stay."""
-    pairs = ((ip_address(m["old"]), ip_address(m["new"])) for m in change["members"])
+    """Return the new address for each old one, of the members that move."""
+    pairs = ((ip_address(member["old"]), ip_address(member["new"])) for member in change["members"])
     return {old: new for old, new in pairs if old != new}

@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from etcd_renumber.model.change import Address, Change, Member, Worker
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.command_pattern import Command, Values, matches
+from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.model.method import Phase
 from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.topology import Topology
-from etcd_renumber.planning.shape import shape_of
-from etcd_renumber.planning.topology import topology_of
 
 Host = Member | Worker
 # A host whose state directory is mounted with noexec keeps its copies of etcd's tools here.
@@ -30,7 +30,11 @@ class HostRules:
 
     def applicable(self, commands: Iterable[Command]) -> list[Command]:
         """Return those of the commands that this host may run."""
-        return [one for one in commands if one.when(self.topology) and (self.is_member or not one.members_only)]
+        return [
+            command
+            for command in commands
+            if command.when(self.topology) and (self.is_member or not command.members_only)
+        ]
 
     def allows(self, verb: str, phase_name: str, line: str, *, completed: bool) -> bool:
         """Return whether a phase, or its undo, may run this command. `completed`: that run exited with status 0."""
@@ -54,7 +58,7 @@ def audited_hosts(change: Change) -> list[Host]:
 
 def rules_of(change: Change, host: Host) -> HostRules:
     """Return what the phases of this host may run."""
-    topology = topology_of(change.cluster, host) if isinstance(host, Member) else change.topology
+    topology = change.member_plans[host.name].topology if isinstance(host, Member) else change.topology
     phases = {phase.name: phase for phase in change.phases_of(host.name)}
     return HostRules(phases, topology, values_of(change, host), isinstance(host, Member))
 
@@ -78,14 +82,14 @@ def values_of(change: Change, host: Host) -> Values:
 
 def _member_values(change: Change, member: Member) -> Values:
     facts = change.cluster.facts[member.name]
-    shape = shape_of(facts)
-    certificate, key, ca = shape.peer if shape.is_kubeadms else shape.client
+    layout = change.member_plans[member.name].layout
+    certificate, key, ca = layout.peer_tls if layout.has_kubeadm_paths else layout.client_tls
     return {
         **_address_values(member.old, member.new),
-        "peer_port": str(shape.peer_port),
-        "data": shape.data,
-        "wal": shape.wal or frozenset(),
-        "aside": f"{shape.data}/.etcd-renumber-{change.digest}",
+        "peer_port": str(layout.peer_port),
+        "data": layout.data_dir,
+        "wal": layout.wal_dir or frozenset(),
+        "aside": f"{layout.data_dir}/.etcd-renumber-{change.digest}",
         "tool_copies": frozenset([change.state_directory, f"{INSTALLED_TOOLS}/{change.digest}"]),
         "tools": change.cluster.mapping.tools or "/proc",
         "unit": facts.etcd.unit.name if facts.etcd and facts.etcd.unit else "",
@@ -100,8 +104,12 @@ def _node_values(change: Change, node: Node) -> Values:
     mapping = change.cluster.mapping
     api = mapping.api_address
     # A kubeconfig can name a member, the API's own address, or a load balancer on the node itself.
-    servers = [(one.old, one.new) for one in (*mapping.members, api, node) if one and one.old != one.new]
-    departing = [one.old for one in change.cluster.nodes.values() if one.loses_address] + ([api.old] if api else [])
+    servers = [
+        (server.old, server.new) for server in (*mapping.members, api, node) if server and server.old != server.new
+    ]
+    departing = [other.old for other in change.cluster.nodes.values() if other.loses_address]
+    if api:
+        departing.append(api.old)
     return {
         **_address_values(node.old, node.new),
         "node": node.node_name,

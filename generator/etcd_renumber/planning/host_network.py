@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.about_host import AboutHost, Link
-from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Address, HostNetwork, Mapping, Member
+from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.change import HostNetwork
+from etcd_renumber.model.host_facts import HostFacts, Link
+from etcd_renumber.model.mapping import Mapping, Member
 
 
-def host_network(about: AboutHost | None, member: Member, mapping: Mapping) -> HostNetwork:
+def host_network_of(about: HostFacts | None, member: Member, mapping: Mapping) -> HostNetwork:
     """Return what is known. A new address outside the host's subnets gets the prefix and interface of the old one."""
     if about is None:
         return HostNetwork()
-    old, new = link_for(about, member.old), link_for(about, member.new)
-    addresses = {address for one in mapping.members for address in (one.old, one.new)}
+    old = link_for(about, member.old)
+    new = link_for(about, member.new)
+    addresses = {address for other in mapping.members for address in (other.old, other.new)}
     servers = tuple(sorted({server for _, server in about.servers}))
     connects_directly = bool(servers) and all(url_of(server).address in addresses for server in servers)
     has_new_address = not member.stays and any(own.ip == member.new for own, _ in about.addresses)
     return HostNetwork(old or new, new or old, connects_directly, servers, has_new_address)
 
 
-def link_for(about: AboutHost, address: Address) -> Link | None:
+def link_for(about: HostFacts, address: Address) -> Link | None:
     """Return the link that has this address, or else the most specific one in whose subnet it is."""
     candidates = [(own, name) for own, name in about.interfaces if address in own.network]
     if not candidates:

@@ -13,7 +13,8 @@ from etcd_renumber.model.nodes import ConfigFile
 
 def without_secrets(cluster: Cluster) -> Cluster:
     """Return the cluster with masked manifests. It must already have its nodes."""
-    all_facts, nodes = dict(cluster.facts), dict(cluster.nodes)
+    all_facts = dict(cluster.facts)
+    nodes = dict(cluster.nodes)
     for name, facts in cluster.facts.items():
         if any(map(secrets_in, facts.manifests.values())):
             all_facts[name] = replace(
@@ -25,7 +26,10 @@ def without_secrets(cluster: Cluster) -> Cluster:
 
 
 def _with_masked_checksum(file: ConfigFile, facts: Facts) -> ConfigFile:
-    """Replace the checksum of kube-vip's manifest. With the masked text, the real one would confirm a guessed password."""
+    """Replace the checksum of kube-vip's manifest with that of the masked text.
+
+    Together with the masked text, the real checksum would confirm a guessed password.
+    """
     for name, text in facts.manifests.items():
         # If the manifest is a symbolic link, the path is that of its target.
         is_same = name == PurePosixPath(file.path).name or sha256(text) == file.sha256

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterator
 from functools import lru_cache
 from typing import cast
 
-from etcd_renumber.model.about_host import AboutHost, HostFile
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address, Mapping
+from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.host_facts import HostFacts, HostFile
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, ConfigFile, FileKind, Node
 
 # The lines that identify a VRRP instance. Example: virtual_router_id 51
@@ -24,14 +24,15 @@ class FileSelector:
         self._moving = mapping.all_moves().keys()
         self._moving_lines: dict[tuple[str, ...], tuple[str, ...]] = {}
 
-    def files_of(self, node: Node, about: AboutHost) -> Iterator[ConfigFile]:
+    def files_of(self, node: Node, about: HostFacts) -> Iterator[ConfigFile]:
         """Return the files of this node, in the order of its facts."""
         for file in about.files:
             if lines := self._lines_of(file, node, about):
                 yield ConfigFile(cast(FileKind, file.kind), file.path, file.sha256, lines)
 
-    def _lines_of(self, file: HostFile, node: Node, about: AboutHost) -> tuple[str, ...]:
-        mapping, api = self._mapping, self._mapping.api_address
+    def _lines_of(self, file: HostFile, node: Node, about: HostFacts) -> tuple[str, ...]:
+        mapping = self._mapping
+        api = mapping.api_address
         if file.kind in NETWORK_KINDS:
             if mapping.host_network != "auto" or not node.moves or file.kind != about.manager_of(node.old):
                 return ()

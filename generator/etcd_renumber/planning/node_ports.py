@@ -6,24 +6,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import Address, Cluster
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.nodes import NodePorts
 
 Subnet = IPv4Network | IPv6Network
-
-
-@dataclass(frozen=True)
-class NodePorts:
-    """Each field has the entries of the setting. Without entries, kube-proxy uses the default of its mode."""
-
-    before: tuple[str, ...]
-    during: tuple[str, ...]
-    after: tuple[str, ...]
-
-    @property
-    def known(self) -> tuple[str, ...]:
-        """The entries that the setting has at any time."""
-        return _unique((*self.before, *self.during))
 
 
 @dataclass(frozen=True)
@@ -36,14 +24,21 @@ class _Move:
 
 def node_ports_of(cluster: Cluster) -> NodePorts:
     """Return the entries with which NodePorts answer on both addresses, and those for the time after the change."""
-    before, others = cluster.addons.node_port_addresses, cluster.addons.other_node_addresses
+    before = cluster.addons.node_port_addresses
+    others = cluster.addons.other_node_addresses
     nodes = cluster.nodes.values()
-    moves = [_Move(n.old, n.new, _subnet(n.old, n.old_link), _subnet(n.new, n.new_link)) for n in nodes]
+    moves = [
+        _Move(node.old, node.new, _subnet(node.old, node.old_link), _subnet(node.new, node.new_link)) for node in nodes
+    ]
     subnets = {entry: subnet for entry in before if (subnet := _parse(entry))}
     if not subnets:
         # NodePorts answer on the Node's own addresses. kube-proxy does not accept "primary" beside subnets.
-        every = (*(move.old_subnet for move in moves), *(move.new_subnet for move in moves), *map(_subnet, others))
-        return NodePorts(before, _unique(every), before)
+        own_subnets = (
+            *(move.old_subnet for move in moves),
+            *(move.new_subnet for move in moves),
+            *map(_subnet, others),
+        )
+        return NodePorts(before, _unique(own_subnets), before)
 
     if api := cluster.mapping.api_address:
         old_subnet = next((move.old_subnet for move in moves if api.old in move.old_subnet), _subnet(api.old))

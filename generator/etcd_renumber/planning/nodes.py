@@ -5,31 +5,34 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcd_renumber.model.about_cluster import AboutCluster, merged
-from etcd_renumber.model.about_host import AboutHost, Link
-from etcd_renumber.model.change import Address, Cluster, Member, Network, Worker
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
+from etcd_renumber.model.host_facts import HostFacts, Link
+from etcd_renumber.model.mapping import Member, Network, Worker
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.addons import addons_from
 from etcd_renumber.planning.host_network import link_for
 from etcd_renumber.planning.node_files import FileSelector
 
-NO_FACTS = AboutHost()
+NO_FACTS = HostFacts()
 
 
-def host_facts(cluster: Cluster) -> dict[str, AboutHost]:
+def host_facts_of(cluster: Cluster) -> dict[str, HostFacts]:
     """Return the host.txt of each member and worker that has one, by name."""
     return {name: facts.about for name, facts in cluster.facts.items() if facts.about} | dict(cluster.workers)
 
 
-def cluster_facts(cluster: Cluster) -> AboutCluster:
+def cluster_facts_of(cluster: Cluster) -> ClusterFacts:
     """Return what the members read from the API."""
-    return merged(facts.about.cluster for facts in cluster.facts.values() if facts.about)
+    return merge_cluster_facts(facts.about.cluster for facts in cluster.facts.values() if facts.about)
 
 
 def nodes_of(cluster: Cluster) -> dict[str, Node]:
     """Return the members and then the workers, by name. A worker without addresses is left out."""
     mapping = cluster.mapping
-    facts, selector = host_facts(cluster), FileSelector(mapping)
+    facts = host_facts_of(cluster)
+    selector = FileSelector(mapping)
     nodes = {}
     hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
     for host in hosts:
@@ -43,10 +46,10 @@ def nodes_of(cluster: Cluster) -> dict[str, Node]:
 
 def addons_of(cluster: Cluster) -> Addons:
     """Return what the facts show about the cluster's add-ons."""
-    return addons_from(cluster, host_facts(cluster).values(), cluster_facts(cluster))
+    return addons_from(cluster, host_facts_of(cluster).values(), cluster_facts_of(cluster))
 
 
-def _with_network(node: Node, about: AboutHost, networks: Sequence[Network]) -> Node:
+def _with_network(node: Node, about: HostFacts, networks: Sequence[Network]) -> Node:
     old_link = link_for(about, node.old)
     if not node.moves:
         return replace(node, old_link=old_link, new_link=old_link)
@@ -54,7 +57,8 @@ def _with_network(node: Node, about: AboutHost, networks: Sequence[Network]) -> 
     network = _network_of(node, networks)
     has_new_address = about.interface_of(node.new) is not None
     new_link = link_for(about, node.new) if has_new_address else _link_to_add(node.new, old_link, about, network)
-    old_gateway, new_gateway = about.gateway_behind(node.old), network.gateway if network else None
+    old_gateway = about.gateway_behind(node.old)
+    new_gateway = network.gateway if network else None
     if None in (old_gateway, new_gateway) or old_gateway == new_gateway:
         old_gateway = new_gateway = None
     return replace(
@@ -73,7 +77,7 @@ def _network_of(node: Node, networks: Sequence[Network]) -> Network | None:
     return max(candidates, key=lambda network: (node.old in network.old, network.new.prefixlen), default=None)
 
 
-def _link_to_add(new: Address, old_link: Link | None, about: AboutHost, network: Network | None) -> Link | None:
-    """The new address joins an interface that is already in its subnet, or else the interface of the old one."""
+def _link_to_add(new: Address, old_link: Link | None, about: HostFacts, network: Network | None) -> Link | None:
+    """Return the link for a new address: an interface that is already in its subnet, or else that of the old one."""
     link = link_for(about, new) or old_link
     return Link(network.new.prefixlen, link.interface) if link and network else link

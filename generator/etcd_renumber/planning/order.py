@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.change import Cluster, Line, Mapping
+from etcd_renumber.model.change import Cluster, PlanStep
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 from etcd_renumber.model.topology import Topology
@@ -17,7 +18,7 @@ LARGEST_DEFAULT_BATCH = 10
 Entry = tuple[tuple[str, ...], Step]
 
 
-def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Line, ...]:
+def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[PlanStep, ...]:
     """Return every step of the plan, one for each host."""
     mapping = cluster.mapping
     entries: list[Entry] = []
@@ -30,7 +31,7 @@ def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Line
         elif item.when(topology) and not _is_redundant(item, mapping, entries):
             entries += [((host,), item) for host in hosts_of(item.hosts, cluster)]
 
-    lines: list[Line] = []
+    lines: list[PlanStep] = []
     for hosts, step in entries:
         # A batch is identified by the number of its first step.
         batch = len(lines) + 1 if len(hosts) > 1 else 0
@@ -41,7 +42,8 @@ def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Line
 
 def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
     """Return the names of these hosts, in the order of the mapping."""
-    mapping, nodes = cluster.mapping, cluster.nodes.values()
+    mapping = cluster.mapping
+    nodes = cluster.nodes.values()
     members = [member.name for member in mapping.members]
     moving = [member for member in mapping.members if not member.stays]
     api_servers = [server.name for server in mapping.apiservers or ()]
@@ -138,11 +140,11 @@ def _endpoint_last(entries: list[Entry], mapping: Mapping) -> list[Entry]:
     return [entry for entry in entries if entry not in postponed] + postponed
 
 
-def _line(number: int, batch: int, host: str, step: Step, cluster: Cluster) -> Line:
+def _line(number: int, batch: int, host: str, step: Step, cluster: Cluster) -> PlanStep:
     if isinstance(step, Phase):
         command = f"bash runbook.sh apply {step.name}{step.arguments}"
         text = f"manual step, checked by: {command}" if step.manual else command
-        return Line(number, host, "phase", step.name, text=text, command=command, manual=step.manual, batch=batch)
+        return PlanStep(number, host, "phase", step.name, text=text, command=command, manual=step.manual, batch=batch)
     node = cluster.nodes.get(host) or next(member for member in cluster.mapping.members if member.name == host)
     text = step.summary.format(old=node.old, new=node.new)
-    return Line(number, host, "address", action=step.name, text=text, batch=batch)
+    return PlanStep(number, host, "address", action=step.name, text=text, batch=batch)

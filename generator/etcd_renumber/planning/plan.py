@@ -1,4 +1,4 @@
-"""Cluster and method to Change: who runs what, in which order; the same as data in change.json."""
+"""Builds the plan for a cluster, writes it as change.json, and builds it again from that file."""
 
 from __future__ import annotations
 
@@ -13,10 +13,11 @@ from etcd_renumber import __version__
 from etcd_renumber.assets import templates_sha256
 from etcd_renumber.manifests import apiserver, host_files
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
+from etcd_renumber.manifests.kept_values import describe_positions, explain_kept_values
+from etcd_renumber.manifests.secrets import PLACEHOLDER
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file
 from etcd_renumber.methods import METHODS
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
-from etcd_renumber.model.about_host import INTERFACE_NAME, Link
 from etcd_renumber.model.change import (
     ApiManifests,
     Change,
@@ -24,131 +25,171 @@ from etcd_renumber.model.change import (
     Facts,
     HostNetwork,
     Manifest,
+    MemberPlan,
+    PlanStep,
+    UnchangedValue,
 )
 from etcd_renumber.model.checksums import digest_of, fingerprint, sha256
-from etcd_renumber.model.mapping import from_json_data, to_json_data
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.host_facts import INTERFACE_NAME, Link
+from etcd_renumber.model.mapping import Member, from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.planning.host_network import host_network
+from etcd_renumber.model.topology import Topology
+from etcd_renumber.planning.host_layout import api_flags, layout_of, plan_api_server
+from etcd_renumber.planning.host_network import host_network_of
 from etcd_renumber.planning.masking import without_secrets
+from etcd_renumber.planning.node_ports import node_ports_of
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.order import order_of
-from etcd_renumber.planning.topology import topology_of
+from etcd_renumber.planning.ranges import old_networks_of
+from etcd_renumber.planning.reconnect import reconnect_plan_of
+from etcd_renumber.planning.topology import member_topology_of, topology_of
+from etcd_renumber.planning.vip import new_vip_of
 
 FORMAT = 1
 
 
 def plan(cluster: Cluster) -> Change:
-    """The change that this cluster's mapping asks for. The cluster must have passed check()."""
+    """Return the plan for a cluster that has passed validation."""
+    cluster = _with_derived_facts(cluster)
     mapping = cluster.mapping
     moves = mapping.moves()
-    if not cluster.networks:
-        networks = {m.name: host_network(cluster.facts[m.name].about, m, mapping) for m in mapping.members}
-        cluster = replace(cluster, networks=networks)
-    if mapping.moves_cluster and not cluster.nodes:
-        cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
-    manifests = {m.name: host_files.rewrite_host_files(cluster.facts[m.name], m, moves) for m in mapping.members}
+    manifests = {
+        member.name: host_files.rewrite_host_files(cluster.facts[member.name], member, moves)
+        for member in mapping.members
+    }
+    api_manifests = {name: apiserver.rewrite_etcd_servers(text, moves) for name, text in cluster.apiservers.items()}
     method = WHOLE_CLUSTER if mapping.moves_cluster and not mapping.recovers else METHODS[mapping.method]
     topology = topology_of(cluster)
-    apis = {name: apiserver.rewrite_etcd_servers(text, moves) for name, text in cluster.apiservers.items()}
     order = order_of(cluster, method, topology)
-    data = {
-        "format": FORMAT,
-        "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
-        "mapping": to_json_data(mapping),
-        "ca_fingerprint": ca_fingerprint(cluster),
-        "members": [
-            {
-                "name": m.name,
-                "old": str(m.old),
-                "new": str(m.new),
-                "facts": _facts(cluster.facts[m.name]),
-                "network": asdict(cluster.network(m.name)),
-                "manifests": {f.file: _manifest(f) for f in manifests[m.name]},
-            }
-            for m in mapping.members
-        ],
-        **({"apiservers": {name: _api(m) for name, m in apis.items()}} if apis else {}),
-        **(_whole_cluster(cluster) if mapping.moves_cluster else {}),
-        "order": [vars(line) for line in order],
-    }
-    text = json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
-    return Change(cluster, method, topology, order, manifests, text, digest_of(text), apis)
+    fingerprint_of_ca = ca_fingerprint(cluster)
+    text = _to_json(cluster, fingerprint_of_ca, manifests, api_manifests, order)
+    return Change(
+        cluster=cluster,
+        method=method,
+        topology=topology,
+        order=order,
+        manifests=manifests,
+        json=text,
+        digest=digest_of(text),
+        apiservers=api_manifests,
+        member_plans=_plan_members(cluster, topology, manifests),
+        api_server_plans={name: plan_api_server(manifest) for name, manifest in cluster.apiservers.items()},
+        reconnect=reconnect_plan_of(cluster),
+        ca_fingerprint=fingerprint_of_ca,
+        old_networks=old_networks_of(cluster),
+        unchanged_values=_unchanged_values(cluster),
+        secret_placeholder=PLACEHOLDER,
+        new_vip=new_vip_of(cluster),
+        node_ports=node_ports_of(cluster) if topology.limits_node_ports else None,
+    )
 
 
 def from_json(text: str) -> Change:
-    """The change again from its own change.json: the old manifests and the mapping in it are all that is needed.
+    """Plan a change again from its change.json, which contains the mapping and the old manifests.
 
-    Raises Refused when a manifest in it cannot be read, KeyError or ValueError when it is no change.json.
+    Raises Refused if a manifest in it cannot be read, and KeyError or ValueError if the text is not a change.json.
     """
     data = json.loads(text)
-    facts = {}
-    for member in data["members"]:
-        texts = {file: m["old"] for file, m in member["manifests"].items() if "path" not in m}
-        unit_files = {
-            file if is_unit_file(file) else f"{file}.env": m["old"]  # as the facts have it
-            for file, m in member["manifests"].items()
-            if "path" in m
-        }
-        if unit_files:
-            etcd = etcd_of_unit(unit_files, member["name"])
-        else:
-            etcd = next((etcd_of(t, f"{member['name']}/{f}") for f, t in texts.items() if is_etcd(t)), (None, []))
-        if etcd[1]:
-            raise Refused(*etcd[1])
-        facts[member["name"]] = Facts(member["name"], Path(member["name"]), texts, None, etcd[0], unit_files)
+    facts = {member["name"]: _read_facts(member["name"], member["manifests"]) for member in data["members"]}
     mapping = from_json_data(data["mapping"])
-    texts = {name: m["old"] for name, m in data.get("apiservers", {}).items()}
-    networks = {member["name"]: _network(member.get("network", {})) for member in data["members"]}
-    cluster = Cluster(mapping, facts, data["ca_fingerprint"], texts, networks)
+    api_manifests = {name: stored["old"] for name, stored in data.get("apiservers", {}).items()}
+    networks = {member["name"]: _read_network(member.get("network", {})) for member in data["members"]}
+    cluster = Cluster(mapping, facts, data["ca_fingerprint"], api_manifests, networks)
     if mapping.moves_cluster:
         nodes = {node.name: node for node in TypeAdapter(list[Node]).validate_python(data["nodes"])}
         cluster = replace(cluster, nodes=nodes, addons=TypeAdapter(Addons).validate_python(data["addons"]))
     return plan(cluster)
 
 
-def _whole_cluster(cluster: Cluster) -> dict[str, Any]:
+def ca_fingerprint(cluster: Cluster) -> str:
+    """Return the fingerprint of etcd's CA, or an empty string if the facts of no host contain the CA."""
+    fingerprints = (fingerprint(facts.ca_pem or "") for facts in cluster.facts.values())
+    return cluster.ca_fingerprint or next(filter(None, fingerprints), "")
+
+
+def already_moved_members_of(change: Change) -> tuple[str, ...]:
+    """Return the members whose facts show that etcd already had its new address before this change."""
+    moving = (member.name for member in change.cluster.mapping.members if not member.stays)
+    return tuple(name for name in moving if not change.manifests[name][0].changes)
+
+
+def _with_derived_facts(cluster: Cluster) -> Cluster:
+    """Add the networks, the nodes and the add-ons, unless they were read from a change.json."""
+    mapping = cluster.mapping
+    if not cluster.networks:
+        networks = {
+            member.name: host_network_of(cluster.facts[member.name].about, member, mapping)
+            for member in mapping.members
+        }
+        cluster = replace(cluster, networks=networks)
+    if mapping.moves_cluster and not cluster.nodes:
+        cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
+    return cluster
+
+
+def _plan_members(
+    cluster: Cluster, topology: Topology, manifests: dict[str, tuple[Manifest, ...]]
+) -> dict[str, MemberPlan]:
+    plans = {}
+    for member in cluster.mapping.members:
+        facts = cluster.facts[member.name]
+        if facts.etcd is None:
+            continue
+        masked = tuple(manifest for manifest in manifests[member.name] if PLACEHOLDER in manifest.old)
+        plans[member.name] = MemberPlan(
+            topology=member_topology_of(topology, facts),
+            layout=layout_of(facts.etcd, api_flags(facts), member.old.version),
+            masked_manifests=masked if topology.moves_cluster else (),
+        )
+    return plans
+
+
+def _unchanged_values(cluster: Cluster) -> tuple[UnchangedValue, ...]:
+    return tuple(
+        UnchangedValue(name, value, reason, describe_positions(places))
+        for (name, value, reason), places in explain_kept_values(cluster).items()
+    )
+
+
+def _to_json(
+    cluster: Cluster,
+    fingerprint_of_ca: str,
+    manifests: dict[str, tuple[Manifest, ...]],
+    api_manifests: dict[str, ApiManifests],
+    order: tuple[PlanStep, ...],
+) -> str:
+    """Return the text of change.json."""
+    mapping = cluster.mapping
+    data = {
+        "format": FORMAT,
+        "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
+        "mapping": to_json_data(mapping),
+        "ca_fingerprint": fingerprint_of_ca,
+        "members": [_member_data(cluster, member, manifests[member.name]) for member in mapping.members],
+        "order": [vars(line) for line in order],
+    }
+    if api_manifests:
+        data["apiservers"] = {name: _api_server_data(versions) for name, versions in api_manifests.items()}
+    if mapping.moves_cluster:
+        data["nodes"] = TypeAdapter(list[Node]).dump_python(list(cluster.nodes.values()), mode="json")
+        data["addons"] = TypeAdapter(Addons).dump_python(cluster.addons, mode="json")
+    return json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
+
+
+def _member_data(cluster: Cluster, member: Member, manifests: tuple[Manifest, ...]) -> dict[str, Any]:
     return {
-        "nodes": TypeAdapter(list[Node]).dump_python(list(cluster.nodes.values()), mode="json"),
-        "addons": TypeAdapter(Addons).dump_python(cluster.addons, mode="json"),
+        "name": member.name,
+        "old": str(member.old),
+        "new": str(member.new),
+        "facts": _etcd_data(cluster.facts[member.name].etcd),
+        "network": asdict(cluster.network(member.name)),
+        "manifests": {manifest.file: _manifest_data(manifest) for manifest in manifests},
     }
 
 
-def _network(data: dict[str, Any]) -> HostNetwork:
-    """Read a member's network. Folders of release 0.3.0 and earlier have none."""
-    given = dict(data)
-    links = _link(given.get("old_link")), _link(given.get("new_link"))
-    servers = tuple(map(str, given.get("servers", ())))
-    return HostNetwork(*links, bool(given.get("connects_directly")), servers, bool(given.get("has_new_address")))
-
-
-def _link(data: dict[str, Any] | None) -> Link | None:
-    if data is None:
-        return None
-    if not INTERFACE_NAME.fullmatch(data["interface"]):
-        raise ValueError(f"{data['interface']!r} is not the name of an interface")
-    return Link(int(data["prefix"]), data["interface"])
-
-
-def _manifest(m: Manifest) -> dict[str, str]:
-    """A file of etcd's unit has its place on the host too."""
-    hashes = {"old": m.old, "old_sha256": sha256(m.old), "new_sha256": sha256(m.new)}
-    return hashes | ({"path": m.path} if m.path else {})
-
-
-def _api(m: ApiManifests) -> dict[str, str]:
-    sums = {f"{side}_sha256": sha256(getattr(m, side)) for side in ("old", "widened", "switched")}
-    return {"old": m.old, **sums}
-
-
-def ca_fingerprint(cluster: Cluster) -> str:
-    """Upper-case hex sha256 of etcd's public CA (the first certificate of its file), "" when no host's facts have it."""
-    found = (fingerprint(f.ca_pem or "") for f in cluster.facts.values())
-    return cluster.ca_fingerprint or next(filter(None, found), "")
-
-
-def _facts(facts: Facts) -> dict[str, Any]:
-    etcd = facts.etcd
+def _etcd_data(etcd: Etcd | None) -> dict[str, Any]:
     if etcd is None:
         return {}
     return {
@@ -160,7 +201,60 @@ def _facts(facts: Facts) -> dict[str, Any]:
     }
 
 
-def moved_before(change: Change) -> tuple[str, ...]:
-    """The members whose etcd was on the new address before anything of this change was done, by their facts."""
-    members = change.cluster.mapping.members
-    return tuple(m.name for m in members if not m.stays and not change.manifests[m.name][0].changes)
+def _manifest_data(manifest: Manifest) -> dict[str, str]:
+    data = {"old": manifest.old, "old_sha256": sha256(manifest.old), "new_sha256": sha256(manifest.new)}
+    # Only the files of a systemd service have a path.
+    if manifest.path:
+        data["path"] = manifest.path
+    return data
+
+
+def _api_server_data(manifests: ApiManifests) -> dict[str, str]:
+    return {
+        "old": manifests.old,
+        "old_sha256": sha256(manifests.old),
+        "widened_sha256": sha256(manifests.widened),
+        "switched_sha256": sha256(manifests.switched),
+    }
+
+
+def _read_facts(member: str, stored_files: dict[str, Any]) -> Facts:
+    """Return the facts of a member from its files in change.json."""
+    manifests = {}
+    unit_files = {}
+    for file, stored in stored_files.items():
+        if "path" not in stored:
+            manifests[file] = stored["old"]
+        else:
+            # In the facts, the name of an environment file ends with .env.
+            unit_files[file if is_unit_file(file) else f"{file}.env"] = stored["old"]
+
+    if unit_files:
+        etcd, problems = etcd_of_unit(unit_files, member)
+    else:
+        results = (etcd_of(text, f"{member}/{file}") for file, text in manifests.items() if is_etcd(text))
+        etcd, problems = next(results, (None, []))
+    if problems:
+        raise Refused(*problems)
+    return Facts(member, Path(member), manifests, etcd=etcd, unit_files=unit_files)
+
+
+def _read_network(stored: dict[str, Any]) -> HostNetwork:
+    """Return a member's network. Folders of release 0.3.0 and earlier have none."""
+    # dict() raises TypeError or ValueError for a value of another type, which the callers of from_json expect.
+    data = dict(stored)
+    return HostNetwork(
+        old_link=_read_link(data.get("old_link")),
+        new_link=_read_link(data.get("new_link")),
+        connects_directly=bool(data.get("connects_directly")),
+        servers=tuple(map(str, data.get("servers", ()))),
+        has_new_address=bool(data.get("has_new_address")),
+    )
+
+
+def _read_link(data: dict[str, Any] | None) -> Link | None:
+    if data is None:
+        return None
+    if not INTERFACE_NAME.fullmatch(data["interface"]):
+        raise ValueError(f"{data['interface']!r} is not the name of an interface")
+    return Link(int(data["prefix"]), data["interface"])

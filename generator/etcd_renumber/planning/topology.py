@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.change import Cluster, Member
+from dataclasses import replace
+
+from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.topology import Topology
-from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.planning.host_layout import api_flags
 
 
-def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
-    """Return the topology of the whole cluster, or as it applies to one member."""
+def topology_of(cluster: Cluster) -> Topology:
+    """Return the topology of the whole cluster."""
     mapping = cluster.mapping
-    addons, nodes_move = cluster.addons, any(node.moves for node in cluster.nodes.values())
+    addons = cluster.addons
+    nodes_move = any(node.moves for node in cluster.nodes.values())
     api_moves = bool(mapping.moves() or mapping.api_address)
-    everywhere = list(cluster.facts.values())
-    here = [cluster.facts[member.name]] if member else everywhere
+    all_facts = cluster.facts.values()
     return Topology(
-        etcd_service=any(facts.unit_files for facts in here),
-        has_kubelet=not any(facts.unit_files and not facts.manifests for facts in here),
-        external_etcd=not any(api_flags(facts) for facts in everywhere),
+        mapping=mapping,
+        etcd_service=any(facts.unit_files for facts in all_facts),
+        has_kubelet=all(_has_kubelet(facts) for facts in all_facts),
+        external_etcd=not any(api_flags(facts) for facts in all_facts),
         has_api_clients=bool(mapping.apiservers),
         may_have_load_balancer=not all(cluster.network(name).connects_directly for name in cluster.facts),
         one_address_at_a_time=mapping.addresses == "replace",
@@ -33,3 +36,12 @@ def topology_of(cluster: Cluster, member: Member | None = None) -> Topology:
         limits_node_ports=nodes_move and addons.limits_node_ports,
         server_tls_bootstrap=nodes_move and addons.server_tls_bootstrap,
     )
+
+
+def member_topology_of(topology: Topology, facts: Facts) -> Topology:
+    """Return the cluster's topology as it applies to the member with these facts."""
+    return replace(topology, etcd_service=bool(facts.unit_files), has_kubelet=_has_kubelet(facts))
+
+
+def _has_kubelet(facts: Facts) -> bool:
+    return bool(facts.manifests) or not facts.unit_files

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from ipaddress import ip_interface
 
-from etcd_renumber.model.change import Address, Cluster
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.nodes import Node
+from etcd_renumber.model.nodes import NewVip, Node
 
 # Matches "virtual_router_id 51".
 ROUTER_ID = re.compile(r"\bvirtual_router_id\s+([0-9]+)")
@@ -16,14 +16,6 @@ ROUTER_ID = re.compile(r"\bvirtual_router_id\s+([0-9]+)")
 OWN_ADDRESS_SETTING = re.compile(r"\b(unicast_peer|unicast_src_ip|mcast_src_ip)\b")
 # Guides and installers use low IDs, so other routers in the new network are likely to have those.
 PREFERRED_ROUTER_IDS = range(128, 255)
-
-
-@dataclass(frozen=True)
-class NewVip:
-    """What keepalived or kube-vip needs besides the address. The prefix "-" keeps that of the old VIP."""
-
-    router_id: int
-    prefix: str
 
 
 def new_vip_of(cluster: Cluster) -> NewVip:

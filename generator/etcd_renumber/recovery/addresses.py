@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from ipaddress import ip_network
 
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 # An address is taken to be from the same site as another if they share a prefix of this length.

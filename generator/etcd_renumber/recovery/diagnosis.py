@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from etcd_renumber.model.change import Address, ApiAddress
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.recovery import references
 from etcd_renumber.recovery.addresses import (
     api_addresses,

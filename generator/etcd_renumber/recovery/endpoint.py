@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from etcd_renumber.model.change import Address, ApiAddress
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import is_in_member_subnet, same_host_part
 from etcd_renumber.recovery.hosts import RecoverySurvey

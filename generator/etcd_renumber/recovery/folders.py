@@ -15,10 +15,10 @@ from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, mapping_text
 from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.methods.recover import RECOVER
-from etcd_renumber.model.change import Address, Mapping, Member, Worker
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.checksums import digest_of, fingerprint
-from etcd_renumber.model.mapping import from_json_data
-from etcd_renumber.model.problem import refusing
+from etcd_renumber.model.mapping import Mapping, Member, Worker, from_json_data
+from etcd_renumber.model.problem import refuse_os_errors
 from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
 from etcd_renumber.recovery.hosts import RecoverySurvey
@@ -75,7 +75,7 @@ def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
         parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _format_known_hosts(diagnosis).encode()}
     )
     for node in diagnosis.nodes:
-        with refusing(parent / change):
+        with refuse_os_errors(parent / change):
             collect.write(parent / change / "facts" / node.host.name, node.host.files)
     return parent / change
 

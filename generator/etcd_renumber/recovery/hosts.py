@@ -8,10 +8,9 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files, about_of, flags_of_etcd
-from etcd_renumber.model.about_cluster import AboutCluster, merged
-from etcd_renumber.model.about_host import AboutHost, Interface
-from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
+from etcd_renumber.model.host_facts import HostFacts, Interface
 
 # The devices of network plugins, container runtimes and local virtual machines. Examples: flannel.1 and br-0a1b2c3d4e5f
 POD_DEVICE = re.compile(
@@ -28,7 +27,7 @@ class SurveyedHost:
     files: Files
 
     @cached_property
-    def about(self) -> AboutHost:
+    def about(self) -> HostFacts:
         """The parsed host.txt of this host."""
         return about_of(self.files)
 
@@ -90,9 +89,9 @@ class RecoverySurvey:
         return next((host.target for host in self.hosts if host.target != THIS_MACHINE), "")
 
     @cached_property
-    def api(self) -> AboutCluster:
+    def api(self) -> ClusterFacts:
         """What the members have read from the API. All of it is None if the API is down."""
-        return merged(member.about.cluster for member in self.members)
+        return merge_cluster_facts(member.about.cluster for member in self.members)
 
     @cached_property
     def version(self) -> int:

@@ -13,8 +13,7 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.model.addresses import renumber, url_of
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, renumber, url_of
 from etcd_renumber.model.checksums import fingerprint
 
 

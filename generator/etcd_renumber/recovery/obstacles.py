@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from ipaddress import ip_network
 
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses

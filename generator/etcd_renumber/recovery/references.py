@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from etcd_renumber.model.addresses import addresses_in, url_of
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, addresses_in, url_of
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost

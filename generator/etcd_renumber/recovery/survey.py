@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from etcd_renumber.inputs.collect import CONNECTIONS, THIS_MACHINE, collect_at_new_address
 from etcd_renumber.inputs.discovery import as_same_user
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping_types import NODE_NAME
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import same_host_part

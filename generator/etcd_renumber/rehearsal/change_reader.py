@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcd_renumber.artifacts.integrity import require_change_folder, verify_checksums
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.change_json import read_change
@@ -31,7 +31,7 @@ def open_change_folder(folder: Path) -> Change:
         raise Refused(*problems)
     try:
         change = from_json(text)
-        steps = tuple(Line(**fields) for fields in json.loads(text)["order"])
+        steps = tuple(PlanStep(**fields) for fields in json.loads(text)["order"])
     except (KeyError, TypeError, ValueError) as error:
         fact = f"cannot read the plan: {error!r}"
         raise Refused(Problem(fact, str(path), hint="render the folder again", code="plan-unreadable")) from None

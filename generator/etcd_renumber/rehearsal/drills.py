@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.problem import Problem, Refused
 
 
@@ -33,11 +33,11 @@ class Drills:
     kills: tuple[KillDrill, ...] = ()
     downs: tuple[DownDrill, ...] = ()
 
-    def kill_for(self, step: Line) -> KillDrill | None:
+    def kill_for(self, step: PlanStep) -> KillDrill | None:
         """Return the drill that kills this step, if there is one."""
         return next((kill for kill in self.kills if (kill.host, kill.phase) == (step.host, step.phase)), None)
 
-    def down_for(self, step: Line) -> DownDrill | None:
+    def down_for(self, step: PlanStep) -> DownDrill | None:
         """Return the drill that stops a member before this step, if there is one."""
         return next((down for down in self.downs if down.step == step.line), None)
 
@@ -90,7 +90,7 @@ def _parse_drill(value: str, change: Change) -> KillDrill | DownDrill:
 
 
 def _down_drill(host: str, change: Change) -> DownDrill:
-    for step in change.order_with():
-        if step.phase in change.method.gated and step.host not in (host, "-"):
+    for step in change.member_steps_with():
+        if step.phase in change.method.health_checked_phases and step.host not in (host, "-"):
             return DownDrill(host, step.line)
     raise InvalidDrill("no other member runs a health check that could detect this failure", "drill-not-detectable")

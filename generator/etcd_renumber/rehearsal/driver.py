@@ -7,7 +7,9 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from etcd_renumber.model.change import Address, Change, Member
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.rehearsal.lab.host import LabHost
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.problem import Problem, Refused
 
 PHASES = ("prepare", "move")
@@ -18,9 +18,9 @@ def reduce_to_etcd_steps(change: Change) -> Change:
     if not change.cluster.mapping.moves_cluster:
         return change
     steps = []
-    for step in change.order_with():
+    for step in change.member_steps_with():
         if step.phase in ACTIONS:
-            steps.append(Line(step.line, step.host, "address", action=ACTIONS[step.phase]))
+            steps.append(PlanStep(step.line, step.host, "address", action=ACTIONS[step.phase]))
         elif step.kind == "address" or step.phase in PHASES:
             steps.append(step)
     if not steps:
@@ -29,13 +29,13 @@ def reduce_to_etcd_steps(change: Change) -> Change:
     return replace(change, order=tuple(steps), method=replace(change.method, last_change="move"))
 
 
-def skipped_steps(whole: Change, rehearsed: Change) -> list[Line]:
+def skipped_steps(whole: Change, rehearsed: Change) -> list[PlanStep]:
     """Return the steps that the rehearsal leaves out, or replaces with a plain change of address."""
     rehearsed_steps = set(rehearsed.order)
     return [step for step in whole.order if step not in rehearsed_steps]
 
 
-def describe_steps(steps: list[Line]) -> str:
+def describe_steps(steps: list[PlanStep]) -> str:
     """Return the steps by name, for example "switch (21, 23), finish (50-54)"."""
     numbers_by_name: dict[str, list[int]] = defaultdict(list)
     for step in steps:

@@ -7,8 +7,9 @@ from pathlib import Path
 
 from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.etcd import host_paths
-from etcd_renumber.model.change import Change, Member
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import fingerprint
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.planning.plan import ca_fingerprint
 from etcd_renumber.rehearsal.lab.host import LabHost
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec

@@ -10,7 +10,7 @@ from itertools import pairwise
 from etcd_renumber import __version__
 from etcd_renumber.artifacts.files import SHA256SUMS
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.run import Load, Moved, Run
+from etcd_renumber.model.run import LoadRecord, MappedMember, Run
 from etcd_renumber.rehearsal.binaries.etcd_choice import EtcdChoice
 from etcd_renumber.rehearsal.lab.load import WriteLoad
 from etcd_renumber.rehearsal.limitations import describe_simulation
@@ -42,7 +42,9 @@ def build_run(outcome: PlanOutcome, options: Options, etcd: EtcdChoice, began: d
         versions=_versions(etcd),
         assumed=describe_simulation(change, options.snapshot),
         options=format_options(options),
-        members=tuple(Moved(member.name, str(member.old), str(member.new), member.stays) for member in mapping.members),
+        members=tuple(
+            MappedMember(member.name, str(member.old), str(member.new), member.stays) for member in mapping.members
+        ),
         lines=tuple(runner.results),
         load=_summarize_load(runner.writer, options.writers, runner.start_time, outcome.lost_keys),
         before=outcome.before.members,
@@ -52,7 +54,7 @@ def build_run(outcome: PlanOutcome, options: Options, etcd: EtcdChoice, began: d
     )
 
 
-def _summarize_load(writer: WriteLoad, writer_count: int, start_time: float, lost_keys: tuple[str, ...]) -> Load:
+def _summarize_load(writer: WriteLoad, writer_count: int, start_time: float, lost_keys: tuple[str, ...]) -> LoadRecord:
     """Count the writes and reads, and find the longest time without an acknowledged write."""
     seconds = writer.stopped - start_time
     write_times = sorted(at - start_time for _, at in writer.acked)
@@ -64,7 +66,7 @@ def _summarize_load(writer: WriteLoad, writer_count: int, start_time: float, los
         writes_per_bin[index] += 1
 
     gap, gap_start = max((end - start, start) for start, end in pairwise([0.0, *write_times, seconds]))
-    return Load(
+    return LoadRecord(
         writers=writer_count,
         acked=len(writer.acked),
         failed=len(writer.failed),

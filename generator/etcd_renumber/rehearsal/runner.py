@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from itertools import zip_longest
 from typing import NamedTuple, Protocol
 
-from etcd_renumber.model.change import Change, Line
-from etcd_renumber.model.run import Done
+from etcd_renumber.model.change import Change, PlanStep
+from etcd_renumber.model.run import StepRecord
 from etcd_renumber.rehearsal.drills import Drills
 from etcd_renumber.rehearsal.driver import ChangeDriver, printed_commands
 from etcd_renumber.rehearsal.lab.load import WriteLoad
@@ -106,7 +106,7 @@ class PlanRunner:
         self.writer = writer
         # The times in the results are relative to this one.
         self.start_time = time.monotonic()
-        self.results: list[Done] = []
+        self.results: list[StepRecord] = []
         self.faults: list[str] = []
         self._drills = drills
         self._on_progress = on_progress
@@ -118,7 +118,7 @@ class PlanRunner:
 
     def run_steps(self) -> None:
         """Run the steps until one fails. Steps on workers that the test cluster does not have are skipped."""
-        steps = self.driver.change.order_with(*self.driver.non_members)
+        steps = self.driver.change.member_steps_with(*self.driver.non_members)
         # The preflight steps come first. They run in parallel, unless a drill kills one of them.
         kills_preflight = any(kill.phase == "preflight" for kill in self._drills.kills)
         parallel_steps = [] if kills_preflight else [step for step in steps if step.phase == "preflight"]
@@ -154,7 +154,7 @@ class PlanRunner:
 
     # --- One step. Each `_run_` method returns whether the plan can continue. ---
 
-    def _run_step(self, step: Line) -> bool:
+    def _run_step(self, step: PlanStep) -> bool:
         down = self._drills.down_for(step)
         if down and not self._run_down_drill(step, down.host):
             return False
@@ -162,7 +162,7 @@ class PlanRunner:
             return self._run_address_step(step)
         return self._run_phase(step)
 
-    def _run_phase(self, step: Line) -> bool:
+    def _run_phase(self, step: PlanStep) -> bool:
         if step.phase == "quiesce" and self._api_load and not self._api_load.paused:
             self._api_load.send("pause")
 
@@ -187,7 +187,7 @@ class PlanRunner:
             return self._run_rollback_drill(step)
         return True
 
-    def _run_address_step(self, step: Line) -> bool:
+    def _run_address_step(self, step: PlanStep) -> bool:
         """Change an address. As RUNBOOK.md requires, `verify` must succeed before an old address is removed."""
         began = time.monotonic()
         phase = self.driver.phase_to_verify
@@ -202,14 +202,14 @@ class PlanRunner:
         self._record_action(began, step.host, step.action, step)
         return True
 
-    def _run_rollback_drill(self, step: Line) -> bool:
+    def _run_rollback_drill(self, step: PlanStep) -> bool:
         """Undo a finished step and apply it again. Operators depend on the rollback when everything else has failed."""
         undo = self.driver.start(step.host, "undo", step.phase)
         if self._finish_phase(step, undo, 0, "drill: rolled back") != 0:
             return False
         return self._finish_phase(step, self._start_phase(step), 0, "rerun after the rollback") == 0
 
-    def _run_down_drill(self, step: Line, down_host: str) -> bool:
+    def _run_down_drill(self, step: PlanStep, down_host: str) -> bool:
         """Stop another member, check that the step's health check fails, and start the member again."""
         began = time.monotonic()
         self.driver[down_host].down()
@@ -231,19 +231,19 @@ class PlanRunner:
 
     # --- Runbook processes ---
 
-    def _start_phase(self, step: Line) -> RunningCommand:
+    def _start_phase(self, step: PlanStep) -> RunningCommand:
         if running := self._started_early.pop(step.line, None):
             return running
         return self.driver.start(step.host, *self.driver.prepare_apply(step.phase, step.host))
 
-    def _finish_phase(self, step: Line, running: RunningCommand, expected_status: int, note: str) -> int:
+    def _finish_phase(self, step: PlanStep, running: RunningCommand, expected_status: int, note: str) -> int:
         """Wait for a runbook, record its result, and return the recorded exit status.
 
         If the phase changes a host, `status` is then started on all hosts.
         """
         began = running.started
         process = self._wait_with_progress(step, running)
-        result = Done(
+        result = StepRecord(
             line=step.line,
             host=step.host,
             kind="phase",
@@ -278,7 +278,7 @@ class PlanRunner:
         self._report(step.line, step.host, step.phase or step.action, result.seconds, result.exit)
         return result.exit
 
-    def _wait_with_progress(self, step: Line, running: RunningCommand) -> CommandResult:
+    def _wait_with_progress(self, step: PlanStep, running: RunningCommand) -> CommandResult:
         while running.is_running and time.monotonic() - running.started < STEP_TIMEOUT_SECONDS:
             self._report(step.line, step.host, step.phase or step.action, time.monotonic() - running.started)
             time.sleep(0.05)
@@ -290,12 +290,12 @@ class PlanRunner:
     # --- Results and progress ---
 
     def _record_action(
-        self, began: float, host: str, action: str, step: Line | None = None, failure: CommandResult | None = None
+        self, began: float, host: str, action: str, step: PlanStep | None = None, failure: CommandResult | None = None
     ) -> None:
         """Record an address step or, without `step`, an event that is not in the plan."""
         ended = time.monotonic()
         number = step.line if step else 0
-        result = Done(
+        result = StepRecord(
             line=number,
             host=host,
             kind="address" if step else "event",
@@ -323,14 +323,14 @@ class PlanRunner:
         return 0
 
 
-def _step_to_roll_back(change: Change) -> Line | None:
+def _step_to_roll_back(change: Change) -> PlanStep | None:
     """Return the first `move`, if the members keep their quorum and have both addresses during it."""
     if change.method.keeps_quorum and change.cluster.mapping.addresses == "both":
         return next((step for step in change.order if step.phase == "move"), None)
     return None
 
 
-def _describe_step(step: Line) -> str:
+def _describe_step(step: PlanStep) -> str:
     return f"step {step.line}, {step.phase or step.action} on {step.host}"
 
 

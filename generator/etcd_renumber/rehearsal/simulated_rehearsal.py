@@ -13,7 +13,7 @@ from etcd_renumber.manifests.etcd import command_line_flag_names, flag_names_of,
 from etcd_renumber.model.change import Change, Facts
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import FILE, Run, to_json
-from etcd_renumber.planning.plan import moved_before
+from etcd_renumber.planning.plan import already_moved_members_of
 from etcd_renumber.rehearsal import subnets
 from etcd_renumber.rehearsal.binaries.etcd_choice import ETCD_OPTION_HINT, EtcdChoice, choose_etcd
 from etcd_renumber.rehearsal.change_reader import open_for_rehearsal
@@ -111,7 +111,7 @@ def _validate(change: Change, options: Options, etcd: EtcdChoice) -> None:
 
 def validate_old_manifests(change: Change) -> list[Problem]:
     """Check that the manifests in the facts use the old addresses, on which the test cluster starts."""
-    moved = moved_before(change)
+    moved = already_moved_members_of(change)
     if not moved:
         return []
     names = ", ".join(moved)

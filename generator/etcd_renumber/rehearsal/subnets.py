@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address, ip_network
 
-from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.rehearsal.lab.host import LabHost
 from etcd_renumber.rehearsal.lab.network import run_ip
 

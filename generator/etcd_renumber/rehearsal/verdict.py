@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcd_renumber.model.addresses import url
-from etcd_renumber.model.change import Change, Member
+from etcd_renumber.model.addresses import https_url_of
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.run import Seat
-from etcd_renumber.planning.shape import MANIFESTS
+from etcd_renumber.model.host_layout import MANIFESTS
+from etcd_renumber.model.mapping import Member
+from etcd_renumber.model.run import RegisteredMember
 from etcd_renumber.rehearsal.driver import ChangeDriver
 from etcd_renumber.rehearsal.lab.load import WriteLoad
 
@@ -18,7 +19,7 @@ class EtcdState:
     """The state of the etcd cluster. If no member responds, the values are empty or 0."""
 
     # In the mapping's order. Members that are not in the mapping come last.
-    members: tuple[Seat, ...]
+    members: tuple[RegisteredMember, ...]
     # In hexadecimal digits.
     cluster_id: str
     raft_term: int
@@ -33,7 +34,7 @@ def query_etcd_state(driver: ChangeDriver) -> EtcdState:
     return EtcdState(members, "", 0)
 
 
-def _query_members(driver: ChangeDriver) -> tuple[Seat, ...]:
+def _query_members(driver: ChangeDriver) -> tuple[RegisteredMember, ...]:
     planned = [member.name for member in driver.planned_members]
     for host in planned:
         if not driver[host].etcd_pid():
@@ -41,7 +42,7 @@ def _query_members(driver: ChangeDriver) -> tuple[Seat, ...]:
         if registered := driver.members(host):
             names = [name for name in planned if name in registered]
             names += sorted(set(registered) - set(planned))
-            return tuple(Seat(name, *registered[name]) for name in names)
+            return tuple(RegisteredMember(name, *registered[name]) for name in names)
     return ()
 
 
@@ -68,11 +69,11 @@ def check_writes(writer: WriteLoad) -> tuple[list[str], list[str]]:
     return faults, lost_keys
 
 
-def _check_peer_urls(change: Change, members: tuple[Seat, ...]) -> list[str]:
+def _check_peer_urls(change: Change, members: tuple[RegisteredMember, ...]) -> list[str]:
     planned = change.cluster.mapping.members
     etcd = change.cluster.facts[planned[0].name].etcd
     assert etcd is not None
-    expected = {member.name: url(member.new, etcd.peer_port) for member in planned}
+    expected = {member.name: https_url_of(member.new, etcd.peer_port) for member in planned}
     registered = {member.name: member.peer for member in members}
     faults = [
         f"{name} is registered with {registered.get(name, 'no peer URL')}, expected {peer_url}"

@@ -1,1 +1,1 @@
-"""From the change to the text of every file in its folder."""
+"""Turns the plan into the text of every file in the change folder."""

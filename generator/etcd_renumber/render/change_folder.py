@@ -5,17 +5,17 @@ from __future__ import annotations
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.render.diffs import diff
-from etcd_renumber.render.markdown import html
-from etcd_renumber.render.page import page
-from etcd_renumber.render.reconnect import reconnect_of
-from etcd_renumber.render.run_sh import run_script
+from etcd_renumber.render.markdown import to_html
+from etcd_renumber.render.page import render_page
+from etcd_renumber.render.reconnect import render_reconnect_sh
+from etcd_renumber.render.run_sh import render_run_sh
 from etcd_renumber.render.runbooks import api_server_files, member_files, worker_files
 
 
 def render(change: Change) -> dict[str, str]:
     """Return the text of each file by its path in the folder. The same change gives the same bytes."""
     mapping = change.cluster.mapping
-    reconnect = reconnect_of(change.cluster)
+    reconnect = {"reconnect.sh": render_reconnect_sh(change.reconnect)} if change.reconnect else {}
     files = {"change.json": change.json, **reconnect}
     for member in mapping.members:
         files |= _folder(f"hosts/{member.name}", member_files(change, member) | reconnect)
@@ -24,20 +24,20 @@ def render(change: Change) -> dict[str, str]:
         files |= _folder("workers", worker_files(change))
     if change.apiservers:
         files |= _folder("apiservers", api_server_files(change))
-    files["run.sh"] = run_script(change, files)
-    files["RUNBOOK.md"] = page(change, files)
-    files["RUNBOOK.html"] = html(files["RUNBOOK.md"])
-    files["SHA256SUMS"] = sums(files)
+    files["run.sh"] = render_run_sh(change, files)
+    files["RUNBOOK.md"] = render_page(change, files)
+    files["RUNBOOK.html"] = to_html(files["RUNBOOK.md"])
+    files["SHA256SUMS"] = format_checksums(files)
     return files
 
 
-def sums(files: dict[str, str]) -> str:
+def format_checksums(files: dict[str, str]) -> str:
     """Return what `sha256sum` prints for these files, sorted by name."""
     return "".join(f"{sha256(files[name])}  {name}\n" for name in sorted(files))
 
 
 def _folder(name: str, files: dict[str, str]) -> dict[str, str]:
-    return {f"{name}/{file}": text for file, text in {**files, "SHA256SUMS": sums(files)}.items()}
+    return {f"{name}/{file}": text for file, text in {**files, "SHA256SUMS": format_checksums(files)}.items()}
 
 
 def _differences(change: Change, files: dict[str, str]) -> str:

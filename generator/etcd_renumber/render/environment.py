@@ -1,4 +1,4 @@
-"""The jinja2 environment that all templates share: they assemble text, they decide nothing."""
+"""The Jinja environment that all templates share."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcd_renumber.assets import folder
 
 @cache
 def environment(html: bool = False) -> jinja2.Environment:
-    """Bash and Markdown are not escaped: values are quoted before they come in. In `html` everything is."""
+    """Return the environment. It escapes values only for HTML; for bash and Markdown, the caller quotes them."""
     return jinja2.Environment(
         loader=jinja2.FileSystemLoader(folder("templates")),
         undefined=jinja2.StrictUndefined,

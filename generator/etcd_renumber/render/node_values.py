@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import Address, Change, Member, Worker
-from etcd_renumber.model.nodes import Node
-from etcd_renumber.planning.addons import PLUGINS
-from etcd_renumber.planning.node_ports import node_ports_of
-from etcd_renumber.planning.vip import new_vip_of
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.mapping import Member, Worker
+from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Node
 from etcd_renumber.render.bash import Code
 
 # The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
@@ -51,13 +50,13 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "gains_address": any(node.gains_address for node in nodes),
         "loses_address": any(node.loses_address for node in nodes),
         "files_of": files_of,
-        "vip": new_vip_of(change.cluster),
+        "vip": change.new_vip,
         "addons": change.cluster.addons,
-        "node_ports": node_ports_of(change.cluster) if change.topology.limits_node_ports else None,
+        "node_ports": change.node_ports,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
-        "plugin_labels": list(PLUGINS),
+        "plugin_labels": list(PLUGINS_BY_LABEL),
     }
 
 

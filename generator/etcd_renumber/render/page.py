@@ -6,22 +6,19 @@ import re
 from collections.abc import Iterable
 from ipaddress import ip_network
 
-from etcd_renumber.manifests.kept_values import describe_positions, explain_kept_values
-from etcd_renumber.manifests.secrets import PLACEHOLDER
-from etcd_renumber.methods.rolling import RESTART
-from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Address, Change, Mapping, Member
+from etcd_renumber.methods.rolling import RESTART_DURATION
+from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.change import Change, UnchangedValue
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.quorum import silence, tolerance
-from etcd_renumber.planning.ranges import ranges_left
-from etcd_renumber.planning.shape import shape_of
+from etcd_renumber.model.mapping import Mapping, Member
+from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
 from etcd_renumber.render.environment import environment
 from etcd_renumber.render.library import release_checksum
-from etcd_renumber.render.markdown import cells, code, listed, literal, shell_word
+from etcd_renumber.render.markdown import code, escape_cells, escape_text, join_names, shell_word
 from etcd_renumber.render.page_batches import batch_rows
 from etcd_renumber.render.page_cluster import cluster_move
 from etcd_renumber.render.page_steps import step_rows
-from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, masked_manifests, path_of
+from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, path_of
 
 # Seconds on a slow machine; see docs/reference/benchmarks.md.
 DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
@@ -29,19 +26,21 @@ DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_dow
 # The shortest prefix that an address must share with an old address to count as being in its network.
 NEIGHBOUR_PREFIX = {4: 24, 6: 64}
 
-FIRST_POD_DELAY = 11
+FIRST_POD_DELAY_SECONDS = 11
 # Matches: kube-apiserver:v1.20.2
 UP_TO_1_20 = re.compile(r"kube-apiserver.*:v1\.(1[0-9]|20)\..*")
 # Matches: image: k8s.gcr.io/etcd:3.4.13-0
 IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[\w-]*:[\w.+-]+)""")
 
 
-def page(change: Change, files: dict[str, str]) -> str:
+def render_page(change: Change, files: dict[str, str]) -> str:
     """Return the Markdown. `files` are the other rendered files, for their checksums and their phases."""
     mapping = change.cluster.mapping
     moving = [member for member in mapping.members if not member.stays]
     example = (moving or mapping.members)[0]
-    shape = shape_of(change.cluster.facts[example.name])
+    layout = change.member_plans[example.name].layout
+    manifests = [manifest for files_of_member in change.manifests.values() for manifest in files_of_member]
+    masked = [manifest for member_plan in change.member_plans.values() for manifest in member_plan.masked_manifests]
     durations = _durations(change)
     steps: dict[str, list[int]] = {}
     for line in change.order:
@@ -58,46 +57,46 @@ def page(change: Change, files: dict[str, str]) -> str:
             example_host=f"[{example.old}]" if example.old.version == 6 else example.old,
             example_new_host=f"[{example.new}]" if example.new.version == 6 else example.new,
             size=len(mapping.members),
-            failures=tolerance(len(mapping.members))[1],
-            shape=shape,
-            manifests=sorted({literal(path_of(m)) for each in change.manifests.values() for m in each if m.changes}),
-            masked=sorted({literal(path_of(m)) for one in mapping.members for m in masked_manifests(change, one)}),
-            placeholder=PLACEHOLDER,
-            certificates=sorted({literal(one.certificate) for one in shape.signed}),
-            images=[literal(image) for image in _images(change)],
-            servers=[literal(server) for server in _servers(change)],
+            failures=quorum_and_tolerance_of(len(mapping.members))[1],
+            layout=layout,
+            manifests=sorted({escape_text(path_of(manifest)) for manifest in manifests if manifest.changes}),
+            masked=sorted({escape_text(path_of(manifest)) for manifest in masked}),
+            placeholder=change.secret_placeholder,
+            certificates=sorted({escape_text(paths.certificate) for paths in layout.certificates}),
+            images=[escape_text(image) for image in _images(change)],
+            servers=[escape_text(server) for server in _servers(change)],
             manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
-            contacts=dict(cells(_contacts(mapping))),
+            contacts=dict(escape_cells(_contacts(mapping))),
             durations=durations,
-            notes=cells([[literal(mapping.notes)]])[0][0],
+            notes=escape_cells([[escape_text(mapping.notes)]])[0][0],
             minutes=_minutes(mapping, len(moving), durations),
-            write_pause=silence(RESTART, change.cluster.election_timeouts),
-            rows=cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
+            write_pause=describe_write_pause(RESTART_DURATION, change.cluster.election_timeouts),
+            rows=escape_cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
             whole=cluster_move(change, durations) if mapping.moves_cluster else None,
             stranded_endpoints=_stranded_endpoints(change),
             endpoint_names=_endpoint_names(change),
             steps=steps,
             manual_count=sum(line.manual or line.kind == "address" for line in change.order),
             knows_links=all(change.cluster.network(member.name).old_link for member in moving),
-            have_new_address=listed([one.name for one in moving if change.cluster.network(one.name).has_new_address]),
+            have_new_address=join_names(
+                [member.name for member in moving if change.cluster.network(member.name).has_new_address]
+            ),
             has_reconnect="reconnect.sh" in files,
             needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),
             listings=_listings(change, files),
             bootstrap_members=_bootstrap_members(change),
-            kept=cells(
-                (
-                    literal(f"{name} {value}"),
-                    literal(describe_positions(places)),
-                    literal(f"{reason[0].upper()}{reason[1:]}"),
-                )
-                for (name, value, reason), places in explain_kept_values(change.cluster).items()
-            ),
+            kept=escape_cells(map(_unchanged_value_row, change.unchanged_values)),
             library_sha256=release_checksum(),
             checksums=_checksums(files),
             code=code,
             shell_word=shell_word,
         )
     )
+
+
+def _unchanged_value_row(unchanged: UnchangedValue) -> tuple[str, str, str]:
+    reason = unchanged.reason[0].upper() + unchanged.reason[1:]
+    return escape_text(f"{unchanged.name} {unchanged.value}"), escape_text(unchanged.locations), escape_text(reason)
 
 
 def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
@@ -107,7 +106,7 @@ def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
         "contacts.on_call": mapping.contacts.get("on_call", ""),
     }
     for key, text in given.items():
-        yield key.rpartition(".")[2], literal(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
+        yield key.rpartition(".")[2], escape_text(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
 
 
 def _images(change: Change) -> list[str]:
@@ -124,7 +123,7 @@ def _servers(change: Change) -> list[str]:
 def _endpoint_names(change: Change) -> list[str]:
     """Return the host names under which the members' kubeconfigs reach the API."""
     urls = (url_of(server) for server in _servers(change))
-    return sorted({literal(url.host) for url in urls if url.host and not url.address and url.host != "localhost"})
+    return sorted({escape_text(url.host) for url in urls if url.host and not url.address and url.host != "localhost"})
 
 
 def _stranded_endpoints(change: Change) -> list[Address]:
@@ -134,7 +133,7 @@ def _stranded_endpoints(change: Change) -> list[Address]:
     others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
     if not others or mapping.recovers or any(member.stays or member.old_stays for member in mapping.members):
         return []
-    left = [ip_network(network) for network in ranges_left(change.cluster)]
+    left = [ip_network(network) for network in change.old_networks]
     near = [network for network in left if network.prefixlen >= NEIGHBOUR_PREFIX[network.version]]
     return list(dict.fromkeys(address for address in others if any(address in network for network in near)))
 
@@ -148,7 +147,7 @@ def _durations(change: Change) -> dict[str, float]:
     if not any(UP_TO_1_20.fullmatch(image) for image in _images(change)):
         return DURATIONS
     delayed = ("member", "undo", "etcd_down", "api_down")
-    return DURATIONS | {name: DURATIONS[name] + FIRST_POD_DELAY for name in delayed}
+    return DURATIONS | {name: DURATIONS[name] + FIRST_POD_DELAY_SECONDS for name in delayed}
 
 
 def _minutes(mapping: Mapping, moving: int, durations: dict[str, float]) -> int:
@@ -200,6 +199,6 @@ def _functions(text: str, member: Member) -> set[str]:
 
 
 def _checksums(files: dict[str, str]) -> list[tuple[str, str]]:
-    """Return those of the plan, of run.sh, and of each runbook and the list that covers the rest of its folder."""
+    """Return the checksums of change.json, run.sh, each runbook.sh and each SHA256SUMS."""
     names = ["change.json", "run.sh", *(name for name in files if name.endswith(("/runbook.sh", "/SHA256SUMS")))]
     return [(name, sha256(files[name])) for name in names]

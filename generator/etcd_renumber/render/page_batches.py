@@ -5,18 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.method import Action, InBatches, Step
 from etcd_renumber.phases.prepare import PREPARE
 from etcd_renumber.render.markdown import BREAK, code
-from etcd_renumber.render.page_steps import SNAPSHOT_NOTE, takes_snapshot
+from etcd_renumber.render.page_steps import SNAPSHOT_NOTE, describe_manual_step, takes_snapshot
 from etcd_renumber.render.step_text import fill_for_nodes
 
-MOST_NAMES = 10  # a larger batch is given by its first and its last node
-MOST_BATCHES = 12  # of more batches of workers with the same steps, all but the first share one row
+# A larger batch is shown as its first and its last node.
+MAX_NAMES = 10
+# If more batches of workers have the same steps, all but the first share one row.
+MAX_BATCHES = 12
 
 # One step on the nodes that may run it at the same time.
-Batch = list[Line]
+Batch = list[PlanStep]
 # The steps that one group of nodes completes before the next group begins.
 Round = list[Batch]
 
@@ -31,10 +33,10 @@ def batch_rows(change: Change) -> Iterator[list[str]]:
     members = {member.name for member in change.cluster.mapping.members}
     steps = {step.name: step for step in change.method.steps(change.topology)}
     for rounds in _stages(change):
-        for has_member, group in groupby(rounds, lambda one: any(host in members for host in _hosts_in(one))):
+        for has_member, group in groupby(rounds, lambda round_: any(host in members for host in _hosts_in(round_))):
             similar = list(group)
-            shown = similar if has_member or len(similar) <= MOST_BATCHES else similar[:1]
-            yield from (_row(change, steps[_name(batch)], batch) for one in shown for batch in one)
+            shown = similar if has_member or len(similar) <= MAX_BATCHES else similar[:1]
+            yield from (_row(change, steps[_name(batch)], batch) for round_ in shown for batch in round_)
             if others := similar[len(shown) :]:
                 yield _summary_row(change, steps, others)
 
@@ -64,7 +66,7 @@ def _row(change: Change, step: Step, batch: Batch) -> list[str]:
     description = fill_for_nodes(step.description, change, hosts, by_name=len(hosts) == 1)
     if step.name == PREPARE.name and takes_snapshot(change, hosts[0]):
         description += SNAPSHOT_NOTE
-    names = ", ".join(hosts) if len(hosts) <= MOST_NAMES else f"{len(hosts):,} nodes: {hosts[0]} to {hosts[-1]}"
+    names = ", ".join(hosts) if len(hosts) <= MAX_NAMES else f"{len(hosts):,} nodes: {hosts[0]} to {hosts[-1]}"
     return [
         _numbers(batch[0], batch[-1]),
         names,
@@ -76,10 +78,10 @@ def _row(change: Change, step: Step, batch: Batch) -> list[str]:
 
 def _summary_row(change: Change, steps: dict[str, Step], rounds: Sequence[Round]) -> list[str]:
     """Return one row for many batches of workers."""
-    lines = [line for one in rounds for batch in one for line in batch]
+    lines = [line for round_ in rounds for batch in round_ for line in batch]
     hosts = list(dict.fromkeys(line.host for line in lines))
     by_step = {name: own for name in steps if (own := [line for line in lines if _name([line]) == name])}
-    size = max(len(_hosts_in(one)) for one in rounds)
+    size = max(len(_hosts_in(round_)) for round_ in rounds)
     description = (
         f"The same for {len(rounds):,} more batches, each of up to {size:,} in the order of workers/runbook.sh. "
         "Complete one batch before you begin the next."
@@ -97,10 +99,10 @@ def _summary_row(change: Change, steps: dict[str, Step], rounds: Sequence[Round]
 def _with_link(step: Step, description: str) -> str:
     if isinstance(step, Action):
         return f"{description} [How](#address-changes)"
-    return f"**Manual.** {description} [How](#manual-step-{step.name})" if step.manual else description
+    return describe_manual_step(step, description) if step.manual else description
 
 
-def _command(change: Change, step: Step, lines: Sequence[Line]) -> str:
+def _command(change: Change, step: Step, lines: Sequence[PlanStep]) -> str:
     if not isinstance(step, Action):
         return f"Then: {code(lines[0].command)}" if step.manual else code(lines[0].command)
     hosts = [line.host for line in lines]
@@ -113,7 +115,7 @@ def _command(change: Change, step: Step, lines: Sequence[Line]) -> str:
 
 def _for_each_host(text: str, change: Change, hosts: Sequence[str]) -> str:
     """Return the text once if it is the same for all hosts, and otherwise once for each."""
-    if len(hosts) > MOST_NAMES:
+    if len(hosts) > MAX_NAMES:
         return fill_for_nodes(text, change, hosts, by_name=False)
     texts = {host: fill_for_nodes(text, change, [host], by_name=True) for host in hosts}
     if len(set(texts.values())) == 1:
@@ -121,7 +123,7 @@ def _for_each_host(text: str, change: Change, hosts: Sequence[str]) -> str:
     return BREAK.join(f"{host}: {own}" for host, own in texts.items())
 
 
-def _numbers(first: Line, last: Line) -> str:
+def _numbers(first: PlanStep, last: PlanStep) -> str:
     return str(first.line) if first is last else f"{first.line} to {last.line}"
 
 
@@ -129,5 +131,5 @@ def _name(batch: Batch) -> str:
     return batch[0].phase or batch[0].action
 
 
-def _hosts_in(one: Round) -> set[str]:
-    return {line.host for batch in one for line in batch}
+def _hosts_in(round_: Round) -> set[str]:
+    return {line.host for batch in round_ for line in batch}

@@ -7,15 +7,15 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.nodes import Addons, Node
-from etcd_renumber.planning.vip import new_vip_of
-from etcd_renumber.render.markdown import listed
+from etcd_renumber.render.markdown import join_names
 from etcd_renumber.render.page_batches import batches_of
 from etcd_renumber.render.page_files import ShownFile, shown_files
 
-MOST_WORKERS = 20  # in the table of addresses
-MOST_PODS = 20
+MAX_WORKERS = 20  # in the table of addresses
+MAX_PODS = 20
 
 # Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
 SECONDS = {"switch": 15, "release": 10}
@@ -60,7 +60,8 @@ class ClusterMove:
 
 def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     """Return the values for this change."""
-    mapping, addons = change.cluster.mapping, change.cluster.addons
+    mapping = change.cluster.mapping
+    addons = change.cluster.addons
     nodes = list(change.cluster.nodes.values())
     size = len(mapping.members)
     moving = [node for node in nodes if node.moves]
@@ -79,9 +80,9 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         addons=addons,
         plugin=PLUGINS[addons.plugin][0],
         plugin_ports=PLUGINS[addons.plugin][1],
-        pods=listed(addons.pods_with_node_address, MOST_PODS),
+        pods=join_names(addons.pods_with_node_address, MAX_PODS),
         kinds={file.kind for node in nodes for file in node.files},
-        router_id=new_vip_of(change.cluster).router_id,
+        router_id=change.new_vip.router_id,
         files=files,
         files_left_out=files_left_out,
         switch_batch=max((len(batch) for batch in batches if batch[0].phase == "switch"), default=0),
@@ -100,9 +101,9 @@ def _subjects(change: Change, members: list[Node], workers: list[Node]) -> str:
     for noun, nodes in (("control plane node", members), ("worker", workers)):
         if count := sum(node.moves for node in nodes):
             subjects.append(f"{count:,} of {len(nodes):,} {noun}{'s' * (len(nodes) > 1)}")
-    return listed([*subjects, *(["the API's endpoint"] if change.cluster.mapping.api_address else [])])
+    return join_names([*subjects, *(["the API's endpoint"] if change.cluster.mapping.api_address else [])])
 
 
 def _shown_workers(workers: list[Node]) -> list[Node]:
     """Return all workers, or the first of those that move."""
-    return workers if len(workers) <= MOST_WORKERS else [node for node in workers if node.moves][:MOST_WORKERS]
+    return workers if len(workers) <= MAX_WORKERS else [node for node in workers if node.moves][:MAX_WORKERS]

@@ -7,14 +7,13 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from etcd_renumber.model.addresses import renumber
-from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.addresses import Address, renumber
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.nodes import NETWORK_KINDS, ConfigFile, Node
-from etcd_renumber.planning.vip import new_vip_of
-from etcd_renumber.render.markdown import code, listed, verbatim
+from etcd_renumber.render.markdown import code, join_names, verbatim
 
-MOST_FILES = 30
-MOST_LINES = 20
+MAX_FILES = 30
+MAX_LINES = 20
 
 
 @dataclass(frozen=True)
@@ -40,29 +39,27 @@ def shown_files(change: Change) -> tuple[list[ShownFile], int]:
             groups.setdefault(key, (file, []))[1].append(node)
     distinct = list(groups.values())
     moves = change.cluster.mapping.all_moves()
-    vip_prefix = new_vip_of(change.cluster).prefix
-    shown = [_shown(change, file, hosts, moves, vip_prefix) for file, hosts in distinct[:MOST_FILES]]
-    return shown, sum(len(hosts) for _, hosts in distinct[MOST_FILES:])
+    shown = [_show_file(change, file, hosts, moves) for file, hosts in distinct[:MAX_FILES]]
+    return shown, sum(len(hosts) for _, hosts in distinct[MAX_FILES:])
 
 
 def _group_key(file: ConfigFile, node: Node, is_unique: bool) -> object:
     """Return a key that is equal for files which are the same, or differ only in their own node's name and address."""
-    text = "\n".join(file.lines[:MOST_LINES])
+    text = "\n".join(file.lines[:MAX_LINES])
     if is_unique:
         text = text.replace(str(node.old), "OLD").replace(node.node_name, "NAME")
     network = (node.old_stays, node.old_link, node.new_link, node.old_gateway, node.new_gateway)
     return file.path, text, len(file.lines), network if file.kind in NETWORK_KINDS else None
 
 
-def _shown(
-    change: Change, file: ConfigFile, nodes: list[Node], moves: Mapping[Address, Address], vip_prefix: str
-) -> ShownFile:
-    mapping, node = change.cluster.mapping, nodes[0]
+def _show_file(change: Change, file: ConfigFile, nodes: list[Node], moves: Mapping[Address, Address]) -> ShownFile:
+    mapping = change.cluster.mapping
+    node = nodes[0]
     lines = []
-    for before in file.lines[:MOST_LINES]:
+    for before in file.lines[:MAX_LINES]:
         after = _in_new_network(before, node) if file.kind in NETWORK_KINDS else renumber(before, moves)
         if file.kind == "keepalived" and mapping.api_address:
-            after = _with_vip_prefix(after, mapping.api_address.new, vip_prefix)
+            after = _with_vip_prefix(after, mapping.api_address.new, change.new_vip.prefix)
         if after != before:
             stays = file.kind in NETWORK_KINDS and node.old_stays and renumber(before, {node.old: node.new}) != before
             lines += [f"stays:  {before}", f"added:  {after}"] if stays else [f"before: {before}", f"after:  {after}"]
@@ -70,9 +67,9 @@ def _shown(
         kind=file.kind,
         path=code(file.path),
         host=node.name,
-        other_hosts=listed([other.name for other in nodes[1:]], 5),
+        other_hosts=join_names([other.name for other in nodes[1:]], 5),
         lines=[verbatim(line) for line in lines],
-        lines_left_out=max(0, len(file.lines) - MOST_LINES),
+        lines_left_out=max(0, len(file.lines) - MAX_LINES),
     )
 
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
-from etcd_renumber.model.change import Change, Line
-from etcd_renumber.model.method import Action
+from etcd_renumber.model.change import Change, PlanStep
+from etcd_renumber.model.method import Action, Phase
 from etcd_renumber.phases.prepare import PREPARE
 from etcd_renumber.phases.release import RELEASE
 from etcd_renumber.render.markdown import code
 from etcd_renumber.render.step_text import fill, snapshot_hosts
 
-MOST_WORKER_ROWS = 3  # more consecutive workers than this share one row
+MAX_WORKER_ROWS = 3  # more consecutive workers than this share one row
 SNAPSHOT_NOTE = " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
 
 
@@ -21,7 +21,7 @@ def step_rows(change: Change) -> Iterator[list[str]]:
     workers = {worker.name: worker for worker in change.cluster.mapping.workers}
     for (is_worker, _), group in groupby(change.order, lambda line: (line.host in workers, line.phase)):
         lines = list(group)
-        if is_worker and len(lines) > MOST_WORKER_ROWS:
+        if is_worker and len(lines) > MAX_WORKER_ROWS:
             members = {workers[line.host].calls for line in lines}
             hosts = f"each of the {len(lines)} workers" + (f" of {members.pop()}" if len(members) == 1 else "")
             yield [f"{lines[0].line} to {lines[-1].line}", hosts, *_cells(change, lines[0])]
@@ -29,13 +29,13 @@ def step_rows(change: Change) -> Iterator[list[str]]:
             yield from ([str(line.line), line.host, *_cells(change, line)] for line in lines)
 
 
-def _cells(change: Change, line: Line) -> list[str]:
+def _cells(change: Change, line: PlanStep) -> list[str]:
     step = change.step(line)
     description, rollback = (fill(text, change, line.host) for text in (step.description, step.rollback))
     if isinstance(step, Action):
         return [description, _address_command(change, line, step), rollback]
     if step.manual:
-        return [f"**Manual.** {description} [How](#manual-step-{step.name})", f"Then: {code(line.command)}", rollback]
+        return [describe_manual_step(step, description), f"Then: {code(line.command)}", rollback]
     if step.name == PREPARE.name and takes_snapshot(change, line.host):
         description += SNAPSHOT_NOTE
     if step.name == RELEASE.name and not change.topology.external_etcd:
@@ -43,7 +43,13 @@ def _cells(change: Change, line: Line) -> list[str]:
     return [description, code(line.command), rollback]
 
 
-def _address_command(change: Change, line: Line, action: Action) -> str:
+def describe_manual_step(phase: Phase, description: str) -> str:
+    """Return the description of a manual step, with a link to its instructions if the page has any."""
+    link = f" [How](#manual-step-{phase.name})" if phase.has_instructions else ""
+    return f"**Manual.** {description}{link}"
+
+
+def _address_command(change: Change, line: PlanStep, action: Action) -> str:
     mapping = change.cluster.mapping
     by_hand = code(fill(action.command, change, line.host))
     if not mapping.address_command:

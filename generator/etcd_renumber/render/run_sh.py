@@ -9,10 +9,10 @@ from etcd_renumber.assets import template
 from etcd_renumber.methods import ALL_ORDERS
 from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
 from etcd_renumber.model.addresses import ssh_targets
-from etcd_renumber.model.change import Change, Line
+from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.model.method import Phase
-from etcd_renumber.planning.shape import MANIFESTS
 from etcd_renumber.render.environment import environment
 from etcd_renumber.render.step_text import fill
 
@@ -25,7 +25,7 @@ ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace":
 REVERSE_INSTRUCTIONS = {"add": "remove {new}", "remove": "add {old}"}
 
 
-def run_script(change: Change, files: dict[str, str]) -> str:
+def render_run_sh(change: Change, files: dict[str, str]) -> str:
     """Return the script. `files` are the rendered files of the hosts, whose checksums it contains."""
     # The first paragraph of a library file is a comment about that file.
     _, _, progress = template("lib/progress.sh").partition("\n\n")
@@ -94,7 +94,7 @@ def _host_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
         yield row(server.name, "apiservers", "- - - -", *(server.ssh or [server.address]))
 
 
-def _step_row(change: Change, line: Line) -> str:
+def _step_row(change: Change, line: PlanStep) -> str:
     start = f"{line.line} {line.batch or line.line} {line.host}"
     if line.kind == "address":
         return f"{start} address {line.action} {fill(ADDRESS_INSTRUCTIONS[line.action], change, line.host)}"

@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 from etcd_renumber.assets import template
-from etcd_renumber.manifests.apiserver import FILE, flags_of
-from etcd_renumber.manifests.secrets import PLACEHOLDER
-from etcd_renumber.model.change import Address, Change, Manifest, Member
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change, Manifest
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.host_layout import MANIFESTS
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.method import Phase
-from etcd_renumber.planning.plan import ca_fingerprint
-from etcd_renumber.planning.ranges import ranges_left
-from etcd_renumber.planning.shape import MANIFESTS, answers_here, port_of, shape_of
-from etcd_renumber.planning.topology import topology_of
 from etcd_renumber.render.bash import Code, bash_environment
 from etcd_renumber.render.diffs import diff
 from etcd_renumber.render.library import library_files, release_checksum
 from etcd_renumber.render.node_values import config_files_text, member_values, worker_values, workers_of
 from etcd_renumber.render.step_text import SEVERAL_HOSTS, fill, snapshot_hosts
 
+API_SERVER_MANIFEST = "kube-apiserver.yaml"
 STOPPED = f"{MANIFESTS}.stopped"
 STOPPED_PODS = ("kube-controller-manager.yaml", "kube-scheduler.yaml", "kube-apiserver.yaml", "etcd.yaml")
 # RUNBOOK.md shows what is between these two lines.
@@ -39,7 +37,7 @@ def member_files(change: Change, member: Member) -> dict[str, str]:
         "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
         "old-networks.txt": _old_networks(change),
         **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
-        **{f"masked/{manifest.file}": manifest.old for manifest in masked_manifests(change, member)},
+        **{f"masked/{manifest.file}": manifest.old for manifest in change.member_plans[member.name].masked_manifests},
         "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
     }
 
@@ -63,9 +61,7 @@ def api_server_files(change: Change) -> dict[str, str]:
     mapping = change.cluster.mapping
     rows = []
     for server in mapping.apiservers or ():
-        flags = flags_of(change.apiservers[server.name].old)
-        tls = [flags.get(name, "") for name in ("etcd-certfile", "etcd-keyfile", "etcd-cafile")]
-        rows.append([server.name, str(server.address), *tls])
+        rows.append([server.name, str(server.address), *change.api_server_plans[server.name].etcd_tls])
     title = f"Runbook for the API servers of cluster {mapping.cluster}, change {mapping.change}"
     files = {
         "runbook.sh": _shared_runbook(change, "api_server", rows[0][0], title, api_servers=rows),
@@ -75,18 +71,10 @@ def api_server_files(change: Change) -> dict[str, str]:
         files[f"{name}/kube-apiserver.reviewed.yaml"] = manifests.old
         files[f"{name}/kube-apiserver.widened.yaml"] = manifests.widened
         files[f"{name}/kube-apiserver.switched.yaml"] = manifests.switched
-        widening = diff(FILE, manifests.old, manifests.widened, "old", "widened")
-        files[f"{name}/manifests.diff"] = widening + diff(
-            FILE, manifests.widened, manifests.switched, "widened", "switched"
-        )
+        widening = diff(API_SERVER_MANIFEST, manifests.old, manifests.widened, "old", "widened")
+        switching = diff(API_SERVER_MANIFEST, manifests.widened, manifests.switched, "widened", "switched")
+        files[f"{name}/manifests.diff"] = widening + switching
     return files
-
-
-def masked_manifests(change: Change, member: Member) -> list[Manifest]:
-    """Return the manifests of a member in which placeholders replace secrets."""
-    if not change.cluster.mapping.moves_cluster:
-        return []
-    return [manifest for manifest in change.manifests[member.name] if PLACEHOLDER in manifest.old]
 
 
 def path_of(manifest: Manifest) -> str:
@@ -95,12 +83,13 @@ def path_of(manifest: Manifest) -> str:
 
 
 def _old_networks(change: Change) -> str:
-    return "".join(f"{network}\n" for network in ranges_left(change.cluster))
+    return "".join(f"{network}\n" for network in change.old_networks)
 
 
 def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> str:
-    mapping, facts = change.cluster.mapping, change.cluster.facts[member.name]
-    assert facts.etcd is not None, "the checks have required it"
+    mapping = change.cluster.mapping
+    member_plan = change.member_plans[member.name]
+    etcd = change.cluster.facts[member.name].etcd
     restores = not change.method.same_cluster
     lines = [line for line in change.order if line.host == member.name]
     own = {line.phase for line in lines}
@@ -124,13 +113,13 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
         standby=[phase.name for phase in phases if phase.name not in own],
         host=member,
         had_new_address=change.cluster.network(member.name).has_new_address,
-        topology=topology_of(change.cluster, member),
-        shape=shape_of(facts),
-        service=facts.etcd.unit.name if facts.etcd.unit else "",
-        listens_on_loopback=answers_here(facts.etcd, member.old.version),
-        ca_fingerprint=ca_fingerprint(change.cluster),
+        topology=member_plan.topology,
+        layout=member_plan.layout,
+        service=etcd.unit.name if etcd and etcd.unit else "",
+        listens_on_loopback=member_plan.layout.listens_on_loopback,
+        ca_fingerprint=change.ca_fingerprint,
         endpoint=[endpoint.old, endpoint.new] if endpoint and not mapping.moves_cluster else [],
-        needs_kubectl="cluster" in own or "widen-addons" in own,
+        needs_kubectl=any(phase.needs_kubectl for phase in phases if phase.name in own),
         snapshot_hosts=snapshot_hosts(change, member),
         restores=restores,
         stopped=STOPPED,
@@ -162,15 +151,15 @@ def _cluster_worker_runbook(change: Change, title: str) -> str:
         phases=[(step, _description(change, SEVERAL_HOSTS, step)) for step in steps if isinstance(step, Phase)],
         topology=change.topology,
         changed_files=[],
-        api_port=shape_of(change.cluster.facts[mapping.members[0].name]).api_port,
+        api_port=change.member_plans[mapping.members[0].name].layout.api_port,
         **worker_values(change),
     )
 
 
 def _shared_runbook(change: Change, kind: str, first_host: str, title: str, **values: object) -> str:
     """Render the runbook that all workers, or all API servers, share. Their step numbers differ, so it has none."""
-    shape = shape_of(change.cluster.facts[change.cluster.mapping.members[0].name])
-    ports = [port_of(flags_of(manifests.old)) for manifests in change.apiservers.values()]
+    layout = change.member_plans[change.cluster.mapping.members[0].name].layout
+    ports = [server.port for server in change.api_server_plans.values()]
     phases = [change.step(line) for line in change.order if line.host == first_host]
     return _render(
         kind,
@@ -179,8 +168,8 @@ def _shared_runbook(change: Change, kind: str, first_host: str, title: str, **va
         steps=[f":{phase.name}" for phase in phases],
         phases=[(phase, _description(change, first_host, phase)) for phase in phases if isinstance(phase, Phase)],
         topology=change.topology,
-        shape=shape,
-        api_port=ports[0] if ports else shape.api_port,
+        layout=layout,
+        api_port=ports[0] if ports else layout.api_port,
         **values,
     )
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcd_renumber.model.about_host import Link
-from etcd_renumber.model.change import Address, Change, Member
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.nodes import VIP_KINDS, Node
-from etcd_renumber.render.markdown import listed
+from etcd_renumber.render.markdown import join_names
 
 AFTER_ROLLBACK = (
     "<br>Your ssh session must not use it. "
@@ -61,7 +63,7 @@ def fill_for_nodes(text: str, change: Change, hosts: Sequence[str], by_name: boo
 
 
 def snapshot_hosts(change: Change, member: Member) -> list[str]:
-    """Return the hosts of which the first one that is not left out takes this member's snapshot."""
+    """Return the hosts that may take this member's snapshot. The first one that is not left out takes it."""
     mapping = change.cluster.mapping
     if "snapshots" not in change.method.keys or mapping.snapshots == "none" or member.stays:
         return []
@@ -72,7 +74,8 @@ def snapshot_hosts(change: Change, member: Member) -> list[str]:
 
 def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
     """Return the fields that name what a phase does on any of these nodes."""
-    addons, api_address = change.cluster.addons, change.cluster.mapping.api_address
+    addons = change.cluster.addons
+    api_address = change.cluster.mapping.api_address
     kinds = {file.kind for node in nodes for file in node.files}
     moves_vip = api_address if kinds & set(VIP_KINDS) else None
     restarts_late = addons.plugin_selector and not addons.switches_plugin_early
@@ -84,8 +87,8 @@ def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
         restarted.append("the network plugin")
     return {
         "services": "etcd, the Kubernetes control plane and kubelet",
-        "switched": listed(restarted),
-        "endpoint_programs": listed([name for kind, name in ENDPOINT_PROGRAMS.items() if kind in kinds]),
+        "switched": join_names(restarted),
+        "endpoint_programs": join_names([name for kind, name in ENDPOINT_PROGRAMS.items() if kind in kinds]),
         "new_vip": f" The VIP {moves_vip.new} comes up beside the old one." if moves_vip else "",
         "old_vip": f" Clients of the VIP {moves_vip.old} are cut off." if moves_vip else "",
         "confirms_removal": CONFIRMS_REMOVAL if change.topology.automates_network else "",

@@ -10,12 +10,13 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.model.run import Run, Seat, last_rehearsal
-from etcd_renumber.planning.change_json import beside_of, read_change
+from etcd_renumber.model.run import RegisteredMember, Run
+from etcd_renumber.planning.change_json import non_member_hosts_of, read_change
 from etcd_renumber.render.environment import environment
-from etcd_renumber.render.markdown import literal
+from etcd_renumber.render.markdown import escape_text
 from etcd_renumber.reports.command_audit import audit_commands
 from etcd_renumber.reports.evidence.audit import audit_evidence, state_after, state_before
 from etcd_renumber.reports.evidence.commands import read_commands
@@ -61,7 +62,7 @@ def audit_change(folder: Path) -> ChangeAudit:
         raise Refused(*problems)
     digest = digest_of(change_json)
     members = [member["name"] for member in change["members"]]
-    hosts = [*members, *beside_of(change)]
+    hosts = [*members, *non_member_hosts_of(change)]
     evidence = read_evidence(folder, digest, hosts)
     host_checksums = {name: folder_sha256(folder / "hosts" / name) for name in members}
     is_exact, command_problems = audit_commands(change_json, digest, read_commands(folder, digest, hosts))
@@ -95,7 +96,7 @@ def render_change_pages(folder: Path, audit: ChangeAudit) -> dict[str, str]:
         "failures": [
             (escape_cell(title), list(map(escape_cell, output))) for title, output in _failed_attempts(audit.evidence)
         ],
-        "signatures": [literal(path.stem) for path in sorted((folder / "signatures").glob("*.sig"))],
+        "signatures": [escape_text(path.stem) for path in sorted((folder / "signatures").glob("*.sig"))],
     }
     markdown = environment().get_template("pages/REPORT.change.md.j2").render(context)
     return {"REPORT.md": markdown, "REPORT.html": render_html_report(run, rehearsal)}
@@ -139,7 +140,7 @@ def _member_rows(run: Run) -> Iterator[list[object]]:
     """Yield a row for each member, according to the first host that recorded the member list."""
     members_before = {member.name: member for member in run.before}
     members_after = {member.name: member for member in run.after}
-    unknown = Seat("", "?", "?", "?")
+    unknown = RegisteredMember("", "?", "?", "?")
     for member in run.members:
         before = members_before.get(member.name, unknown)
         after = members_after.get(member.name, unknown)
@@ -196,7 +197,7 @@ def _failed_attempts(evidence: Evidence) -> Iterator[tuple[str, tuple[str, ...]]
 
 
 def _operator(name: str) -> str:
-    return literal(" ".join(name.split()))
+    return escape_text(" ".join(name.split()))
 
 
 def _escape_rows(rows: Iterator[list[object]]) -> list[list[str]]:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from etcd_renumber.model.control_plane_run import Outage
-from etcd_renumber.model.run import Done, Load, Run
+from etcd_renumber.model.run import LoadRecord, Run, StepRecord
 from etcd_renumber.reports import traffic
 from etcd_renumber.reports.phase_groups import CHECKS_AND_CLEANUP, PREPARATION
 
@@ -156,7 +156,7 @@ def _tick_interval(seconds: float, tick_count: int) -> float:
     return _round_up(seconds / tick_count)
 
 
-def _legend(phases: list[Done]) -> dict[str, str]:
+def _legend(phases: list[StepRecord]) -> dict[str, str]:
     """Return a caption such as "preparation: prepare, quiesce" for each CSS class of these phases."""
     names_by_class: dict[str, list[str]] = {}
     for step in phases:
@@ -166,13 +166,13 @@ def _legend(phases: list[Done]) -> dict[str, str]:
     return {kind: f"{CAPTIONS[kind]}: {', '.join(names)}" for kind, names in names_by_class.items()}
 
 
-def _phase_class(step: Done) -> str:
+def _phase_class(step: StepRecord) -> str:
     if step.what in CHECKS_AND_CLEANUP:
         return "reads"
     return "prepares" if step.what in PREPARATION else "changes"
 
 
-def _phase_block(step: Done, x: float, y: float, width: float) -> TimelineBlock:
+def _phase_block(step: StepRecord, x: float, y: float, width: float) -> TimelineBlock:
     if step.exit != step.expected:
         kind = "bad"
     elif step.expected:
@@ -190,13 +190,13 @@ def _outage_block(lane: str, outage: Outage, x: float, y: float, width: float) -
     return TimelineBlock(x, y, round(max(width, 2.0), 1), "outage", label, title)
 
 
-def _tooltip(step: Done) -> str:
+def _tooltip(step: StepRecord) -> str:
     line = f"step {step.line}: " if step.line else ""
     status = f", exit status {step.exit}" if step.kind == "phase" else ""
     return f"{line}{step.host} {step.what}, {step.seconds:.1f} s{status}" + (f" ({step.note})" if step.note else "")
 
 
-def _top_rate(load: Load | None) -> float:
+def _top_rate(load: LoadRecord | None) -> float:
     """Return the round number of writes per second at the upper edge of the graph."""
     return _round_up(max((index / load.bin for index in load.rate), default=1) or 1) if load else 1.0
 
@@ -205,7 +205,7 @@ def _tick_label(at: float, seconds: float) -> str:
     return f"{at:g} s" if seconds < MINUTES_FROM else f"{at / 60:g} min"
 
 
-def _writes_path(load: Load, seconds: float, x: Callable[[float], float], top_rate: float) -> str:
+def _writes_path(load: LoadRecord, seconds: float, x: Callable[[float], float], top_rate: float) -> str:
     """Return a closed SVG path with one horizontal segment for each interval in which writes were counted."""
     floor = TOP_MARGIN + GRAPH_HEIGHT
     points = []
@@ -225,7 +225,7 @@ def _round_up(value: float) -> float:
     return next((factor * power for factor in (1, 1.5, 2, 3, 4, 5, 6, 8, 10) if factor * power >= value), power * 10)
 
 
-def text_timeline(run: Run, load: Load, columns: int = 72) -> list[str]:
+def text_timeline(run: Run, load: LoadRecord, columns: int = 72) -> list[str]:
     """Return the timeline as lines of text, for a ticket that cannot show images.
 
     The first row shows the writes. It is followed by one row for each host and each kind of probe, and by a legend.

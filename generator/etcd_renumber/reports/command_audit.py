@@ -12,7 +12,7 @@ from etcd_renumber.model.change import Change
 from etcd_renumber.model.command_pattern import describe, matches
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.command_values import Host, HostRules, audited_hosts, rules_of
-from etcd_renumber.planning.plan import from_json, moved_before
+from etcd_renumber.planning.plan import already_moved_members_of, from_json
 from etcd_renumber.reports.evidence.commands import JournalCommand
 
 # Runs in an earlier release, so it uses the names of release 0.3.0.
@@ -98,7 +98,7 @@ def _find_unexpected(rules: HostRules, commands: list[JournalCommand]) -> Iterat
 
 def _phases_with_work(change: Change, host: Host) -> list[str]:
     """Return the phases that must have run their required commands on this host."""
-    if host.name in moved_before(change) or (host.stays and not change.topology.moves_cluster):
+    if host.name in already_moved_members_of(change) or (host.stays and not change.topology.moves_cluster):
         return []
     return list(dict.fromkeys(line.phase for line in change.order if line.host == host.name and line.phase))
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from etcd_renumber.artifacts.bundle import read_archive
 from etcd_renumber.artifacts.files import read_checksums, write_file
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.planning.change_json import read_change
 from etcd_renumber.render.environment import environment
 from etcd_renumber.reports.change_report import audit_change, render_change_pages

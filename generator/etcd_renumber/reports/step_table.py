@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.run import Done, Run
+from etcd_renumber.model.run import Run, StepRecord
 
 ACTIONS = {"add": "new address added", "remove": "old address removed", "replace": "address changed"}
 REHEARSAL_COLUMNS = (
@@ -49,7 +49,7 @@ def step_rows(run: Run, rehearsal: Run | None) -> list[list[str]]:
     return [_change_row(step, rehearsal) for step in run.lines]
 
 
-def _rehearsal_row(step: Done) -> list[str]:
+def _rehearsal_row(step: StepRecord) -> list[str]:
     acked = f"{step.acked:,}"
     term = f"{step.term}" if step.term else ""
     return [
@@ -65,7 +65,7 @@ def _rehearsal_row(step: Done) -> list[str]:
     ]
 
 
-def _control_plane_row(step: Done) -> list[str]:
+def _control_plane_row(step: StepRecord) -> list[str]:
     *first, gap, _, term, note = _rehearsal_row(step)
     return [*first, gap, f"{step.api_gap:.2f}", f"{step.api_away:.1f}" if step.api_away else "", term, note]
 
@@ -77,7 +77,7 @@ def step_columns(run: Run) -> tuple[str, ...]:
     return REHEARSAL_COLUMNS if run.kind == "rehearsal" else CHANGE_COLUMNS
 
 
-def _change_row(step: Done, rehearsal: Run | None) -> list[str]:
+def _change_row(step: StepRecord, rehearsal: Run | None) -> list[str]:
     seconds = f"{step.seconds:.1f}" if step.tries else ""
     tries = f"{step.tries}" if step.tries else ""
     rehearsed = (
@@ -102,15 +102,15 @@ def _change_row(step: Done, rehearsal: Run | None) -> list[str]:
     ]
 
 
-def _number(step: Done) -> str:
+def _number(step: StepRecord) -> str:
     return f"{step.line}" if step.line else ""
 
 
-def _action(step: Done) -> str:
+def _action(step: StepRecord) -> str:
     return ACTIONS.get(step.what, step.what)
 
 
-def exit_status_of(step: Done) -> str:
+def exit_status_of(step: StepRecord) -> str:
     """Return the exit status of a phase, followed by the expected one if they differ."""
     if step.exit == -1:
         return "?"
@@ -119,7 +119,7 @@ def exit_status_of(step: Done) -> str:
     return f"{step.exit}" if step.kind == "phase" else ""
 
 
-def row_class_of(step: Done) -> str:
+def row_class_of(step: StepRecord) -> str:
     """Return the CSS class of a step's row."""
     if step.kind != "phase":
         return "person"

@@ -11,10 +11,10 @@ from etcd_renumber.manifests.etcd import parse_flags
 from etcd_renumber.manifests.kept_values import FilePosition, describe_positions
 from etcd_renumber.manifests.static_pod import PROGRAMS, command_line_of, containers_of, main_command_of, variables_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.addresses import addresses_in, renumber
-from etcd_renumber.model.change import Address, Cluster, Facts
+from etcd_renumber.model.addresses import Address, addresses_in, renumber
+from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.ranges import OF_PODS, Network
+from etcd_renumber.planning.ranges import POD_RANGE_FLAGS, Network
 from etcd_renumber.validation.entries import path_in_facts
 from etcd_renumber.validation.whole_cluster.api_address import MANUAL_API_ADDRESS_HINT
 
@@ -52,7 +52,7 @@ def _check_ranges(cluster: Cluster) -> Iterator[Problem]:
         for file, settings in processes:
             has_proxy = any(name.lower() == "https_proxy" and value for name, value in settings.items())
             for name, value in settings.items():
-                if name[2:] in OF_PODS:
+                if name[2:] in POD_RANGE_FLAGS:
                     continue
                 for text, lost in _find_ranges_left(value, moves):
                     key = name, text, has_proxy and name.lower() == "no_proxy"

@@ -8,10 +8,11 @@ from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_network
 
 from etcd_renumber.manifests.kept_values import ADDRESS_LIST, find_kept_values
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address, Cluster, Mapping
+from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.ranges import Network, of_pods
+from etcd_renumber.planning.ranges import Network, pod_ranges_of
 from etcd_renumber.validation.entries import AddressEntry, entries_of, format_list, location_of
 
 NETMASKS = ip_network("255.0.0.0/8")
@@ -47,7 +48,7 @@ def cluster_ranges(cluster: Cluster) -> dict[Network, str]:
     sources: dict[Network, str] = {}
     for name, facts in cluster.facts.items():
         for file, text in facts.manifests.items():
-            for flag, network in of_pods(text):
+            for flag, network in pod_ranges_of(text):
                 sources.setdefault(network, f"--{flag} ({name}/{file})")
     return sources
 

@@ -18,7 +18,8 @@ from etcd_renumber.manifests.etcd import program_flags
 from etcd_renumber.manifests.static_pod import main_command_of, process_of_pod
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import url_of
-from etcd_renumber.model.change import Apiserver, Cluster
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Apiserver
 from etcd_renumber.model.problem import Problem
 
 API = "kube-apiserver"

@@ -7,11 +7,12 @@ from ipaddress import ip_network
 
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.methods import METHODS
-from etcd_renumber.methods.rolling import NO_WRITES
-from etcd_renumber.model.change import Cluster, Mapping, Member
+from etcd_renumber.methods.rolling import WRITE_PAUSE_DURATION
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.quorum import silence, tolerance
-from etcd_renumber.planning.host_network import host_network
+from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
+from etcd_renumber.planning.host_network import host_network_of
 from etcd_renumber.validation.entries import RECOVER, location_of
 
 # The prefix length that is assumed if the facts do not show one.
@@ -48,8 +49,8 @@ def _check_fault_tolerance(cluster: Cluster) -> Iterator[Problem]:
         fact = "the cluster has one control plane node, so the API pauses during its `move`, normally for under 30 s"
         hint = "pods and Services keep working. Schedule the change for a time without deployments"
         yield Problem(fact, *where, hint, "warning", code="api-pauses")
-    elif tolerance(size)[1] == 0:
-        pause = f"for {silence(NO_WRITES, cluster.election_timeouts)} during each move"
+    elif quorum_and_tolerance_of(size)[1] == 0:
+        pause = f"for {describe_write_pause(WRITE_PAUSE_DURATION, cluster.election_timeouts)} during each move"
         if mapping.addresses == "replace":
             pause = "from each `leave` until that host has its new address and its `move` has run"
         fact = f"a {size}-member cluster has no fault tolerance: it accepts no writes {pause}"
@@ -73,53 +74,9 @@ def _check_routes_between_networks(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _changes_subnet(cluster: Cluster, member: Member) -> bool:
-    link = host_network(cluster.facts[member.name].about, member, cluster.mapping).old_link
+    link = host_network_of(cluster.facts[member.name].about, member, cluster.mapping).old_link
     prefix = link.prefix if link else USUAL_PREFIX[member.old.version]
     return member.new not in ip_network((member.old, prefix), strict=False)
-
-
-def check_reconnect(mapping: Mapping) -> Iterator[Problem]:
-    """Yield the reasons why reconnect.sh cannot make the old addresses work over the new ones."""
-    members = mapping.members
-    old_owners = {member.old: member.name for member in members}
-    for number, member in enumerate(members):
-        place = mapping.places.get(f"members.{number}.new", "")
-        if member.old.version != member.new.version or member.old.version != members[0].old.version:
-            fact = (
-                f"IPv4 and IPv6 cannot be mixed: {member.name} moves from {member.old} to {member.new}, and the "
-                f"first member has {members[0].old}"
-            )
-            yield Problem(
-                fact,
-                place,
-                hint="give every host a new address of the same family as the old addresses",
-                code="reconnect-mixed-families",
-            )
-        if old_owners.get(member.new, member.name) != member.name:
-            fact = f"the new address {member.new} of {member.name} is the old address of {old_owners[member.new]}"
-            yield Problem(
-                fact,
-                place,
-                hint="give this host another address first. An old address cannot be redirected while another host "
-                "has it",
-                code="reconnect-address-reused",
-            )
-        for key in ("old", "new"):
-            duplicate = next((other for other in members[:number] if getattr(other, key) == getattr(member, key)), None)
-            if duplicate:
-                fact = f"{duplicate.name} and {member.name} have the same {key} address, {getattr(member, key)}"
-                yield Problem(
-                    fact,
-                    mapping.places.get(f"members.{number}.{key}", ""),
-                    hint="correct one of them",
-                    code="reconnect-duplicate-address",
-                )
-    if not mapping.moves():
-        yield Problem(
-            "no member has a new address",
-            hint="write `new:` for each host whose address has changed",
-            code="nothing-to-change",
-        )
 
 
 def check_restore(cluster: Cluster) -> Iterator[Problem]:

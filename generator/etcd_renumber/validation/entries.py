@@ -6,7 +6,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcd_renumber.model.change import Address, Facts, Mapping, Member, Worker
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Facts
+from etcd_renumber.model.mapping import Mapping, Member, Worker
 
 API_KEY = "api_address"
 MAX_LISTED_ITEMS = 5

@@ -16,8 +16,9 @@ from etcd_renumber.manifests.etcd import (
 from etcd_renumber.manifests.static_pod import command_line_of, container_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Cluster, Facts, Member
-from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.change import Cluster, Facts
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import path_in_facts
 from etcd_renumber.validation.etcd_flags import explain_missing_flag, look_up_flag, replacement_of

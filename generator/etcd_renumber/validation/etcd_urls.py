@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcd_renumber.model.addresses import Url, is_loopback, url_of
-from etcd_renumber.model.change import Cluster, Member
-from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem
 
 PEER_URL_FLAGS = ("listen-peer-urls", "initial-advertise-peer-urls")

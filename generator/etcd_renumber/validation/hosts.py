@@ -8,12 +8,13 @@ from datetime import datetime, timedelta, timezone
 from functools import lru_cache
 
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import addresses_in, is_loopback, ssh_targets, url_of
-from etcd_renumber.model.change import Address, Cluster, Member
+from etcd_renumber.model.addresses import Address, addresses_in, is_loopback, ssh_targets, url_of
+from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.nodes import cluster_facts
+from etcd_renumber.planning.nodes import cluster_facts_of
 from etcd_renumber.validation.entries import RECOVER, format_list, host_facts_path, location_of
 
 # KubeKey and Sealos write these names for the API into /etc/hosts.
@@ -67,7 +68,7 @@ def check_hosts(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _check_local_load_balancers(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+def _check_local_load_balancers(cluster: Cluster, hosts: list[tuple[Member, HostFacts]]) -> Iterator[Problem]:
     """Warn if kubelet connects to its own host.
 
     The workers then probably do the same, each through a local load balancer that lists the control plane's addresses.
@@ -80,7 +81,7 @@ def _check_local_load_balancers(cluster: Cluster, hosts: list[tuple[Member, Abou
         for member, server in servers
         if is_loopback(host := url_of(server).host) or host in LOCAL_NAMES
     ]
-    nodes = cluster_facts(cluster).nodes
+    nodes = cluster_facts_of(cluster).nodes
     may_have_workers = nodes is None or any(not node.is_control_plane for node in nodes)
     if local and may_have_workers and not cluster.mapping.workers:
         member, server = local[0]
@@ -102,7 +103,7 @@ def _check_local_load_balancers(cluster: Cluster, hosts: list[tuple[Member, Abou
         )
 
 
-def _check_api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+def _check_api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, HostFacts]]) -> Iterator[Problem]:
     mapping = cluster.mapping
     api_names = [(member.name, name) for member, about in hosts for name in _names_of_old_address(member, about)]
     if not api_names:
@@ -117,7 +118,7 @@ def _check_api_name_in_hosts_file(cluster: Cluster, hosts: list[tuple[Member, Ab
         yield Problem(fact, *location_of(mapping, "hosts_file"), hint, "warning", code="api-name-in-hosts-file")
 
 
-def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
+def _names_of_old_address(member: Member, about: HostFacts) -> list[str]:
     """Return the servers in the kubeconfigs that /etc/hosts leads to the member's old address."""
     if member.stays:
         return []
@@ -127,7 +128,7 @@ def _names_of_old_address(member: Member, about: AboutHost) -> list[str]:
     return api_names_for(about, member.old)
 
 
-def _check_hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+def _check_hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member, HostFacts]]) -> Iterator[Problem]:
     """Report programs that choose their own address. They keep the old one if it stays on the host."""
     mapping = cluster.mapping
     nodes = [
@@ -153,7 +154,7 @@ def _check_hosts_with_both_addresses(cluster: Cluster, hosts: list[tuple[Member,
         )
 
 
-def _check_clients_of_old_address(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+def _check_clients_of_old_address(cluster: Cluster, member: Member, about: HostFacts, place: str) -> Iterator[Problem]:
     """Warn about kubeconfigs, etcd clients and SSH targets that use an old address, and that no step updates."""
     mapping = cluster.mapping
     name = member.name
@@ -205,7 +206,7 @@ def _check_clients_of_old_address(cluster: Cluster, member: Member, about: About
         )
 
 
-def _check_configured_addresses(cluster: Cluster, hosts: list[tuple[Member, AboutHost]]) -> Iterator[Problem]:
+def _check_configured_addresses(cluster: Cluster, hosts: list[tuple[Member, HostFacts]]) -> Iterator[Problem]:
     """Compare each host's addresses with the mapping and the method.
 
     An etcd cannot start if it still uses an old address that its host no longer has.
@@ -252,12 +253,12 @@ def _check_configured_addresses(cluster: Cluster, hosts: list[tuple[Member, Abou
         )
 
 
-def is_outdated(about: AboutHost) -> bool:
+def is_outdated(about: HostFacts) -> bool:
     """Return whether these facts are more than a day old."""
     return about.collected is not None and datetime.now(timezone.utc) - about.collected > MAX_FACTS_AGE
 
 
-def _check_host(cluster: Cluster, member: Member, about: AboutHost, place: str) -> Iterator[Problem]:
+def _check_host(cluster: Cluster, member: Member, about: HostFacts, place: str) -> Iterator[Problem]:
     name = member.name
     if is_outdated(about):
         fact = (
@@ -319,12 +320,12 @@ def _check_host(cluster: Cluster, member: Member, about: AboutHost, place: str) 
         )
 
 
-def hosts_entries(about: AboutHost) -> dict[Address, set[str]]:
+def hosts_entries(about: HostFacts) -> dict[Address, set[str]]:
     """Return the names of each address in the host's /etc/hosts."""
     return _parse_hosts_file(next((file.lines for file in about.files if file.kind == "hosts"), ()))
 
 
-def api_names_for(about: AboutHost, address: Address) -> list[str]:
+def api_names_for(about: HostFacts, address: Address) -> list[str]:
     """Return the servers in the host's kubeconfigs that its /etc/hosts leads to this address."""
     names = hosts_entries(about).get(address, set())
     return sorted(names.intersection(url_of(server).host for _, server in about.servers))
@@ -340,7 +341,7 @@ def _parse_hosts_file(lines: tuple[str, ...]) -> dict[Address, set[str]]:
     return entries
 
 
-def check_node_state(name: str, about: AboutHost, place: str) -> Iterator[Problem]:
+def check_node_state(name: str, about: HostFacts, place: str) -> Iterator[Problem]:
     """Yield the causes that keep a node down at any address: expired certificates, and a changed host name."""
     yield from _check_certificate_expiry(name, about, place)
     registered = about.node_name
@@ -356,7 +357,7 @@ def check_node_state(name: str, about: AboutHost, place: str) -> Iterator[Proble
         yield Problem(fact, place, name, hint, code="host-name-changed")
 
 
-def _check_certificate_expiry(name: str, about: AboutHost, place: str) -> Iterator[Problem]:
+def _check_certificate_expiry(name: str, about: HostFacts, place: str) -> Iterator[Problem]:
     dates = dict(about.state.expired)
     ca_files = [file for file in dates if file.endswith("/ca.crt")]
     renewable = [file for file in dates if file not in (*ca_files, KUBELET_CONF)]

@@ -13,8 +13,9 @@ from etcd_renumber.manifests.kept_values import EXPLANATIONS, IMAGE, OIDC, descr
 from etcd_renumber.manifests.secrets import PLACEHOLDER, secret_names, secrets_in
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Cluster, Member
-from etcd_renumber.model.etcd_on_host import Etcd
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.etcd_config import Etcd
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem, Refused, Severity
 from etcd_renumber.validation.entries import RECOVER, path_in_facts
 

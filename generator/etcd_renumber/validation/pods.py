@@ -9,9 +9,10 @@ from etcd_renumber.manifests.etcd import program_flags
 from etcd_renumber.manifests.kept_values import find_kept_values
 from etcd_renumber.manifests.static_pod import PROGRAMS, containers_of, main_command_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.addresses import addresses_in, is_loopback, url, url_of
-from etcd_renumber.model.change import Cluster, Facts, Member
+from etcd_renumber.model.addresses import addresses_in, https_url_of, is_loopback, url_of
+from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem, Severity
 from etcd_renumber.validation.entries import RECOVER
 from etcd_renumber.validation.manifest_files import check_secrets
@@ -254,7 +255,7 @@ def _uses_only_remote_etcd(urls: list[str], cluster: Cluster, member: Member) ->
 
 def _remote_etcd_problem(urls: list[str], cluster: Cluster, member: Member, place: str) -> Problem:
     etcd = cluster.facts[member.name].etcd
-    local_url = url(member.old, etcd.client_port if etcd else 2379)
+    local_url = https_url_of(member.old, etcd.client_port if etcd else 2379)
     fact = f"kube-apiserver on {member.name} connects only to etcd on other hosts: {','.join(urls)}"
     hint = (
         f"add the local member, {local_url}, to the list and collect the facts again. The list is rewritten when "

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from etcd_renumber.model.change import Cluster, Mapping, Member, Worker
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.nodes import host_facts
-from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.planning.host_layout import api_flags
+from etcd_renumber.planning.nodes import host_facts_of
 from etcd_renumber.validation.entries import AddressEntry, entries_of, format_list, host_facts_path, location_of
 from etcd_renumber.validation.hosts import check_node_state
 from etcd_renumber.validation.whole_cluster.config_files import check_cloud_init_hosts_file
@@ -60,7 +61,7 @@ def check_earlier_addresses(mapping: Mapping) -> Iterator[Problem]:
 def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
     """Yield the problems that the facts show."""
     mapping = cluster.mapping
-    facts = host_facts(cluster)
+    facts = host_facts_of(cluster)
     if external := [name for name, member_facts in cluster.facts.items() if not api_flags(member_facts)]:
         fact = f"a recovery cannot repair external etcd: no kube-apiserver runs on {format_list(external)}"
         hint = "use `etcd-renumber reconnect`, and then `method: bridge`"

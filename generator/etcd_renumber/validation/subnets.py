@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import combinations, permutations
 
-from etcd_renumber.model.change import Address, Cluster, Mapping, Network
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Mapping, Network
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning import ranges
 from etcd_renumber.validation.addresses import cluster_ranges

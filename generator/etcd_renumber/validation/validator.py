@@ -5,11 +5,12 @@ from __future__ import annotations
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.reconnect import check_reconnect
 from etcd_renumber.validation.address_ranges import check_address_ranges
 from etcd_renumber.validation.addresses import check_address_basics, check_address_typos, check_addresses
 from etcd_renumber.validation.apiservers import check_apiservers
 from etcd_renumber.validation.certificates import check_etcd_ca, check_peer_certificates
-from etcd_renumber.validation.change_methods import check_availability, check_reconnect, check_restore
+from etcd_renumber.validation.change_methods import check_availability, check_restore
 from etcd_renumber.validation.etcd import check_etcd
 from etcd_renumber.validation.hosts import check_hosts
 from etcd_renumber.validation.kubelet_targets import check_endpoint, check_workers

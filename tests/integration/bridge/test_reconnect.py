@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.planning.reconnect import plan_reconnect
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
-from etcd_renumber.render.reconnect import reconnect_script
+from etcd_renumber.render.reconnect import render_reconnect_sh
 from harness.scenario import hosts, manifests, scenario
 from harness.simulated_change import BROKEN, Rig, ca_pem
 from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without
@@ -54,7 +55,7 @@ def patient(text: str) -> str:
 
 def install(rig: Rig, *names: str) -> None:
     for name in names:
-        rig[name].write_text("/root/reconnect.sh", reconnect_script(rig.made.change.cluster.mapping))
+        rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(rig.made.change.cluster.mapping)))
 
 
 def network_state(rig: Rig, host: str) -> str:
@@ -87,7 +88,7 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         assert rig["master1"].etcdctl("put", "kept", "whole").exit == 0
         before, files = rig.members("master1"), {name: sums(rig, name) for name in names}
         rig.everybody_crashes(shape.keeps)
-        text = reconnect_script(made.change.cluster.mapping)
+        text = render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
         for name in names:
             rig[name].write_text("/root/reconnect.sh", text)
             script(rig, name, "on")
@@ -142,7 +143,7 @@ def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
         rig.everybody_crashes()
         names = [m.name for m in made.members]
         for name in names:
-            rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+            rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
             script(rig, name, "on")
         rig.lab.wait_healthy(60)
         assert rig["master2"].etcdctl("put", "between", "kept").exit == 0
@@ -160,7 +161,7 @@ def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
         one.stop_kubelet()
         one.run_or_fail(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
         waiting = one.start(["/root/kube-apiserver", "100"])
-        one.write_text("/root/reconnect.sh", patient(reconnect_script(made.change.cluster.mapping)))
+        one.write_text("/root/reconnect.sh", patient(render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))))
         assert "master1 on 192.168.100.10: etcd open" in script(rig, "master1", "on").out
         assert waiting.wait(5).exit in (137, -9)
         assert "kill" not in script(rig, "master1", "on").out
@@ -174,7 +175,9 @@ def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_p
     """Like a starting kube-apiserver, the fake accepts three connections without a reply."""
     late = '#!/bin/sh\necho >>/root/calls\n[ "$(wc -l </root/calls)" -gt 3 ] && echo HTTP/1.0 400 || sleep 9\n'
     made = scenario(tmp_path, hosts(3), ca_pem())
-    text = patched(patient(reconnect_script(made.change.cluster.mapping)), "API_PORT=6443", "API_PORT=16443")
+    text = patched(
+        patient(render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))), "API_PORT=6443", "API_PORT=16443"
+    )
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         for name in ("master1", "master2"):
@@ -193,7 +196,9 @@ def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem())
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
-        rig["master1"].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+        rig["master1"].write_text(
+            "/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
+        )
         script(rig, "master1", "on")
         without("iptables")(rig)
         nft = '#!/bin/sh\n[ "$1" = list ] || exit 3\necho table ip etcd_renumber\n'
@@ -217,7 +222,7 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
         stranger, caller, taken = rig["stranger"], rig["caller"], made.members[0].old
         stranger.add_address(f"{taken}/24")
         for name in (m.name for m in made.members):
-            rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+            rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
             script(rig, name, "on")
         rig.lab.wait_healthy(60)
         assert "refused" in caller.run(["bash", "-c", f"exec 3<>/dev/tcp/{taken}/2379"]).text
@@ -235,7 +240,7 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
         three.run_or_fail(["ip", "route", "add", "192.168.100.0/24", "dev", "eth0", "src", own])
         rig.remove_old("master1")
         rig.add_new("master1")
-        three.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+        three.write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
         for verb in ("status", "on", "off"):
             script(rig, "master3", verb)
             assert "[address-still-present]" in rig.apply("master3", "release", expect=3).text
@@ -365,7 +370,7 @@ def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
 def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
     """Kill `on` and `off` after each command. The next `on` or `off` must reach its usual state."""
     made = scenario(tmp_path, hosts(3), ca_pem())
-    text = reconnect_script(made.change.cluster.mapping)
+    text = render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         one = rig["master1"]
@@ -407,7 +412,7 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
     with Rig(made, "3.5") as rig:
         rig.everybody_crashes()
         for name in (m.name for m in members):
-            rig[name].write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+            rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
             script(rig, name, "on")
         rig.lab.wait_healthy(60)
         assert rig["master2"].etcdctl("put", "again", "there").exit == 0
@@ -417,7 +422,7 @@ def test_an_unmet_precondition_is_reported_and_nothing_is_changed(tmp_path: Path
     made = scenario(tmp_path, hosts(3), ca_pem())
     with Rig(made, "3.5") as rig:
         one = rig["master1"]
-        one.write_text("/root/reconnect.sh", reconnect_script(made.change.cluster.mapping))
+        one.write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
         assert codes(script(rig, "master1", "up", expect=2)) == ["unknown-verb"]
         for name in ("master2", "master3"):
             rig[name].down()

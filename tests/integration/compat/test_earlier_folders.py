@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from tests.support.recorded import VERSIONS, command, unpack
 from tests.support.ssh import key
 

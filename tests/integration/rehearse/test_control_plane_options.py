@@ -97,7 +97,7 @@ def test_two_workers_of_the_mapping_get_unused_addresses(tmp_path: Path) -> None
     assert [node.name for node in found] == ["worker1", "worker2"]
     addresses = {str(node.old) for node in found}
     assert addresses == {str(node.new) for node in found} == {"192.168.100.253", "192.168.100.254"}
-    on = {line.host for line in change.order_with(*(node.name for node in found))}
+    on = {line.host for line in change.member_steps_with(*(node.name for node in found))}
     assert on & set(names) == {"worker1", "worker2"}
     assert describe_skipped_workers(change, ["worker1", "worker2"]) == (
         "workers: worker1, worker2; the steps of worker3 were not rehearsed",

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.cli.review import check_rehearsal
-from etcd_renumber.model.run import last_rehearsal
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.lab.process import child_pids, wait_for_exit
 from etcd_renumber.rehearsal.output_folder import SCRATCH

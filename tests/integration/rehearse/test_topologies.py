@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.model.run import last_rehearsal
+from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from harness.scenario import Host, hosts, scenario
 from tests.support.ordinary import WHOEVER_TESTS
 from tests.support.rehearsing import command, edited, lines_of, rehearse

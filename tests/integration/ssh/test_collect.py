@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.collect import collect_script_text, flags_of_etcd, unpack_archive
-from etcd_renumber.model.about_host import about_host
+from etcd_renumber.model.host_facts import parse_host_facts
 from harness.scenario import hosts, rendered, scenario
 from harness.simulated_change import Rig, ca_pem
 from tests.support import unit_shapes
@@ -54,5 +54,5 @@ def test_the_files_of_a_stopped_etcd_service_are_collected(shape: str, tmp_path:
         assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=collect_script_text()).exit == 0
         files = unpack_archive(host.path("/root/sent.tar").read_bytes(), "master1", "")
     assert flags_of_etcd(files)["name"] == "master1" and files.pop("pki/etcd/ca.crt").decode() == ca_pem()
-    assert about_host(files.pop("host.txt").decode()).has_ca_key
+    assert parse_host_facts(files.pop("host.txt").decode()).has_ca_key
     assert {Path(path).name: text.decode() for path, text in files.items()} == facts

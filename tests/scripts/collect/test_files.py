@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.model.about_cluster import AboutCluster, ApiNode, DaemonSet, KubeProxy, PodOnNode
-from etcd_renumber.model.about_host import AboutHost, about_host
+from etcd_renumber.model.cluster_facts import ApiNode, ClusterFacts, DaemonSet, KubeProxy, PodOnNode
+from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.node_state import NodeState
 from tests.support import cluster_facts
 from tests.support.cluster_facts import HAPROXY, KEEPALIVED, MEMBERS, NETPLAN, NODES, VIP, facts
@@ -26,11 +26,11 @@ def host(tmp_path: Path) -> FakeHost:
     return FakeHost(tmp_path)
 
 
-def lines_by_file(about: AboutHost) -> dict[tuple[str, str], tuple[str, ...]]:
+def lines_by_file(about: HostFacts) -> dict[tuple[str, str], tuple[str, ...]]:
     return {(file.kind, file.path): file.lines for file in about.files}
 
 
-def comparable(about: AboutHost) -> AboutHost:
+def comparable(about: HostFacts) -> HostFacts:
     """Leave out what varies, and the facts for a recovery, which tests/support/moved_cluster.py models."""
     cluster = replace(about.cluster, cluster_info_server=None, connected_nodes=None)
     files = sorted((replace(file, sha256="") for file in about.files), key=lambda file: file.path)
@@ -59,7 +59,7 @@ def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> Non
     host.start("kube-proxy", "kube-proxy")
     host.start("etcd", "etcd")
     about = host.about()
-    assert comparable(about) == comparable(about_host(cluster_facts.host_text("master2")))
+    assert comparable(about) == comparable(parse_host_facts(cluster_facts.host_text("master2")))
     assert all(file.sha256 == sha256(host.path(file.path).read_bytes()).hexdigest() for file in about.files)
 
 
@@ -72,7 +72,7 @@ def test_a_worker_sends_only_host_txt_and_does_not_query_the_api(host: FakeHost)
     flags = ["--node-ip=10.0.0.1", "--node-ip", f"{OWN},2001:db8::20", "--cloud-provider=external"]
     host.start("kubelet", "kubelet", *flags, "--hostname-override=Node-7")
     files = host.collect()
-    about = about_host(files["host.txt"].decode())
+    about = parse_host_facts(files["host.txt"].decode())
     assert list(files) == ["host.txt"] and not host.path("/run/queries").exists()
     assert (about.role, about.node_name, about.cloud_provider) == ("worker", "node-7", "external")
     assert about.node_ips == (ip_address(OWN), ip_address("2001:db8::20")) and not about.lacks_node_ip
@@ -106,7 +106,7 @@ def test_every_word_that_could_be_a_secret_is_replaced(host: FakeHost) -> None:
     host.start("haproxy", "haproxy", "-f", HAPROXY)
     text = host.collect()["host.txt"].decode()
     assert SECRET not in text and "9.9.9.9" not in text
-    assert lines_by_file(about_host(text)) == {
+    assert lines_by_file(parse_host_facts(text)) == {
         ("haproxy", HAPROXY): tuple(filter(None, REDACTED.values())),
         ("hosts", "/etc/hosts"): ("192.0.2.1 key api.example.com",),
     }
@@ -261,7 +261,7 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
     settings = (("IP_AUTODETECTION_METHOD", "cidr=10.0.0.0/8"), ("FLANNELD_IFACE", "..."), ("IP", ""))
     arguments = ("--iface=eth1", "--etcd-password", "--key")
     assert SECRET not in text
-    assert about_host(text).cluster == AboutCluster(
+    assert parse_host_facts(text).cluster == ClusterFacts(
         (ApiNode("a", (ip_address("192.0.2.1"), ip_address("2001:db8::1")), False, False, "aws", "windows"),),
         (DaemonSet("a/canal", "k8s-app=canal", ("node:v3", "flannel:v0.24.4"), arguments, settings),),
         KubeProxy("nftables", ("10.0.0.0/8", "primary"), "https://api:6443"),
@@ -282,7 +282,7 @@ def test_without_the_api_nothing_is_checked_and_at_most_one_query_is_made(tmp_pa
     if kubectl:
         host.program("kubectl", kubectl)
     about = host.about()
-    assert about.cluster == AboutCluster() and [query for query, _ in about.not_checked] == ["api"]
+    assert about.cluster == ClusterFacts() and [query for query, _ in about.not_checked] == ["api"]
     assert len(host.path("/run/queries").read_text()) <= 1
 
 

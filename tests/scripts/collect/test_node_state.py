@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.fact_lines import FactLines
-from etcd_renumber.model.node_state import NodeState, node_state
+from etcd_renumber.model.node_state import NodeState, parse_node_state
 from tests.support.fake_control_plane_node import SECRET, control_plane_node
 from tests.support.fake_host import FakeHost
 
@@ -61,7 +61,7 @@ def test_a_node_without_findings_reports_only_its_name(host: FakeHost) -> None:
 
 
 def test_the_facts_of_an_older_release_give_the_defaults() -> None:
-    assert node_state(FactLines("kubelet\tv1.34.3\n")) == NodeState()
+    assert parse_node_state(FactLines("kubelet\tv1.34.3\n")) == NodeState()
 
 
 def test_malformed_facts_are_skipped() -> None:
@@ -74,7 +74,7 @@ def test_malformed_facts_are_skipped() -> None:
         "reconnect-address\tdefault",
         "stored-member\tmaster1",
     )
-    assert node_state(FactLines("\n".join(lines))) == NodeState()
+    assert parse_node_state(FactLines("\n".join(lines))) == NodeState()
 
 
 # --- kubelet ---
@@ -117,7 +117,7 @@ def test_the_public_part_of_each_usable_host_key_is_reported(host: FakeHost) -> 
     host.write("/etc/ssh/ssh_host_rsa_key", f"PRIVATE {SECRET}\n")
     host.write("/etc/ssh/ssh_host_rsa_key.pub", "ssh-rsa AAAAB3\n")
     text = host.collect()["host.txt"].decode()
-    assert node_state(FactLines(text)).ssh_keys == ("ecdsa-sha2-nistp256 AAAAE2+/=", "ssh-ed25519 AAAAC3")
+    assert parse_node_state(FactLines(text)).ssh_keys == ("ecdsa-sha2-nistp256 AAAAE2+/=", "ssh-ed25519 AAAAC3")
     assert SECRET not in text
 
 
@@ -160,7 +160,7 @@ def test_expired_certificates_are_reported_with_their_dates(member: FakeHost) ->
     member.write(f"{KUBERNETES}/kubelet.conf", f'    client-certificate: "{KUBELET_CERTIFICATE}"\n')
     member.path(KUBELET_CERTIFICATE).write_bytes(expired + SECRET.encode())
     text = member.collect()["host.txt"].decode()
-    state = node_state(FactLines(text))
+    state = parse_node_state(FactLines(text))
     names = ("pki/apiserver.crt", "pki/etcd/peer.crt", "admin.conf", "kubelet.conf")
     assert state.expired == tuple((f"{KUBERNETES}/{name}", PAST_AS_PRINTED) for name in names)
     assert state.cluster_ca == fingerprint(valid.decode())
@@ -227,7 +227,7 @@ def test_the_members_of_a_stopped_etcd_come_from_its_database(member: FakeHost) 
     members = entry(ID2, "master2", URL2) + entry(ID3, "m3.example.com", URL3) + entry(ID1, "master1", URL1)
     write_database(member, members, f'{{"name":"{SECRET}"}}', members)
     text = member.collect()["host.txt"].decode()
-    assert node_state(FactLines(text)).stored_members == (
+    assert parse_node_state(FactLines(text)).stored_members == (
         ("m3.example.com", URL3),
         ("master1", URL1),
         ("master2", URL2),

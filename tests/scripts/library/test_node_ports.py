@@ -11,6 +11,7 @@ import yaml
 
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.node_ports import node_ports_of
+from etcd_renumber.planning.plan import plan
 from tests.support.addon_phases import FakeCluster, daemonset, node_objects, plan_with
 from tests.support.whole_cluster import FLANNEL, VIP, masters
 
@@ -26,7 +27,7 @@ def change(tmp_path_factory: pytest.TempPathFactory) -> Change:
 
 
 def with_setting(change: Change, *entries: str) -> Change:
-    return replace(change, cluster=replace(change.cluster, addons=replace(NFTABLES, node_port_addresses=entries)))
+    return plan(replace(change.cluster, addons=replace(NFTABLES, node_port_addresses=entries)))
 
 
 def cluster_with(root: Path, change: Change, text: str) -> FakeCluster:

@@ -192,7 +192,7 @@ def ticket(tmp: Path, version: str, declarations: str = "") -> str:
 
 
 def test_plan_and_ticket_of_a_restore_always_have_the_version_warning(tmp_path: Path) -> None:
-    assert WORDS in METHODS["restore"].meaning(3)
+    assert WORDS in METHODS["restore"].describe_availability(3)
     assert WORDS in ticket(tmp_path, "3.5.20", "stopped_manifests /etc/kubernetes/manifests.stopped")
 
 

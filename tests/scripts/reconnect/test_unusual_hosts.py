@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load_mapping
-from etcd_renumber.render.reconnect import reconnect_script
+from etcd_renumber.planning.reconnect import plan_reconnect
+from etcd_renumber.render.reconnect import render_reconnect_sh
 from harness.scenario import hosts, rendered
 from tests.support.checked_example import EXAMPLE
 from tests.support.fake_host import HOST_PATH
@@ -20,7 +21,7 @@ from tests.support.pki import make_key, openssl
 from tests.support.unit_shapes import SHAPES, facts
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
-SCRIPT = reconnect_script(load_mapping(EXAMPLE))
+SCRIPT = render_reconnect_sh(plan_reconnect(load_mapping(EXAMPLE)))
 NO_SERVICES = "systemctl() { :; }\n"
 
 

@@ -14,7 +14,7 @@ from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.rewrite import rewrite_manifest
 from etcd_renumber.manifests.verify import verify_manifest
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster

@@ -13,8 +13,9 @@ from etcd_renumber.manifests.host_files import rewrite_host_files
 from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.manifests.verify import verify_manifest
-from etcd_renumber.model.addresses import addresses_in, renumber
-from etcd_renumber.model.change import Address, Facts, Member
+from etcd_renumber.model.addresses import Address, addresses_in, renumber
+from etcd_renumber.model.change import Facts
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.render.diffs import diff
 from tests.support.expected import Expected

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.nodes import Addons
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.plan import from_json, plan

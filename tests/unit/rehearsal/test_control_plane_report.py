@@ -13,8 +13,8 @@ import pytest
 from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
-from etcd_renumber.model.run import Done, from_json, to_json
+from etcd_renumber.model.control_plane_run import ControlPlane, ControlPlaneHost, Lease
+from etcd_renumber.model.run import StepRecord, from_json, to_json
 from etcd_renumber.rehearsal.control_plane import measurements
 from etcd_renumber.rehearsal.control_plane.lab_limitations import describe_differences
 from etcd_renumber.rehearsal.control_plane.lab_plan import LabPlan
@@ -34,11 +34,11 @@ from tests.unit.reports.test_rehearsal_report import made_up
 
 PLANE = ControlPlane(
     kubernetes="1.24.3", own_bytes=True, endpoint="api.cluster.test:6443", acked=9000, failed=3, timeouts=0, refused=2,
-    lost_count=0, gap=0.21, gap_at=12.0, hosts=(HostSeen("master1", (8.5,), (2.1,), "192.168.110.10"),),
+    lost_count=0, gap=0.21, gap_at=12.0, hosts=(ControlPlaneHost("master1", (8.5,), (2.1,), "192.168.110.10"),),
     leases=(Lease("kube-scheduler", 40, 12.0, True), Lease("master1", 9, 10.1, False)),
     left=("ConfigMap kube-system/kubeadm-config",), unlike=("the pod network is flannel",),
 )  # fmt: skip
-LINE = Done(10, "master1", "phase", "move", 10.0, 9.0, gap=0.4, acked=90, term=3, api_gap=0.21, api_away=8.5)
+LINE = StepRecord(10, "master1", "phase", "move", 10.0, 9.0, gap=0.4, acked=90, term=3, api_gap=0.21, api_away=8.5)
 
 
 def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
@@ -103,7 +103,11 @@ def load() -> ApiLoad:
 def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_write() -> None:
     made = load()
     leases = [Lease("kube-scheduler", 4, 2.0, True), Lease("m2", 1, 9.0, False)]
-    there = [HostSeen("m1", (), (), "198.51.100.1"), HostSeen("m2", (), (), "192.0.2.2"), HostSeen("m3", (), (), "")]
+    there = [
+        ControlPlaneHost("m1", (), (), "198.51.100.1"),
+        ControlPlaneHost("m2", (), (), "192.0.2.2"),
+        ControlPlaneHost("m3", (), (), ""),
+    ]
     faults = measurements.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"])
     assert [re.findall(r"Lease|Node|\bm\d|\bb$|\d[\d.]*", fault) for fault in faults] == [
         ["1", "b"],
@@ -117,7 +121,7 @@ def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_writ
 def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
     made = load()
     made.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]
-    line = Done(1, "m1", "phase", "move", at=2.0, seconds=10.0)
+    line = StepRecord(1, "m1", "phase", "move", at=2.0, seconds=10.0)
     assert [(d.api_gap, d.api_away) for d in measurements.with_api([line], 10.0, made)] == [(10.0, 7.5)]
 
 

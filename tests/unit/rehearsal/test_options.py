@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.files import SHA256SUMS
-from etcd_renumber.model.change import Line
+from etcd_renumber.model.change import PlanStep
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.binaries.etcd_choice import image_minor
 from etcd_renumber.rehearsal.change_reader import open_change_folder
@@ -45,7 +45,7 @@ def test_a_drill_is_for_a_line_of_the_order(made: dict[str, Scenario]) -> None:
     )
     move = next(n for n in made["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
     assert asked.kill_for(move) == asked.kills[0]
-    assert asked.kill_for(Line(1, "master2", "phase", "preflight")) is None
+    assert asked.kill_for(PlanStep(1, "master2", "phase", "preflight")) is None
 
 
 def test_a_drill_on_the_source_needs_no_name_of_the_source(made: dict[str, Scenario]) -> None:

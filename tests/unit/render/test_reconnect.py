@@ -12,7 +12,8 @@ from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load_mapping
-from etcd_renumber.render.reconnect import reconnect_script
+from etcd_renumber.planning.reconnect import plan_reconnect
+from etcd_renumber.render.reconnect import render_reconnect_sh
 
 
 def mapping(tmp_path: Path, *members: dict[str, object]) -> Path:
@@ -33,7 +34,9 @@ def test_the_script_is_rendered_from_names_and_addresses_alone(tmp_path: Path) -
 
 
 def test_the_help_names_every_sysctl_that_on_sets(tmp_path: Path) -> None:
-    text = reconnect_script(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "new": "10.0.1.1"})))
+    text = render_reconnect_sh(
+        plan_reconnect(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "new": "10.0.1.1"})))
+    )
     (tmp_path / "r.sh").write_text(text)
     shown = subprocess.run(["bash", tmp_path / "r.sh", "--help"], capture_output=True, text=True, check=True).stdout
     settings = " ".join(re.findall("run sysctl -qw (.*)", text)).split()
@@ -44,6 +47,8 @@ def test_the_help_names_every_sysctl_that_on_sets(tmp_path: Path) -> None:
 def test_what_cannot_be_reconnected_is_said_at_once(tmp_path: Path) -> None:
     rows = [{"name": "a", "old": "10.0.0.1", "new": "10.0.0.2"}, {"name": "b", "old": "10.0.0.2", "new": "10.0.0.3"}]
     with pytest.raises(Exception, match=r"10\.0\.0\.2 of a is the old address of b"):
-        reconnect_script(load_mapping(mapping(tmp_path, *rows)))
+        render_reconnect_sh(plan_reconnect(load_mapping(mapping(tmp_path, *rows))))
     with pytest.raises(Exception, match="no member has a new address"):
-        reconnect_script(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "stays": True})))
+        render_reconnect_sh(
+            plan_reconnect(load_mapping(mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "stays": True})))
+        )

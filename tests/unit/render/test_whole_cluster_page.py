@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.about_host import Link
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.nodes import ConfigFile, Node
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render

@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.run import Done, Load, Moved, Run, Seat, from_json, to_json
+from etcd_renumber.model.run import LoadRecord, MappedMember, RegisteredMember, Run, StepRecord, from_json, to_json
 from etcd_renumber.reports.change_report import render_change_report
 from etcd_renumber.reports.chart import build_timeline, text_timeline
 from etcd_renumber.reports.run_report import (
@@ -25,27 +25,31 @@ from harness.scenario import Scenario, hosts, scenario
 from tests.unit.reports.test_evidence import Paper
 
 NAMES = ("master1", "master2", "master3")
-LOAD = Load(
+LOAD = LoadRecord(
     writers=4, acked=2400, failed=1, refused=7, lost=(), lost_count=0, gap=0.42, gap_at=21.0, bin=0.25,
     rate=tuple(15 for _ in range(160)), read=380, unread=1, back=(),
 )  # fmt: skip
 
 
-def seats(which: str) -> tuple[Seat, ...]:
-    return tuple(Seat(m.name, f"a{n}", f"https://{getattr(m, which)}:2380", "") for n, m in enumerate(hosts(3)))
+def seats(which: str) -> tuple[RegisteredMember, ...]:
+    return tuple(
+        RegisteredMember(m.name, f"a{n}", f"https://{getattr(m, which)}:2380", "") for n, m in enumerate(hosts(3))
+    )
 
 
 def made_up(**changes: object) -> Run:
     """A rehearsal of 40 seconds that went well: a preflight, an address and a move on each of three hosts."""
     lines = []
     for n, name in enumerate(NAMES):
-        lines.append(Done(n + 1, name, "phase", "preflight", at=n * 2.0, seconds=2.0, acked=30, term=2))
-        lines.append(Done(n + 4, name, "address", "add", at=6.0 + n, seconds=0.2, acked=60))
-        lines.append(Done(n + 7, name, "phase", "move", at=10.0 + n * 10, seconds=9.0, gap=0.42, acked=90, term=3))
+        lines.append(StepRecord(n + 1, name, "phase", "preflight", at=n * 2.0, seconds=2.0, acked=30, term=2))
+        lines.append(StepRecord(n + 4, name, "address", "add", at=6.0 + n, seconds=0.2, acked=60))
+        lines.append(
+            StepRecord(n + 7, name, "phase", "move", at=10.0 + n * 10, seconds=9.0, gap=0.42, acked=90, term=3)
+        )
     run = Run(
         kind="rehearsal", cluster="prod", change="CHG-1", method="rolling", digest="0123456789ab", folder_sha256="ab" * 32,
         began="2030-01-02T03:04:05Z", seconds=40.0, faults=(), versions={"etcd": "3.4.23: asked for"},
-        assumed=("network: one link",), options=(), members=tuple(Moved(m.name, m.old, m.new, False) for m in hosts(3)),
+        assumed=("network: one link",), options=(), members=tuple(MappedMember(m.name, m.old, m.new, False) for m in hosts(3)),
         lines=tuple(sorted(lines, key=lambda d: d.line)), load=LOAD, before=seats("old"), after=seats("new"),
         cluster_ids=("c1", "c1"), terms=(2, 3),
     )  # fmt: skip
@@ -55,7 +59,7 @@ def made_up(**changes: object) -> Run:
 # The fault has the wording of release 0.3.0, whose records must still be readable.
 FAILED = made_up(
     faults=("line 8, move on master2: exit 5, not 0, in the step: the gate",),
-    lines=(Done(8, "master2", "phase", "move", 10.0, 9.0, exit=5, said=("    <script>alert(1)</script> | x",)),),
+    lines=(StepRecord(8, "master2", "phase", "move", 10.0, 9.0, exit=5, said=("    <script>alert(1)</script> | x",)),),
 )
 
 
@@ -70,9 +74,9 @@ def test_a_run_comes_back_from_its_record_as_it_was() -> None:
 def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
     stop, kill = "systemctl stop kubelet", "kill -TERM 17"
     moves = (
-        Done(8, "master2", "phase", "move", 10.0, 9.0, exit=137, expected=137, note="drill: killed", ran=(stop,)),
-        Done(8, "master2", "phase", "move", 20.0, 9.0, ran=(stop, kill)),
-        Done(9, "master2", "phase", "release", 30.0, 2.0),
+        StepRecord(8, "master2", "phase", "move", 10.0, 9.0, exit=137, expected=137, note="drill: killed", ran=(stop,)),
+        StepRecord(8, "master2", "phase", "move", 20.0, 9.0, ran=(stop, kill)),
+        StepRecord(9, "master2", "phase", "release", 30.0, 2.0),
     )
     text = render_rehearsal_pages(made_up(lines=moves))["COMMANDS.md"]
     first, second = text.partition("## Step 8: master2, move (drill: killed)\n\n")[2].split(
@@ -117,13 +121,13 @@ def test_everything_in_the_picture_lies_inside_of_it(width: float) -> None:
 
 
 def test_a_drill_and_a_failure_have_colours_of_their_own() -> None:
-    drill = Done(7, "master1", "phase", "move", 1.0, 1.0, exit=137, expected=137)
+    drill = StepRecord(7, "master1", "phase", "move", 1.0, 1.0, exit=137, expected=137)
     kinds = [b.kind for b in build_timeline(made_up(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks]
     assert kinds == ["drill", "bad"]
 
 
 def test_a_line_that_no_host_has_begun_is_not_drawn() -> None:
-    open_line = Done(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
+    open_line = StepRecord(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
     assert build_timeline(made_up(lines=(open_line,)), 960.0).blocks == ()
 
 
@@ -175,7 +179,7 @@ def rows(html: str) -> list[list[str]]:
 
 def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
     these = sha256((made.folder / "SHA256SUMS").read_text())
-    lines = (Done(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
+    lines = (StepRecord(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
     record(made, made_up(folder_sha256=these, lines=lines))
     files, _ = render_change_report(made.folder)
     move = next(r for r in rows(files["REPORT.html"]) if r[0] == "11")

@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.change import ApiAddress, Cluster, Worker
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import ApiAddress, Worker
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.ranges import ranges_left
+from etcd_renumber.planning.ranges import old_networks_of
 from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, rendered, scenario
 from tests.support.checked_example import EXAMPLE, pod
@@ -126,7 +127,7 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
 
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
 def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
-    networks = ranges_left(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+    networks = old_networks_of(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
     for length in range(ip_address(old).max_prefixlen):
         network = ip_network((old, length), strict=False)
         assert (str(network) in networks) == (ip_address(new) not in network)
@@ -134,10 +135,10 @@ def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: st
 
 def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
-    assert "192.168.96.0/21" in ranges_left(load(tmp_path / "e"))
+    assert "192.168.96.0/21" in old_networks_of(load(tmp_path / "e"))
     file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
     file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
-    assert "192.168.96.0/21" not in ranges_left(load(tmp_path / "e"))
+    assert "192.168.96.0/21" not in old_networks_of(load(tmp_path / "e"))
 
 
 def with_moves(workers: int, **keys: object) -> Cluster:
@@ -150,12 +151,12 @@ def with_moves(workers: int, **keys: object) -> Cluster:
 
 def test_the_ranges_that_workers_and_the_api_leave_are_searched_too() -> None:
     api = ApiAddress(ip_address("203.0.113.10"), ip_address("198.51.100.10"))
-    networks = set(ranges_left(with_moves(2, api_address=api)))
+    networks = set(old_networks_of(with_moves(2, api_address=api)))
     assert {OLD, "10.1.0.0/16", "10.1.0.8/29", "203.0.113.0/24"} <= networks
     assert "10.0.0.0/8" not in networks
 
 
 def test_thousands_of_workers_give_a_short_list_of_their_wider_ranges() -> None:
-    networks = ranges_left(with_moves(5000))
+    networks = old_networks_of(with_moves(5000))
     assert {"10.1.0.0/16", "10.1.19.0/24", "192.168.100.8/30"} <= set(networks)
     assert len(networks) < 600

@@ -12,8 +12,7 @@ from urllib.parse import urlsplit
 from etcd_renumber.importers.results import Line, Row, TableBuilder
 from etcd_renumber.importers.tables.cells import RULER, is_name
 from etcd_renumber.importers.tables.values import mappings_of, texts_of
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, addresses_in
 
 ID = r"[0-9A-Fa-f]{1,16}"
 SIMPLE = re.compile(rf"\s*({ID}), (started|unstarted),(?: |$)")

@@ -6,7 +6,7 @@ from ipaddress import ip_address
 
 from etcd_renumber.importers.results import Line, Row, TableBuilder
 from etcd_renumber.importers.tables.cells import is_address, is_name
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 
 STANDARD_NAMES = ("localhost", "broadcasthost", "ip6-")
 

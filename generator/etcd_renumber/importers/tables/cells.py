@@ -11,8 +11,7 @@ from ipaddress import ip_address, ip_network
 
 from etcd_renumber.importers.results import Line
 from etcd_renumber.importers.tables.titles import is_title_suffix, is_title_with_network
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.mapping_types import NAME, NODE_NAME
 
 # The number of a line, and its cells.

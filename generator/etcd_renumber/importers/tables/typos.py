@@ -6,14 +6,13 @@ import re
 from collections.abc import Iterable
 
 from etcd_renumber.importers.tables.cells import EMPTY, addresses_of, is_address
-from etcd_renumber.model.addresses import QUAD
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import IPV4_PATTERN, Address
 
 # An intact address. It may have a label (`ip=`), a scheme, quotes, brackets, a prefix length, a netmask or a port.
 INTACT_ADDRESS = re.compile(
     r"""(?:[^\W\d][\w+.-]*(?:://|[=:@]))?["'`*(<\[]*"""
-    rf"""(?:{QUAD}|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)(?:%\w+)?["'`*)>\]]*"""
-    rf"""(?:/[89]|/\d\d+|/{QUAD}|:\d\d+)?(?:/[^\d\s]*)?["'`*)>\],;]*"""
+    rf"""(?:{IPV4_PATTERN}|[0-9A-Fa-f]*:[0-9A-Fa-f]*:[0-9A-Fa-f:.]*)(?:%\w+)?["'`*)>\]]*"""
+    rf"""(?:/[89]|/\d\d+|/{IPV4_PATTERN}|:\d\d+)?(?:/[^\d\s]*)?["'`*)>\],;]*"""
 )
 # What a spreadsheet makes of 192.168.100.110 if its language has dots between thousands: 192168100110 or 1,92168E+11.
 SPREADSHEET_NUMBER = re.compile(r"\d{10,12}([.,]0+)?|(\d[.,])?\d+E\+(09|1[01])", re.IGNORECASE)
@@ -21,7 +20,7 @@ SPREADSHEET_ERROR = re.compile(r"#(REF!|VALUE!|NUM!|NULL!|DIV/0!|NAME\?|N/A|NV\b
 # What else appears in place of an address: `dhcp`, `x.x.x.x`, `########`, `10.2.0` or `10.2.0.300`.
 PLACEHOLDER = re.compile(r"dhcp|pending|tba|tbc|missing|x+(\.x+)*|##+|\d+(\.[\dx]*){2,}(/\d+)?", re.IGNORECASE)
 # 192.168.110.010
-LEADING_ZERO = re.compile(rf"(?=(\d+\.)*0\d){QUAD}(/\d+)?")
+LEADING_ZERO = re.compile(rf"(?=(\d+\.)*0\d){IPV4_PATTERN}(/\d+)?")
 
 
 def is_spreadsheet_number(word: str) -> bool:
@@ -61,7 +60,7 @@ def find_merged_cell(cells: Iterable[str], known: Iterable[Address | None]) -> s
     """
     known_texts = {str(address) for address in known}
     for cell in cells:
-        match = re.search(rf"{QUAD}$", cell)
+        match = re.search(rf"{IPV4_PATTERN}$", cell)
         if match and match[0] not in known_texts and len(cell.split()) < 3:
             return cell
     return ""

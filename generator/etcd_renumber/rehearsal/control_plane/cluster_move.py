@@ -14,7 +14,8 @@ from typing import Any
 
 import yaml
 
-from etcd_renumber.model.change import Address, Change
+from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec

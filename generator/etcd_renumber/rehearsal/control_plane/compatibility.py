@@ -9,8 +9,9 @@ import yaml
 
 from etcd_renumber.manifests.etcd import minor_of_image
 from etcd_renumber.manifests.static_pod import command_line_of, container_of
-from etcd_renumber.model.change import Change, Member
-from etcd_renumber.planning.plan import moved_before
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.mapping import Member
+from etcd_renumber.planning.plan import already_moved_members_of
 from etcd_renumber.rehearsal.control_plane.flags import (
     BLOCKS_PODS,
     COMPONENTS,
@@ -70,7 +71,7 @@ def _check_manifests(change: Change, supported: Mapping[str, SupportedFlags], et
 
 
 def _check_member(change: Change, member: Member, supported: Mapping[str, SupportedFlags], etcd: str) -> Iterable[str]:
-    if member.name in moved_before(change):
+    if member.name in already_moved_members_of(change):
         yield "the etcd manifest already uses the new address, but the lab starts on the old addresses"
     texts = {component: manifest_of(change, member, component) for component in COMPONENTS}
     yield from (f"there is no manifest for {component}" for component, text in texts.items() if not text)

@@ -10,7 +10,8 @@ from pathlib import Path
 
 from etcd_renumber.manifests.etcd import flags_of, is_etcd
 from etcd_renumber.manifests.static_pod import container_of, process_of_pod
-from etcd_renumber.model.change import Change, Member
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from etcd_renumber.model.change import Change, Member
+from etcd_renumber.model.change import Change
+from etcd_renumber.model.mapping import Member
 from etcd_renumber.rehearsal import subnets
 from etcd_renumber.rehearsal.driver import ChangeDriver
 from etcd_renumber.rehearsal.kubeadm import manual_steps

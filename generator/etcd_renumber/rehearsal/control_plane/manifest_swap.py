@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from etcd_renumber.manifests.static_pod import container_of
 from etcd_renumber.model.change import Change
-from etcd_renumber.planning.shape import MANIFESTS
+from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.rehearsal.control_plane.flags import COMPONENTS, manifest_of
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
 
-from etcd_renumber.model.control_plane_run import ControlPlane, HostSeen, Lease
+from etcd_renumber.model.control_plane_run import ControlPlane, ControlPlaneHost, Lease
 from etcd_renumber.model.method import Method
-from etcd_renumber.model.run import Done
+from etcd_renumber.model.run import StepRecord
 from etcd_renumber.rehearsal.control_plane.remaining_references import find_remaining_references
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
@@ -38,7 +38,7 @@ def _measure_lease(load: ApiLoad, name: str, ended: float) -> Lease:
     return Lease(name, len(times), round(longest, 1), bool(load.renewals(name, ended)))
 
 
-def hosts(cluster: LabCluster, load: ApiLoad) -> list[HostSeen]:
+def hosts(cluster: LabCluster, load: ApiLoad) -> list[ControlPlaneHost]:
     """Return each host's downtimes and the InternalIP of its Node.
 
     The InternalIP is empty if the API does not report one, or if the host runs only etcd.
@@ -47,7 +47,7 @@ def hosts(cluster: LabCluster, load: ApiLoad) -> list[HostSeen]:
     nodes = json.loads(result.out)["items"] if result.exit == 0 else []
     addresses = {item["metadata"]["name"]: item.get("status", {}).get("addresses", []) for item in nodes}
     return [
-        HostSeen(
+        ControlPlaneHost(
             node.name,
             tuple(round(s, 1) for s in load.downtimes("ready", node.name)),
             tuple(round(s, 1) for s in load.downtimes("etcd", node.name)),
@@ -58,7 +58,7 @@ def hosts(cluster: LabCluster, load: ApiLoad) -> list[HostSeen]:
     ]
 
 
-def with_api(steps: Sequence[Done], start_time: float, load: ApiLoad) -> list[Done]:
+def with_api(steps: Sequence[StepRecord], start_time: float, load: ApiLoad) -> list[StepRecord]:
     """Add to each step the longest time without an API write, and the downtime of its host's API server."""
     return [
         replace(
@@ -76,7 +76,7 @@ def faults(
     cluster: LabCluster,
     load: ApiLoad,
     method: Method,
-    observed_hosts: list[HostSeen],
+    observed_hosts: list[ControlPlaneHost],
     leases: list[Lease],
     lost: list[str],
 ) -> list[str]:
@@ -108,7 +108,7 @@ def control_plane(
     cluster: LabCluster,
     load: ApiLoad,
     runs_user_files: bool,
-    observations: tuple[list[HostSeen], list[Lease], list[str]],
+    observations: tuple[list[ControlPlaneHost], list[Lease], list[str]],
     differences: list[str],
     start_time: float,
 ) -> ControlPlane:

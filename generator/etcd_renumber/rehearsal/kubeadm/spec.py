@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field, replace
 from ipaddress import ip_address, ip_interface, ip_network
 from typing import Literal
 
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.rehearsal.lab.addresses import first_free, last_free, strip_prefix, url_host
 from etcd_renumber.rehearsal.subnets import prefix_length_of
 

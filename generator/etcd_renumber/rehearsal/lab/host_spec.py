@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, unit_of
-from etcd_renumber.model.etcd_on_host import Unit
+from etcd_renumber.model.etcd_config import Unit
 from etcd_renumber.rehearsal.lab.addresses import strip_prefix
 
 

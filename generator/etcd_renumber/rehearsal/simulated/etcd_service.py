@@ -16,7 +16,7 @@ from signal import SIGCONT, SIGKILL, SIGTERM
 
 from etcd_renumber.manifests.systemd_service import unit_of
 from etcd_renumber.manifests.systemd_syntax import effective_settings, parse_service_section
-from etcd_renumber.model.etcd_on_host import Unit
+from etcd_renumber.model.etcd_config import Unit
 from etcd_renumber.rehearsal.simulated.kubelet import format_log_line
 from etcd_renumber.rehearsal.simulated.pods import program_of
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.run import Done, Moved, Run, Seat
+from etcd_renumber.model.run import MappedMember, RegisteredMember, Run, StepRecord
 from etcd_renumber.reports.evidence.audit import (
     attempts_of,
     last_successful_apply,
@@ -30,7 +30,7 @@ def build_change_run(change: dict[str, Any], evidence: Evidence, folder_sha256: 
     id_before, before = _first_member_list(map(state_before, evidence.hosts))
     id_after, after = _first_member_list(map(state_after, evidence.hosts))
     members = [
-        Moved(member["name"], member["old"], member["new"], member["old"] == member["new"])
+        MappedMember(member["name"], member["old"], member["new"], member["old"] == member["new"])
         for member in change["members"]
     ]
     mapping = change["mapping"]
@@ -52,7 +52,7 @@ def build_change_run(change: dict[str, Any], evidence: Evidence, folder_sha256: 
     )
 
 
-def _step_records(change: dict[str, Any], evidence: Evidence) -> Iterator[Done]:
+def _step_records(change: dict[str, Any], evidence: Evidence) -> Iterator[StepRecord]:
     for step in change["order"]:
         if step["kind"] == "address":
             yield _address_record(step, [logged for logged in evidence.entries if logged.line == step["line"]])
@@ -60,11 +60,11 @@ def _step_records(change: dict[str, Any], evidence: Evidence) -> Iterator[Done]:
             yield _phase_record(step, attempts_of(change, step, evidence))
 
 
-def _address_record(step: dict[str, Any], entries: list[RunLogEntry]) -> Done:
+def _address_record(step: dict[str, Any], entries: list[RunLogEntry]) -> StepRecord:
     """Return the record of an address change. It has evidence only if it went through run.sh."""
     begun = next((logged for logged in entries if logged.event == "begin"), None)
     ended = next((logged for logged in entries if logged.event == "end" and logged.exit == 0), None)
-    record = Done(step["line"], step["host"], "address", step["action"], at=0.0, seconds=0.0, exit=-1, tries=0)
+    record = StepRecord(step["line"], step["host"], "address", step["action"], at=0.0, seconds=0.0, exit=-1, tries=0)
     if not begun or not ended:
         return record
     last_event = [logged.event for logged in entries if logged.event in ("end", "undo-end") and logged.exit == 0][-1]
@@ -74,11 +74,11 @@ def _address_record(step: dict[str, Any], entries: list[RunLogEntry]) -> Done:
     )
 
 
-def _phase_record(step: dict[str, Any], attempts: list[PhaseRun]) -> Done:
+def _phase_record(step: dict[str, Any], attempts: list[PhaseRun]) -> StepRecord:
     """Return the record of a phase. It shows the run that did the work, not a later one that had nothing to do."""
     applies = [run for run in attempts if run.verb == "apply"]
     if not applies:
-        return Done(
+        return StepRecord(
             step["line"], step["host"], "phase", step["phase"], at=0.0, seconds=0.0, exit=-1, note="not run", tries=0
         )
     successful = last_successful_apply(attempts)
@@ -87,7 +87,7 @@ def _phase_record(step: dict[str, Any], attempts: list[PhaseRun]) -> Done:
         shown = with_commands[-1] if with_commands else successful
     else:
         shown = applies[-1]
-    return Done(
+    return StepRecord(
         step["line"],
         shown.host,
         "phase",
@@ -103,7 +103,7 @@ def _phase_record(step: dict[str, Any], attempts: list[PhaseRun]) -> Done:
     )
 
 
-def _first_member_list(states: Iterable[str]) -> tuple[str, tuple[Seat, ...]]:
+def _first_member_list(states: Iterable[str]) -> tuple[str, tuple[RegisteredMember, ...]]:
     """Return the cluster ID and the members, according to the first host that recorded them."""
     cluster_id, members = parse_member_list(next((state for state in states if state), ""))
-    return cluster_id, tuple(Seat(name, member_id, peer_url, "") for name, member_id, peer_url in members)
+    return cluster_id, tuple(RegisteredMember(name, member_id, peer_url, "") for name, member_id, peer_url in members)

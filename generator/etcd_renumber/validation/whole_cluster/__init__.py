@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.change import Cluster, Mapping
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.planning.host_layout import api_flags
 from etcd_renumber.validation.entries import RECOVER, format_list, location_of
 from etcd_renumber.validation.whole_cluster.addons import check_addons
 from etcd_renumber.validation.whole_cluster.api_address import check_api_address

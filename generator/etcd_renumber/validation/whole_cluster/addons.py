@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from etcd_renumber.model.about_cluster import PodOnNode
 from etcd_renumber.model.addresses import addresses_in
+from etcd_renumber.model.cluster_facts import PodOnNode
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey

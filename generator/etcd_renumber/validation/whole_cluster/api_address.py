@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.about_host import AboutHost
-from etcd_renumber.model.addresses import addresses_in, url_of
-from etcd_renumber.model.change import Address, ApiAddress, Cluster
+from etcd_renumber.model.addresses import Address, addresses_in, url_of
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, leaves_subnet_of, subnets_after, subnets_before
@@ -74,7 +75,7 @@ def _check_staying_vips(survey: NodeSurvey) -> Iterator[Problem]:
         )
 
 
-def _api_addresses_of(about: AboutHost) -> Iterator[Address | None]:
+def _api_addresses_of(about: HostFacts) -> Iterator[Address | None]:
     """Yield the addresses at which the API may answer, according to one host."""
     yield from (url_of(server).address for _, server in about.servers)
     yield from (address for _, addresses in about.server_names for address in addresses)
@@ -118,7 +119,7 @@ def _check_new_address(survey: NodeSurvey, api: ApiAddress) -> Iterator[Problem]
         yield Problem(fact, *where, "choose another address, or remove it there first", code="address-in-use")
 
 
-def _is_using(about: AboutHost, address: Address) -> bool:
+def _is_using(about: HostFacts, address: Address) -> bool:
     others = [*(vip for vip, _ in about.vips), *(route.gateway for route in about.default_routes)]
     return address in others or about.interface_of(address) is not None
 

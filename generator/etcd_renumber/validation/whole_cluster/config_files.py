@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcd_renumber.manifests.kept_values import FilePosition, describe_positions, find_kept_values
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Address
+from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of

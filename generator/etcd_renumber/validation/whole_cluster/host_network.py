@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.about_host import AboutHost
 from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.change import Mapping
+from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
@@ -118,7 +118,7 @@ def _check_auto_mode(survey: NodeSurvey) -> Iterator[Problem]:
         yield Problem(fact, *location_of(survey.mapping, "host_network"), hint, code=code)
 
 
-def _find_obstacle(node: Node, about: AboutHost) -> str:
+def _find_obstacle(node: Node, about: HostFacts) -> str:
     """Return the first key of OBSTACLES that applies to this host, or an empty string."""
     if about.is_leased(node.old):
         return "auto-with-dhcp"

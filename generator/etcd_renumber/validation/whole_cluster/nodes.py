@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.nodes import host_facts
-from etcd_renumber.planning.shape import api_flags
+from etcd_renumber.planning.host_layout import api_flags
+from etcd_renumber.planning.nodes import host_facts_of
 from etcd_renumber.validation.entries import RECOVER, format_list, host_facts_path, location_of
 from etcd_renumber.validation.hosts import is_outdated
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
@@ -30,7 +30,7 @@ def _collect_hint(survey: NodeSurvey) -> str:
 
 def _check_missing_facts(survey: NodeSurvey) -> Iterator[Problem]:
     mapping = survey.mapping
-    facts = host_facts(survey.cluster)
+    facts = host_facts_of(survey.cluster)
     hint = f"{_collect_hint(survey)}. A move of the whole cluster needs the network and the files of every node"
     if names := [node.name for node in survey.nodes if node.name not in facts]:
         fact = f"there is no host.txt in the facts of {format_list(names)}"

@@ -10,14 +10,13 @@ from datetime import datetime
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from itertools import pairwise
 
-from etcd_renumber.model.about_cluster import OBJECT_NAME, AboutCluster, about_cluster
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.cluster_facts import OBJECT_NAME, ClusterFacts, parse_cluster_facts
 from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, time_or_none
-from etcd_renumber.model.node_state import NodeState, node_state
+from etcd_renumber.model.node_state import NodeState, parse_node_state
 
 INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
-# An absolute path of printable ASCII characters, without blanks and without "..". Example: /etc/netplan/50-a.yaml
+# An absolute path of printable ASCII characters, without spaces and without "..". Example: /etc/netplan/50-a.yaml
 FILE_PATH = re.compile(r"(?:/(?!\.\.(?:/|$))[!-.0-~]+)+")
 # Example: IP Address:192.0.2.1
 IP_SAN = re.compile(r"IP Address:([0-9A-Fa-f.:]+)")
@@ -59,7 +58,7 @@ class HostFile:
 
 
 @dataclass(frozen=True)
-class AboutHost:
+class HostFacts:
     """The facts of one host. A field has its default if the host did not report it, as older releases do not."""
 
     collected: datetime | None = None
@@ -100,11 +99,10 @@ class AboutHost:
     vips: tuple[tuple[Address, str], ...] = ()  # (address, file) of a keepalived or kube-vip that is in use
     server_names: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # each name in a kubeconfig, and its addresses
     files: tuple[HostFile, ...] = ()
-    refused_files: tuple[
-        tuple[str, str], ...
-    ] = ()  # (kind, path) of files with blanks or control characters in the path
+    # (kind, path) of files with spaces or control characters in the path
+    refused_files: tuple[tuple[str, str], ...] = ()
     not_checked: tuple[tuple[str, str], ...] = ()  # (query, reason)
-    cluster: AboutCluster = field(default_factory=AboutCluster)
+    cluster: ClusterFacts = field(default_factory=ClusterFacts)
     state: NodeState = field(default_factory=NodeState)
 
     def interface_of(self, address: Address) -> tuple[Interface, str] | None:
@@ -117,8 +115,8 @@ class AboutHost:
 
     def manager_of(self, address: Address) -> str:
         """Return the program that configures the interface with this address, or "unknown"."""
-        found = self.interface_of(address)
-        return dict(self.managers).get(found[1], "unknown") if found else "unknown"
+        assigned = self.interface_of(address)
+        return dict(self.managers).get(assigned[1], "unknown") if assigned else "unknown"
 
     def default_route(self, version: int) -> DefaultRoute | None:
         """Return the preferred default route of this IP version."""
@@ -126,10 +124,11 @@ class AboutHost:
 
     def gateway_behind(self, address: Address) -> Address | None:
         """Return the default gateway, if the default route would stop working without this address."""
-        route, found = self.default_route(address.version), self.interface_of(address)
-        if route is None or found is None:
+        route = self.default_route(address.version)
+        assigned = self.interface_of(address)
+        if route is None or assigned is None:
             return None
-        own, interface = found
+        own, interface = assigned
         if route.source == address:
             return route.gateway
         if route.interface != interface or route.gateway.is_link_local:
@@ -139,7 +138,7 @@ class AboutHost:
         return route.gateway if route.gateway in own.network or not is_in_a_subnet else None
 
 
-def about_host(text: str) -> AboutHost:
+def parse_host_facts(text: str) -> HostFacts:
     """Read host.txt. A line that cannot be read counts as missing, because a host may send anything."""
     lines = FactLines(text)
     space = next(reversed(lines.all_fields("space")), [])
@@ -152,7 +151,7 @@ def about_host(text: str) -> AboutHost:
         (path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate") if names
     )
     vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
-    return AboutHost(
+    return HostFacts(
         collected=time_or_none(lines.value("collected")),
         kubelet=lines.value("kubelet").removeprefix("v"),
         addresses=tuple((own, fields[-1] == "lease") for own, fields in addresses),
@@ -176,23 +175,23 @@ def about_host(text: str) -> AboutHost:
         node_ips=node_ips,
         lacks_node_ip=bool(lines.values("node-ip")) and not node_ips,
         kubelet_address=address_or_none(lines.value("kubelet-address")),
-        certificate_addresses=tuple(dict.fromkeys(address for _, some in certificates for address in some)),
+        certificate_addresses=tuple(dict.fromkeys(address for _, sans in certificates for address in sans)),
         cloud_provider=lines.value("cloud-provider"),
         server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
         cni=lines.value("cni"),
         runs_kube_proxy=lines.value("kube-proxy-runs") == "true",
         default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
         managers=lines.pairs("manager"),
-        cloud_init_network=tuple(path for what, path in lines.pairs("cloud-init") if what == "network"),
-        cloud_init_hosts=any(what == "hosts" for what, _ in lines.pairs("cloud-init")),
+        cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),
+        cloud_init_hosts=any(subject == "hosts" for subject, _ in lines.pairs("cloud-init")),
         programs=lines.pairs("program"),
         vips=tuple((address, path) for vip, path in vips if path in in_use and (address := address_or_none(vip))),
-        server_names=tuple((name, addresses_of(found)) for name, found in lines.pairs("server-name")),
+        server_names=tuple((name, addresses_of(resolved)) for name, resolved in lines.pairs("server-name")),
         files=files,
         refused_files=tuple(_refused_files(lines)),
         not_checked=lines.pairs("not-checked"),
-        cluster=about_cluster(lines),
-        state=node_state(lines),
+        cluster=parse_cluster_facts(lines),
+        state=parse_node_state(lines),
     )
 
 
@@ -207,12 +206,12 @@ def _default_route(line: str) -> DefaultRoute | None:
     """Read a line such as "default via 192.0.2.1 dev eth0 proto static"."""
     if not line.startswith("default ") or "nexthop" in line:
         return None
-    words = line.split()
-    after = dict(pairwise(words))
-    gateway, interface = address_or_none(after.get("via", "")), after.get("dev", "")
+    word_after = dict(pairwise(line.split()))
+    gateway = address_or_none(word_after.get("via", ""))
+    interface = word_after.get("dev", "")
     if gateway is None or not INTERFACE_NAME.fullmatch(interface):
         return None
-    return DefaultRoute(gateway, interface, address_or_none(after.get("src", "")), after.get("proto", ""))
+    return DefaultRoute(gateway, interface, address_or_none(word_after.get("src", "")), word_after.get("proto", ""))
 
 
 def _files(lines: FactLines) -> Iterator[HostFile]:
@@ -220,13 +219,17 @@ def _files(lines: FactLines) -> Iterator[HostFile]:
     for path, text in lines.pairs("line"):
         if text.isascii() and text.isprintable():
             texts[path].append(text)
-    for path, (kind, checksum) in {path: (kind, checksum) for kind, path, checksum in lines.rows("file", 3)}.items():
+    files = {path: (kind, checksum) for kind, path, checksum in lines.rows("file", 3)}
+    for path, (kind, checksum) in files.items():
         if _is_usable_path(kind, path) and SHA256.fullmatch(checksum):
             yield HostFile(kind, path, checksum, tuple(texts[path]))
 
 
 def _is_usable_path(kind: str, path: str) -> bool:
-    """NetworkManager names a file after its profile, which is "Wired connection 1" by default."""
+    """Return whether a runbook can use this path.
+
+    NetworkManager's files may have spaces: they are named after the profile, such as "Wired connection 1".
+    """
     if kind == "networkmanager" and not path.endswith(" "):
         path = path.replace(" ", "_")
     return bool(FILE_PATH.fullmatch(path))

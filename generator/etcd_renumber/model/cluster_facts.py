@@ -11,7 +11,7 @@ from dataclasses import dataclass, fields
 from datetime import timedelta
 from typing import Any
 
-from etcd_renumber.model.etcd_on_host import Address
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.fact_lines import FactLines, addresses_of, time_or_none
 
 # Example: worker-1.example.com
@@ -67,7 +67,7 @@ class PodOnNode:
 
 
 @dataclass(frozen=True)
-class AboutCluster:
+class ClusterFacts:
     """The results of all queries."""
 
     nodes: tuple[ApiNode, ...] | None = None
@@ -82,15 +82,15 @@ class AboutCluster:
     ovn_central: tuple[PodOnNode, ...] | None = None  # Kube-OVN's databases
 
 
-def about_cluster(lines: FactLines) -> AboutCluster:
+def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
     """Read the results of the queries that have a line `checked`."""
     checked = lines.values("checked")
     if not checked:
-        return AboutCluster()
+        return ClusterFacts()
     has_pods = "pods" in checked
     # In a large cluster, only the pods of Rook and Kube-OVN are listed.
     has_labelled_pods = has_pods or "labelled-pods" in checked
-    return AboutCluster(
+    return ClusterFacts(
         nodes=_nodes(lines) if "nodes" in checked else None,
         daemon_sets=_daemon_sets(lines) if "daemonsets" in checked else None,
         kube_proxy=_kube_proxy(lines) if "kube-proxy" in checked else None,
@@ -103,12 +103,15 @@ def about_cluster(lines: FactLines) -> AboutCluster:
     )
 
 
-def merged(results: Iterable[AboutCluster]) -> AboutCluster:
+def merge_cluster_facts(results: Iterable[ClusterFacts]) -> ClusterFacts:
     """Return the first result of each query, from several control plane nodes."""
-    found: dict[str, Any] = {}
-    for result in reversed(list(results)):
-        found |= {field.name: value for field in fields(result) if (value := getattr(result, field.name)) is not None}
-    return AboutCluster(**found)
+    values: dict[str, Any] = {}
+    for result in results:
+        for field in fields(result):
+            value = getattr(result, field.name)
+            if value is not None:
+                values.setdefault(field.name, value)
+    return ClusterFacts(**values)
 
 
 def _nodes(lines: FactLines) -> tuple[ApiNode, ...]:
