@@ -1,4 +1,4 @@
-"""The command line as a user meets it: what is printed, where, and with which exit code."""
+"""The command line: what each command prints, on which stream, and its exit status."""
 
 import json
 import os
@@ -12,37 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.assets import folder
 from etcd_renumber.model.checksums import sha256
 from harness.paths import ROOT
+from tests.support.command_line import EXAMPLE, cli, codes
 
-EXAMPLE = folder("examples") / "three-masters"
 ARTICLE = "成员名称 旧IP 新IP\nmaster1 192.168.100.10 192.168.110.10\nmaster2 192.168.100.11 192.168.110.11\n"
-
-
-def cli(*words: str, cwd: Path | None = None, given: str | None = None) -> tuple[int, str, str]:
-    ran = subprocess.run(
-        [sys.executable, "-c", "from etcd_renumber.cli.main import main; main()", *words],
-        cwd=cwd,
-        input=given,
-        capture_output=True,
-        encoding="utf-8",
-        check=False,
-        env={
-            "PATH": "/usr/bin:/bin",
-            "PYTHONPATH": str(ROOT / "generator"),
-            "COLUMNS": "40",
-            "LC_ALL": "C.UTF-8",
-        },
-    )
-    assert "Traceback" not in ran.stderr, ran.stderr
-    assert "\x1b" not in ran.stdout + ran.stderr, "a pipe gets no colour"
-    return ran.returncode, ran.stdout, ran.stderr
-
-
-def codes(err: str, severity: str = "error") -> list[str]:
-    """Return the code of each problem of this severity in terminal output."""
-    return re.findall(rf"^{severity}: .* \[([a-z0-9-]+)\]$", err, re.MULTILINE)
 
 
 def test_the_oldest_allowed_typer_works_with_the_current_click() -> None:
@@ -51,7 +25,7 @@ def test_the_oldest_allowed_typer_works_with_the_current_click() -> None:
     assert int(minor) >= 16
 
 
-def test_the_version_and_the_help() -> None:
+def test_version_and_help_are_printed() -> None:
     assert re.fullmatch(r"etcd-renumber \d+\.\d+\.\d+\S*\n", cli("--version")[1])
     code, out, _ = cli("--help")
     assert code == 0
@@ -59,7 +33,7 @@ def test_the_version_and_the_help() -> None:
 
 
 @pytest.mark.parametrize("words", [["bogus"], ["plan"], ["render", "x", "--nope"], ["init", "x", "--cluster", "a b"]])
-def test_wrong_usage_is_exit_2(words: list[str], tmp_path: Path) -> None:
+def test_wrong_usage_exits_with_2(words: list[str], tmp_path: Path) -> None:
     assert cli(*words, cwd=tmp_path)[0] == 2
     assert list(tmp_path.iterdir()) == []
 
@@ -122,7 +96,7 @@ def test_render_mentions_shellcheck_on_a_terminal_only(mappings: list[str], tmp_
     assert code == 0 and "ShellCheck" not in out + err
 
 
-def test_plan_refuses_with_every_problem_and_exit_2(tmp_path: Path) -> None:
+def test_plan_reports_every_problem_and_exits_with_2(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     mapping = tmp_path / "e/mapping.yaml"
     mapping.write_text(mapping.read_text().replace("192.168.110.11", "192.168.110.10").replace("CHG-1042", "'C H'"))
@@ -133,11 +107,11 @@ def test_plan_refuses_with_every_problem_and_exit_2(tmp_path: Path) -> None:
     assert not (tmp_path / "e/out").exists()
 
 
-def test_a_mapping_that_is_not_there_is_exit_2(tmp_path: Path) -> None:
+def test_a_missing_mapping_exits_with_2(tmp_path: Path) -> None:
     assert cli("plan", str(tmp_path / "no.yaml"))[0] == 2
 
 
-def test_render_then_review_and_the_digest_of_plan_is_the_one_on_disk(tmp_path: Path) -> None:
+def test_a_rendered_folder_passes_review_and_has_the_digest_of_plan(tmp_path: Path) -> None:
     _, planned, _ = cli("plan", str(EXAMPLE / "mapping.yaml"))
     code, out, _ = cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)
     files = sum(path.is_file() for path in (tmp_path / "o").rglob("*"))
@@ -157,7 +131,7 @@ def test_render_then_review_and_the_digest_of_plan_is_the_one_on_disk(tmp_path: 
     assert (tmp_path / "o/three-masters/RUNBOOK.md").read_text() == "edited"
 
 
-def test_review_of_what_is_no_change_folder_is_exit_2(tmp_path: Path) -> None:
+def test_review_of_an_unrelated_folder_exits_with_2(tmp_path: Path) -> None:
     assert cli("review", str(tmp_path))[0] == 2
 
 
@@ -169,7 +143,7 @@ def test_the_committed_output_is_what_the_example_renders(tmp_path: Path) -> Non
     assert cli("review", str(committed))[0] == 0
 
 
-def test_init_from_the_articles_table(tmp_path: Path) -> None:
+def test_init_reads_a_table_with_chinese_headers(tmp_path: Path) -> None:
     code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
     assert code == 0
     assert "master1  192.168.100.10 -> 192.168.110.10" in out
@@ -182,7 +156,7 @@ def test_init_from_the_articles_table(tmp_path: Path) -> None:
     assert (tmp_path / "my cluster/mapping.yaml").read_text() == text
 
 
-def test_init_leaves_open_what_a_member_list_does_not_say_and_plan_refuses_that(tmp_path: Path) -> None:
+def test_init_from_a_member_list_leaves_new_addresses_empty_and_plan_refuses_them(tmp_path: Path) -> None:
     line = "e2ef974167ea1d35, started, master1, https://192.168.100.10:2380, https://192.168.100.10:2379\n"
     assert cli("init", "c", "--cluster", "prod", "--from", "-", cwd=tmp_path, given=line)[0] == 0
     text = (tmp_path / "c/mapping.yaml").read_text()
@@ -214,7 +188,7 @@ def test_the_example_is_complete_and_overwrites_nothing(tmp_path: Path) -> None:
     assert cli("init", "f", "--example", "--cluster", "x", cwd=tmp_path)[0] == 2
 
 
-def test_a_rendered_runbook_is_called_in_its_own_folder_as_the_order_says(tmp_path: Path) -> None:
+def test_the_planned_commands_work_in_the_folder_of_a_runbook(tmp_path: Path) -> None:
     assert cli("render", str(EXAMPLE / "mapping.yaml"), cwd=tmp_path)[0] == 0
     here = tmp_path / "out" / "three-masters" / "hosts" / "master1"
     ran = subprocess.run(["bash", "runbook.sh", "phases"], cwd=here, capture_output=True, text=True, check=False)

@@ -1,4 +1,4 @@
-"""Many clusters by the command line: planned, rendered, reviewed, exported, and on one page."""
+"""The commands that plan, render, review, export and summarise several clusters at once."""
 
 from __future__ import annotations
 
@@ -7,8 +7,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
-import sys
 import tarfile
 from collections import Counter
 from dataclasses import replace
@@ -21,17 +19,10 @@ from etcd_renumber.artifacts.bundle import read_archive
 from etcd_renumber.cli import many_clusters
 from harness.fleet import copy_example
 from harness.scenario import hosts, scenario
-from tests.cli.test_commands import codes
+from tests.support.command_line import codes, run
 
 NAMES = ("c1", "c2", "c10")
 FOLDERS = [f"out/{name}" for name in NAMES]
-
-
-def run(program: str, *words: object, expect: int = 0) -> str:
-    env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
-    ran = subprocess.run([program, *map(str, words)], env=env, input="", capture_output=True, text=True, check=False)
-    assert ran.returncode == expect and "Traceback" not in ran.stderr, ran.stdout + ran.stderr
-    return ran.stderr + ran.stdout
 
 
 def tool(*words: object, expect: int = 0) -> str:
@@ -68,7 +59,7 @@ def test_render_warns_if_it_voids_signatures(clusters: list[str]) -> None:
     assert Path("out/c1/signatures/ann.sig").is_file()
 
 
-def test_each_folder_is_what_its_cluster_alone_renders_to() -> None:
+def test_rendering_many_clusters_equals_rendering_each_one() -> None:
     assert "3 change folders: 3 new" in tool("render", *NAMES, "-j", "2")
     tool("render", "c10", "-o", "alone")
     assert tree("out/c10") == tree("alone/c10") and sorted(os.listdir("out")) == sorted(NAMES)
@@ -98,7 +89,7 @@ def test_plan_of_many_ends_with_the_render_command_unless_one_has_an_error() -> 
     assert "next:" not in tool("plan", *NAMES, "none", expect=2)
 
 
-def test_an_edited_file_of_the_last_cluster_keeps_the_first_as_it_is() -> None:
+def test_an_edited_file_in_the_last_cluster_prevents_writing_the_first() -> None:
     tool("render", *NAMES)
     edit("c1/mapping.yaml", "CHG-1042", "CHG-2")
     edit("out/c10/RUNBOOK.md", "CHG-1042", "mine")
@@ -108,7 +99,7 @@ def test_an_edited_file_of_the_last_cluster_keeps_the_first_as_it_is() -> None:
     assert "out/c10/RUNBOOK.md" in said and "at twin (cluster)" in said and not Path("fleet").exists()
 
 
-def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() -> None:
+def test_an_export_has_signatures_omits_evidence_and_keeps_user_files() -> None:
     tool("render", *NAMES)
     for name in ("out/c1/signatures/ann.sig", "out/c1/evidence/run.jsonl"):
         Path(name).parent.mkdir()
@@ -126,7 +117,9 @@ def test_an_export_has_signatures_and_no_evidence_and_keeps_what_people_wrote() 
     ("ssh", "targets"),
     [("ann@192.168.100.10", "ann@192.168.100.10 ann@192.168.110.10"), (["m1", "192.168.100.10"], "m1 192.168.100.10")],
 )
-def test_ssh_follows_a_host_that_is_known_by_its_old_address_alone(ssh: object, targets: str, tmp_path: Path) -> None:
+def test_the_ssh_target_changes_for_a_host_known_only_by_its_old_address(
+    ssh: object, targets: str, tmp_path: Path
+) -> None:
     made = scenario(tmp_path, hosts(1), ssh={"master1": ssh})
     assert f" 192.168.110.10 {targets}'\n" in (made.folder / "run.sh").read_text()
 
@@ -145,7 +138,7 @@ def fleet() -> None:
     (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
 
 
-def test_an_export_replaces_no_plan_that_was_started_and_no_change_folder(fleet: None) -> None:
+def test_an_export_does_not_overwrite_a_started_plan_or_a_change_folder(fleet: None) -> None:
     edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
     edit("c1/mapping.yaml", "cluster: c1", "cluster: renamed")
     tool("render", *NAMES)
@@ -164,7 +157,7 @@ def test_a_password_in_a_manifest_is_named_and_not_shown() -> None:
     assert "AWS_SECRET_ACCESS_KEY" in said and "URL" in said and "hunter2" not in said
 
 
-def test_what_a_jump_host_sends_stays_data(fleet: None, tmp_path: Path) -> None:
+def test_output_of_a_jump_host_is_treated_as_data(fleet: None, tmp_path: Path) -> None:
     (fetched("c1") / "evidence.tar.gz").write_text("cut off")
     with tarfile.open(fetched("c10") / "evidence.tar.gz", "w:gz") as archive:
         for name in ("../../outside", f"{tmp_path}/outside"):
@@ -191,7 +184,7 @@ def own_pid(result: many_clusters.ClusterResult) -> many_clusters.ClusterResult:
     return replace(result, summary=str(os.getpid()))
 
 
-def test_no_process_lives_long_enough_to_fill_the_memory() -> None:
+def test_worker_processes_are_replaced_to_limit_memory() -> None:
     given = [many_clusters.ClusterResult(n, Path()) for n in range(1000)]
     results = many_clusters.run_for_each_cluster(own_pid, given, 1, "")
     assert [r.number for r in results] == list(range(1000))

@@ -106,7 +106,7 @@ def workers_cut_off(*names: str) -> MovedCluster:
     return replace(recovered(edit=edit), configured={n: moved(NODES[n]) for n in NODES if n not in names})
 
 
-def test_a_healthy_cluster_is_left_alone(world: World) -> None:
+def test_a_healthy_cluster_is_not_changed(world: World) -> None:
     world.states = [recovered()]
     assert (world.recover(MASTER), world.runs, world.folders) == (0, [], [])
 
@@ -126,7 +126,7 @@ def test_the_other_members_are_found_in_etcds_data(world: World) -> None:
     assert (world.folders[0] / "hosts/master3").is_dir() and world.runs == []
 
 
-def test_the_folder_is_an_ordinary_one(world: World) -> None:
+def test_recover_writes_a_regular_change_folder(world: World) -> None:
     world.states = [WITH_VIP]
     assert world.recover(*(f"--host=admin@{moved(old)}" for old in NODES.values()), "--render-only") == 0
     folder = world.folders[0]
@@ -181,7 +181,7 @@ def test_a_worker_without_ssh_gets_commands_and_the_cluster_is_not_recovered(wor
     assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
 
 
-def test_a_recovery_that_failed_is_continued_and_one_that_ended_is_not(world: World) -> None:
+def test_a_failed_recovery_is_resumed_and_a_finished_one_is_not(world: World) -> None:
     world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
     assert [world.recover("--yes") for _ in range(3)] == [1, 0, 0]
     assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
@@ -272,7 +272,7 @@ def test_a_wrong_host_does_not_select_this_machines_cluster(world: World) -> Non
     assert world.recover("--yes", "--host=admin@192.0.2.99") == {"ssh-failed"}
 
 
-def test_the_vip_follows_the_chosen_addresses_and_then_another_option(world: World) -> None:
+def test_the_vip_follows_the_chosen_addresses_unless_an_option_overrides_it(world: World) -> None:
     second = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE)}
     world.states, world.statuses = [replace(WITH_VIP, more=second)], [3, 3]
     words = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE)]
@@ -342,7 +342,7 @@ def test_a_kubelet_is_not_moved_into_etcds_network(world: World) -> None:
     assert world.recover(MASTER) == {"kubelet-in-other-network"}
 
 
-def test_an_expired_worker_does_not_hold_up_the_other_one(world: World) -> None:
+def test_an_expired_worker_does_not_block_the_other_one(world: World) -> None:
     expired = {"worker2": ("expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT",)}
     later = [workers_cut_off("worker1", "worker2"), workers_cut_off("worker2")]
     world.states = [MovedCluster(), *(replace(state, more=expired) for state in later)]

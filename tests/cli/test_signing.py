@@ -1,4 +1,4 @@
-"""Signatures: `sign` makes them, run.sh and `verify` ask for them, and none takes a folder's own word for who may sign."""
+"""`sign` creates signatures and `verify` checks them. The list of allowed signers never comes from the folder."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from etcd_renumber.cli.main import app
 from etcd_renumber.model.problem import Problem, Refused, Severity
 from harness.scenario import Scenario, hosts, scenario
-from tests.cli.test_commands import codes
+from tests.support.command_line import codes
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
 
 
 def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
-    """A signature by hand: `sign` would refuse stub runbooks."""
+    """Sign the folder with ssh-keygen, because `sign` would refuse fake runbooks."""
     words = ["-Y", "sign", "-f", str(keys / whose), "-n", "etcd-renumber"]
     sums = (made.folder / "SHA256SUMS").read_bytes()
     ran = subprocess.run(["ssh-keygen", *words], input=sums, capture_output=True, check=True)
@@ -42,7 +42,7 @@ def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
     (made.folder / "signatures" / f"{name}.sig").write_bytes(ran.stdout)
 
 
-# --- etcd-renumber verify: by code that does not come from the folder ---
+# --- etcd-renumber verify: it runs no code from the folder ---
 
 
 def test_verify_needs_a_list_of_signers_or_checksums_only(

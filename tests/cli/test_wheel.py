@@ -1,4 +1,4 @@
-"""What `make dist` builds renders the same bytes without the checkout, and pip installs it where nothing is."""
+"""The packages of `make dist` install into an empty environment, and render the same bytes as the checkout."""
 
 import os
 import subprocess
@@ -15,7 +15,7 @@ WHERE = "import etcd_renumber; print(etcd_renumber.__file__)"
 
 
 def build(to: Path, umask: int = -1) -> Path:
-    """`make dist` into that folder, with the packages of this environment."""
+    """Run `make dist` into this folder, with the packages of this environment."""
     words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
     subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
     return to
@@ -28,14 +28,14 @@ def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def site(dist: Path) -> Path:
-    """The source archive, installed into a folder of its own; what it depends on comes from this environment."""
+    """Install the source archive into a separate folder. Its dependencies come from this environment."""
     (archive,) = dist.glob("*.tar.gz")
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-index", "--no-build-isolation"]
     subprocess.run([*pip, "--target", str(dist.parent / "site"), str(archive)], check=True, capture_output=True)
     return dist.parent / "site"
 
 
-def test_the_wheel_holds_templates_example_and_both_commands(dist: Path) -> None:
+def test_the_wheel_contains_the_templates_the_example_and_both_commands(dist: Path) -> None:
     (wheel,) = dist.glob("*.whl")
     with zipfile.ZipFile(wheel) as file:
         names = file.namelist()
@@ -61,7 +61,7 @@ def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
     assert {"CONTRIBUTING.md", *(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md"))} <= names
 
 
-def test_built_again_by_somebody_else_it_has_the_same_bytes(dist: Path, tmp_path: Path) -> None:
+def test_the_build_is_reproducible(dist: Path, tmp_path: Path) -> None:
     again = build(tmp_path, umask=0o077)
     sums = (dist / "SHA256SUMS").read_text()
     assert sums == (again / "SHA256SUMS").read_text() and len(sums.splitlines()) == 2

@@ -55,7 +55,7 @@ def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, t
 
 
 @every_folder
-def test_its_input_is_still_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
+def test_earlier_input_is_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
     source = unpack(version, case, tmp_path)
     then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
     now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
@@ -67,7 +67,7 @@ def test_its_input_is_still_planned_with_the_same_manifests(version: str, case: 
 
 
 @every_folder
-def test_it_is_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
+def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     text = (folder / "change.json").read_bytes()
     command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
@@ -121,7 +121,7 @@ def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: P
 
 @every_release
 @pytest.mark.parametrize("case", [*METHODS, "finished"])
-def test_report_accepts_its_evidence(version: str, case: str, tmp_path: Path) -> None:
+def test_report_accepts_earlier_evidence(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     for report in folder.glob("evidence/REPORT.*"):
         report.unlink()
@@ -137,13 +137,13 @@ def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> N
 
 
 @every_release
-def test_its_rehearsal_is_read(version: str, tmp_path: Path) -> None:
+def test_an_earlier_rehearsal_is_read(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     run = last_rehearsal(folder)
     assert run and run.passed and run.folder_sha256 == sha256((folder / "SHA256SUMS").read_bytes())
 
 
-def test_report_reads_its_ansible_export(tmp_path: Path) -> None:
+def test_report_reads_an_earlier_ansible_export(tmp_path: Path) -> None:
     fleet, folder = unpack("0.3.0", "fleet", tmp_path), change_folder("0.3.0", "finished", tmp_path)
     command(1, "report", fleet)
     (evidence,) = (path for path in (folder / "evidence").iterdir() if path.is_dir())
@@ -154,7 +154,7 @@ def test_report_reads_its_ansible_export(tmp_path: Path) -> None:
 
 
 @every_release
-def test_render_replaces_it_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
+def test_render_replaces_an_earlier_folder_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
     source = unpack(version, "rolling", tmp_path)
     assert command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]
     shutil.rmtree(source / "out/test/evidence")

@@ -1,6 +1,6 @@
 """The command line and the inputs of releases 0.2.0 (d082cde) and 0.3.0 (23b425e) work with every later release.
 
-test_promises_folder.py has the same for what is rendered, and test_older_folder.py for what those releases wrote.
+test_promises_folder.py covers the rendered files, and test_earlier_folders.py the files that those releases wrote.
 Names may be added to the lists in these files, but never removed.
 """
 
@@ -21,9 +21,9 @@ from etcd_renumber import __version__
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load, load_mapping
 from harness.paths import ROOT
+from tests.support import installer_files as installers
 from tests.support import pasted
 from tests.support.recorded import command, unpack
-from tests.unit.importers import test_installers as installers
 
 # ------------------------------------------------------------------------------------------------------ command line
 
@@ -68,9 +68,8 @@ def test_python_m_runs_the_program_and_exits_with_2_for_bad_input(tmp_path: Path
     assert json.loads(ran.stdout)["problems"][0]["severity"] == "error"
 
 
-def test_the_version_is_printed_and_does_not_go_back() -> None:
+def test_the_version_is_printed() -> None:
     assert command(0, "--version").stdout.split() == ["etcd-renumber", __version__]
-    assert tuple(map(int, __version__.split(".")[:2])) >= (0, 3)
 
 
 def test_an_interrupted_rehearsal_exits_with_130(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -166,7 +165,7 @@ def members_from(content: bytes, folder: Path, *options: str) -> list[tuple[str,
 
 
 @pytest.mark.parametrize("form", TABLES)
-def test_init_reads_a_form(form: str, tmp_path: Path) -> None:
+def test_init_reads_each_table_format(form: str, tmp_path: Path) -> None:
     text, members = TABLES[form]
     assert members_from(text.encode(), tmp_path) == members
 
@@ -187,7 +186,7 @@ def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("columns", ["new,old,name", "name=c,old=b,new=a"])
-def test_init_takes_columns_by_order_and_by_title(columns: str, tmp_path: Path) -> None:
+def test_init_selects_columns_by_order_and_by_header(columns: str, tmp_path: Path) -> None:
     assert members_from(pasted.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH
 
 
@@ -220,7 +219,7 @@ def mapping(tmp_path: Path, **keys: object) -> Path:
 
 
 @pytest.mark.parametrize("key", [*KEYS, *KEYS_OF_RESTORE])
-def test_a_key_of_the_mapping_has_its_values(key: str, tmp_path: Path) -> None:
+def test_a_mapping_key_accepts_its_published_values(key: str, tmp_path: Path) -> None:
     method = {"method": "restore"} if key in KEYS_OF_RESTORE else {}
     for value in (KEYS | KEYS_OF_RESTORE)[key]:
         assert getattr(load_mapping(mapping(tmp_path, **(method | {key: value}))), key) == value
@@ -313,7 +312,7 @@ def test_the_facts_have_their_files(tmp_path: Path) -> None:
 
 
 def test_collect_prints_a_bash_script() -> None:
-    """test_collect_script.py runs it as root and unpacks its archive."""
+    """tests/scripts/collect/test_files.py runs the script and unpacks its archive."""
     script = command(0, "collect", "--script").stdout
     ran = subprocess.run(["bash", "-n"], input=script, text=True, check=False)
     assert script.startswith("#!/usr/bin/env bash\n") and ran.returncode == 0

@@ -179,7 +179,7 @@ def test_a_runbook_accepts_its_arguments(words: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("signal", "status"), [("HUP", 129), ("INT", 130), ("TERM", 143)])
-def test_a_signal_gives_its_status(signal: str, status: int, tmp_path: Path) -> None:
+def test_a_signal_sets_the_exit_status(signal: str, status: int, tmp_path: Path) -> None:
     assert call(tmp_path, f"kill -{signal} $$").returncode == status
 
 
@@ -200,7 +200,7 @@ def test_quiesce_prints_its_snapshot_line(tmp_path: Path) -> None:
     assert call(tmp_path, code).stdout == f"snapshot master1 revision=7 sha256={sha256(b'7')} file={database}\n"
 
 
-def test_the_block_for_the_ticket_keeps_its_form(tmp_path: Path) -> None:
+def test_the_ticket_block_keeps_its_format(tmp_path: Path) -> None:
     code = """CLUSTER=a CHANGE=b DIGEST=c
 checksum_of() { echo d; }
 echo 'cluster 1' >"$STATE/before.txt"

@@ -1,9 +1,10 @@
-"""The linters as tests, and the few rules of this project that no linter knows."""
+"""Runs the linters, and checks the few project rules that no linter covers."""
 
 import ast
 import re
 import subprocess
 import sys
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import pytest
@@ -66,13 +67,15 @@ def test_shellcheck_passes_for_the_library_as_one_program() -> None:
     assert ran.returncode == 0, findings + ran.stderr
 
 
-@pytest.mark.parametrize("name", BASH_TEMPLATES)
-def test_bash_templates_fit_in_100_columns(name: str) -> None:
+def test_bash_templates_fit_in_100_columns() -> None:
     """Jinja's own syntax does not count. What it inserts is measured in the rendered scripts."""
-    text = (ROOT / name).read_text()
-    if name.endswith(".j2"):
-        text = re.sub(r"\{\{.*?\}\}|\{%.*?%\}|(?<!\$)\{#.*?#\}", "", text, flags=re.DOTALL)
-    assert [line for line in text.splitlines() if len(line) > WIDTH] == []
+    offending = []
+    for name in BASH_TEMPLATES:
+        text = (ROOT / name).read_text()
+        if name.endswith(".j2"):
+            text = re.sub(r"\{\{.*?\}\}|\{%.*?%\}|(?<!\$)\{#.*?#\}", "", text, flags=re.DOTALL)
+        offending += [f"{name}: {line}" for line in text.splitlines() if len(line) > WIDTH]
+    assert offending == []
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
@@ -86,42 +89,57 @@ def test_rendered_runbooks_fit_in_100_columns_and_pass_shfmt(topology: str) -> N
         assert ran.returncode == 0, path + ran.stdout + ran.stderr
 
 
-@pytest.mark.parametrize("name", SHELL)
-def test_no_jinja_in_bash(name: str) -> None:
-    text = (ROOT / name).read_text()
-    assert [mark for mark in ("{{", "{%", "{#") if mark in text.replace("${#", "")] == []
+def lines_of(names: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """Yield the location and the text of each line of these files."""
+    for name in names:
+        for number, line in enumerate((ROOT / name).read_text().splitlines(), start=1):
+            yield f"{name}:{number}", line
 
 
-@pytest.mark.parametrize("name", [n for n in SHELL if n.startswith("templates/")])
-def test_no_assignment_ends_the_script_because_its_reader_left_first(name: str) -> None:
-    """`x=$(command | head -n 1)` under pipefail: command dies of SIGPIPE now and then, and errexit ends the script."""
-    lines = (ROOT / name).read_text().splitlines()
-    assert [
-        line for line in lines if "=$(" in line and ("| head" in line or "| grep -q" in line) and "|| true" not in line
-    ] == []
+def nodes_outside(*packages: Path) -> Iterator[tuple[str, ast.expr | ast.pattern]]:
+    """Yield each expression and pattern of the Python source outside these packages, with its location."""
+    for path in PYTHON:
+        if set(packages).isdisjoint(path.parents):
+            for node in ast.walk(ast.parse(path.read_text())):
+                if isinstance(node, ast.expr | ast.pattern):
+                    yield f"{path.relative_to(ROOT)}:{node.lineno}", node
 
 
-@pytest.mark.parametrize("path", PYTHON, ids=lambda p: p.stem)
-def test_only_the_command_line_prints_or_exits(path: Path) -> None:
-    calls = {ast.unparse(n.func) for n in ast.walk(ast.parse(path.read_text())) if isinstance(n, ast.Call)}
-    if not {GENERATOR / "cli", REHEARSAL} & set(path.parents):
-        assert not calls & {"print", "sys.exit", "exit", "quit", "typer.echo"}
+def test_no_jinja_in_bash() -> None:
+    jinja = re.compile(r"\{\{|\{%|(?<!\$)\{#")
+    assert [location for location, line in lines_of(SHELL) if jinja.search(line)] == []
 
 
-@pytest.mark.parametrize(
-    "path", [p for p in PYTHON if GENERATOR / "methods" not in p.parents], ids=lambda p: str(p.relative_to(ROOT))
-)
-def test_only_methods_depend_on_the_name_of_a_method(path: Path) -> None:
+def test_no_assignment_can_fail_with_sigpipe() -> None:
+    """In `x=$(command | head -n 1)`, the command sometimes dies of SIGPIPE. With pipefail, the script then exits."""
+    offending = [
+        location
+        for location, line in lines_of(name for name in SHELL if name.startswith("templates/"))
+        if "=$(" in line and ("| head" in line or "| grep -q" in line) and "|| true" not in line
+    ]
+    assert offending == []
+
+
+def test_only_the_command_line_prints_or_exits() -> None:
+    forbidden = {"print", "sys.exit", "exit", "quit", "typer.echo"}
+    offending = [
+        location
+        for location, node in nodes_outside(GENERATOR / "cli", REHEARSAL)
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in forbidden
+    ]
+    assert offending == []
+
+
+def depends_on_method_name(node: ast.AST) -> bool:
+    """Return whether the node compares a value with a method's name, or is a dict with several such names as keys."""
+    if isinstance(node, ast.Compare | ast.MatchValue):
+        return any(isinstance(child, ast.Constant) and child.value in METHODS for child in ast.walk(node))
+    if isinstance(node, ast.Dict):
+        keys = {key.value for key in node.keys if isinstance(key, ast.Constant)}
+        return len(keys & METHODS.keys()) >= 2
+    return False
+
+
+def test_only_methods_depend_on_the_name_of_a_method() -> None:
     """Differences between methods are fields of `Method`. Other code must not compare a method's name."""
-    for node in ast.walk(ast.parse(path.read_text())):
-        if isinstance(node, ast.Compare | ast.MatchValue):
-            words = {n.value for n in ast.walk(node) if isinstance(n, ast.Constant)}
-            assert not words & METHODS.keys(), ast.unparse(node)
-        elif isinstance(node, ast.Dict):
-            words = {key.value for key in node.keys if isinstance(key, ast.Constant)}
-            assert len(words & METHODS.keys()) < 2, ast.unparse(node)
-
-
-@pytest.mark.parametrize("name", [n for n in SHELL if n.startswith("templates/")])
-def test_no_bash_depends_on_the_name_of_a_method(name: str) -> None:
-    assert [line for line in (ROOT / name).read_text().splitlines() if "[[" in line and "$METHOD" in line] == []
+    assert [location for location, node in nodes_outside(GENERATOR / "methods") if depends_on_method_name(node)] == []

@@ -1,4 +1,4 @@
-"""A real kube-apiserver and its etcd on free ports of this machine's loopback: what kubectl of a runbook asks."""
+"""Runs a real kube-apiserver and its etcd on free loopback ports, for tests of a runbook's kubectl commands."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ users: [{name: u, user: {token: %s}}]
 
 
 def kubernetes(version: str) -> Path:
-    """The folder with kube-apiserver and kubectl; fetched first where it is not there. Without them the test fails and says why."""
+    """Return the folder with kube-apiserver and kubectl, and download them if needed.
+
+    If they cannot be obtained, the test fails with the reason.
+    """
     try:
         return releases.kubernetes(version)
     except Refused as refused:
@@ -40,7 +43,7 @@ def kubernetes(version: str) -> Path:
 
 @dataclass
 class Api:
-    """It serves on `port`, its etcd on `etcd_port`. `advertises` is the address that it keeps a masterlease for."""
+    """A kube-apiserver on `port`, with its etcd on `etcd_port`. It keeps a masterlease for the address `advertises`."""
 
     folder: Path
     programs: Path
@@ -65,7 +68,7 @@ class Api:
         self._start("etcd", [self.etcd / "etcd", f"--data-dir={self.folder / 'etcd'}", *urls, *peers])
 
     def start(self) -> None:
-        """Returns when it is ready."""
+        """Start the API server, and wait until it is ready."""
         self.port = self.port or free_port()
         self.kubeconfig.write_text(KUBECONFIG % (self.port, TOKEN))
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
@@ -117,7 +120,7 @@ class Api:
         ).stdout
 
     def put(self, namespace: str, name: str, data: dict[str, str], **metadata: Any) -> None:
-        """A ConfigMap with this data and no other."""
+        """Write a ConfigMap that has exactly this data."""
         meta = {"name": name, "namespace": namespace, **metadata}
         self.forget(namespace, name)
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}
@@ -138,7 +141,7 @@ def free_port() -> int:
 
 @contextmanager
 def api_server(folder: Path, version: str, advertises: str) -> Iterator[Api]:
-    """Both programs, ended at the end. `version` is Kubernetes', "1.34.3"."""
+    """Run kube-apiserver and etcd until the block ends. `version` is a Kubernetes version such as "1.34.3"."""
     folder.mkdir(parents=True, exist_ok=True)
     api = Api(folder, kubernetes(version), etcd_folder(ETCD_VERSIONS[version.rpartition(".")[0]]), advertises)
     try:

@@ -1,4 +1,4 @@
-"""A page looked at in a real headless browser: what is on it at a width, and everything that its console complains of."""
+"""Opens a page in a headless browser, and returns its layout and its console messages."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-# Around the page: a frame, since a window of chromium's is never narrower than 500 pixels.
+# The page is shown in a frame, because a chromium window is never narrower than 500 pixels.
 FRAME = """<!doctype html><meta name="color-scheme" content="light dark">
 <iframe style="border: 0; height: 800px; width: {width}px" srcdoc="{page}"></iframe>
 <script>
@@ -35,18 +35,21 @@ document.querySelector("iframe").onload = ({{target}}) => {{
 
 @dataclass(frozen=True)
 class Seen:
-    """`wide` is how far the page reaches, in pixels of a view `width` wide; `blocks` are those of each picture shown."""
+    """The layout of a page in a viewport of `width` pixels.
+
+    `wide` is the width of the content. `blocks` has the number of blocks in each visible chart.
+    """
 
     width: int
     wide: int
     blocks: list[int]
     text: str
     page: str
-    sorted: dict[str, list[list[str]]]  # a title that sorts: the first column after one click on it, and after two
+    sorted: dict[str, list[list[str]]]  # by sortable header: the first column after one click, and after two
 
 
 def look(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[Seen, list[str]]:
-    """What a browser shows of a page, and the lines of its console. Without chromium the test fails."""
+    """Return the layout of a page and the lines of the browser's console. The test fails without chromium."""
     browser = shutil.which("chromium")
     if not browser:
         pytest.fail("chromium is not on this machine: on Debian, apt-get install chromium", pytrace=False)

@@ -1,4 +1,4 @@
-"""The example of three masters, changed here and there, and what check() says of it."""
+"""Validates edited copies of the example with three control plane nodes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ FLAG = "    - --snapshot-count=10000\n"
 
 
 def found(tmp: Path, *changes: tuple[str, str, str]) -> list[Problem]:
-    """What check() says of the example after (file, old text, new text) replacements."""
+    """Return the example's problems after these replacements. Each one is (file, old text, new text)."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for file, old, new in changes:
         path = tmp / "e" / file
@@ -27,6 +27,6 @@ def found(tmp: Path, *changes: tuple[str, str, str]) -> list[Problem]:
 
 
 def pod(name: str, command: str, more: str = "") -> str:
-    """A static pod of one container; `command` are its words, `more` further keys of the container."""
+    """Return a static pod with one container. `command` is its command, and `more` has further container keys."""
     container = f"{{name: {name}, image: '{name}:1', command: [{command}]{more and f', {more}'}}}"
     return f"apiVersion: v1\nkind: Pod\nmetadata: {{name: {name}}}\nspec: {{containers: [{container}]}}\n"

@@ -1,4 +1,4 @@
-"""The phase `cluster` of a rendered runbook, beside a real kube-apiserver: what it asks of this host's etcd is answered for it."""
+"""Runs the phase `cluster` of a rendered runbook against a real kube-apiserver. Its etcd queries are faked."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from harness import command_coverage
 from harness.scenario import Scenario
 from tests.support.api_server import Api
 
-# The members and their records are tested elsewhere; this host is none of a cluster.
+# This host is not in a cluster. The members and their registered addresses are tested elsewhere.
 AROUND = r"""
 require_root() { :; }
 require_reviewed_host() { :; }
@@ -35,9 +35,10 @@ def library_checksum(folder: Path) -> str:
 
 @dataclass
 class Member:
-    """One host of a change on paper: its runbook, with its folders below `folder` and only the phase `cluster` to carry out.
+    """A simulated host whose directories are below `folder`. Its runbook can run only the phase `cluster`.
 
-    `recorded` is old or new, member by member. `silent` are addresses at which no API answers.
+    `recorded` gives the registered address of each member, as "old" or "new". `silent` lists the addresses at which
+    no API server responds.
     """
 
     made: Scenario
@@ -54,7 +55,7 @@ class Member:
 
     @property
     def saved(self) -> Path:
-        """Where the objects are as they were."""
+        """Return the location of the objects' backups."""
         return self.folder / self.made.state.lstrip("/") / "configmaps"
 
     def script(self) -> Path:
@@ -82,7 +83,7 @@ class Member:
         return path
 
     def runbook(self, *words: str, expect: int = 0) -> str:
-        """What it says on both streams."""
+        """Run the runbook, and return its stdout followed by its stderr."""
         done = command_coverage.bash(self.folder, self.script(), *words, seconds=120)
         text = done.stdout + done.stderr
         assert done.returncode == expect, f"{' '.join(words)}: exit {done.returncode}, not {expect}\n{text}"
@@ -90,7 +91,10 @@ class Member:
         return text
 
     def start_killed(self, host: str, *words: str, after: int = 10000, before: str = "") -> Member:
-        """As a replica does: SIGKILL after that many of its commands, or before the first with this verb of kubectl."""
+        """Prepare a run that is killed with SIGKILL.
+
+        The kill comes after `after` commands, or before the first kubectl command with the verb `before`.
+        """
         command = f"kubectl --kubeconfig={self.kubernetes}/admin.conf --request-timeout=20s {before}" if before else ""
         self.killing = (*words, str(after), command)
         return self

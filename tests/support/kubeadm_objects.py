@@ -1,6 +1,6 @@
-"""The objects that kubeadm keeps in the API, before and after, on a real kube-apiserver for a whole test file.
+"""The objects that kubeadm stores in the API, before and after a change.
 
-`from tests.support.kubeadm_objects import made_api, made_server` makes `api` and `server` fixtures there.
+The fixture `server` is one real kube-apiserver for a whole test file. The fixture `api` writes the objects to it.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ notes: "a\\\\b C:\\\\new {OLD[1]}"
 
 
 def moved(text: str, *numbers: int) -> str:
-    """With the new addresses of these members, but in longer numbers and names."""
+    """Replace the old addresses of these members with the new ones, except inside longer numbers and names."""
     for n in numbers or range(3):
         text = re.sub(rf"(?<![\w.]){re.escape(OLD[n])}(?![\w.])", NEW[n], text)
     return text
@@ -104,7 +104,7 @@ def made_server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPat
 
 @pytest.fixture(name="api")
 def made_api(server: Api) -> Api:
-    """What kubeadm has written, with master1 as the endpoint of everybody."""
+    """Write the objects as kubeadm does, with master1 as the endpoint for all clients."""
     server.put(*CONFIG, {"ClusterConfiguration": V1BETA4, "ClusterStatus": STATUS}, labels={"mine": OLD[0]})
     server.put(*INFO, {"kubeconfig": KUBECONFIG % OLD[0], "jws-kubeconfig-abcdef": "x..y"})
     server.put(*PROXY, {"kubeconfig.conf": KUBECONFIG % OLD[0], **OTHER})
@@ -119,7 +119,7 @@ def member(tmp_path: Path, api: Api, **more: Any) -> Member:
 
 
 def texts(api: Api) -> list[str]:
-    """The four, in the order of the phase."""
+    """Return the four texts that the phase rewrites, in the order in which it rewrites them."""
     config = api.get(*CONFIG)["data"]
     return [
         config["ClusterConfiguration"],

@@ -16,7 +16,10 @@ from harness.versions import NOW, OLD
 
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[LabCluster]:
-    """Three masters behind a load balancer; `SPEC` in the test file, or its parameter, asks for another one."""
+    """Provide three control plane nodes behind a load balancer.
+
+    `SPEC` in the test file, or the fixture's parameter, selects another topology.
+    """
     with lab_cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", ClusterSpec(NOW))) as made:
         yield made
 
@@ -31,12 +34,12 @@ def lab_cluster(spec: ClusterSpec) -> Iterator[LabCluster]:
 
 
 def named(spec: ClusterSpec) -> str:
-    """For a test's name."""
+    """Return a short description for a test ID."""
     without = "" if spec.node_ip else ", no --node-ip"
     apart = f", etcd on {len(spec.etcd_hosts)} of its own" if spec.etcd_hosts else ""
     service = ", etcd as a service" if spec.etcd_service else ""
     return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{without}{apart}{service}"
 
 
-# For `pytestmark`: every test of a file on one cluster of today, then on one of the old version.
+# For `pytestmark`: runs every test of a file on the current Kubernetes version, then on the old one.
 ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [ClusterSpec(NOW), ClusterSpec(OLD)], indirect=True, ids=named)

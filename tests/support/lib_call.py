@@ -1,4 +1,4 @@
-"""Calls functions of the bash library on files alone, as the member master1 of three."""
+"""Calls functions of the bash library as master1 of three members. Only files are used, and no etcd runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Networks and kernels of clusters that lost their addresses: routers, missing tools, hosts that stay."""
+"""Network and kernel variants for clusters that lost their addresses: routers, missing tools, hosts that stay."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ROUTER = HostSpec(
 
 
 def without(*tools: str) -> Callable[[Rig], None]:
-    """Hosts on which these commands cannot be used, for whatever reason."""
+    """Make these commands unusable on the hosts."""
 
     def take(rig: Rig) -> None:
         for member in rig.made.members:
@@ -26,14 +26,14 @@ def without(*tools: str) -> Callable[[Rig], None]:
 
 
 def without_closing(rig: Rig) -> None:
-    """Hosts whose kernel was built without the call that closes a connection: ss says nothing and closes nothing."""
+    """Simulate a kernel that cannot close connections: ss prints nothing and closes nothing."""
     text = '#!/bin/bash\nfor word; do case $word in -K*) exit 0 ;; esac; done\nexec /usr/bin/ss "$@"\n'
     for member in rig.made.members:
         rig[member.name].write_text("/usr/local/sbin/ss", text, 0o755)
 
 
 def tracked(rig: Rig) -> None:
-    """A rule as kube-proxy makes it: connections are tracked, with our rules and without them."""
+    """Add a rule like those of kube-proxy, so that connections are tracked with and without the runbook's rules."""
     for member in rig.made.members:
         tool = "ip6tables" if ":" in member.old else "iptables"
         rule = "-w -A INPUT -m conntrack --ctstate INVALID -j DROP"
@@ -42,7 +42,10 @@ def tracked(rig: Rig) -> None:
 
 @dataclass(frozen=True)
 class Shape:
-    """One cluster, its network, and what its hosts lack. `keeps`: the one host whose address has not changed yet."""
+    """A cluster, its network, and the features that its hosts lack.
+
+    `keeps` is the one host whose address has not changed yet.
+    """
 
     version: str
     members: list[Host] = field(default_factory=lambda: hosts(3))
@@ -53,7 +56,7 @@ class Shape:
 
 
 def management(members: list[Host]) -> dict[str, object]:
-    """The default route is on an interface that etcd has nothing to do with."""
+    """Put the default route on an interface that etcd does not use."""
     legs = {
         m.name: [Nic("wire", (f"{m.old}/24",)), Nic("mgmt", (f"10.0.0.{n}/24",), "10.0.0.254")]
         for n, m in enumerate(members, 1)
@@ -62,7 +65,7 @@ def management(members: list[Host]) -> dict[str, object]:
 
 
 def across(members: list[Host]) -> dict[str, object]:
-    """Old and new addresses are on two networks with a router between them."""
+    """Put the old and the new addresses on two networks with a router between them."""
     legs = {m.name: [Nic("wire", (f"{m.old}/24",), "192.168.100.1"), Nic("new")] for m in members}
     return {"legs": legs, "extra": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
 

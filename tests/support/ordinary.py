@@ -1,4 +1,4 @@
-"""An ordinary user of this machine: the checkout, or a copy that anybody can read, and a Python that anybody can start."""
+"""Provides a non-root user for tests, with a checkout and a Python that this user can read and run."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 from harness.paths import ROOT
 
 NOBODY = 65534
-# setpriv itself looks for its program with root's rights still; the shell behind it has them no more.
+# setpriv still has root's rights when it searches for its program. The shell that it starts does not.
 BECOME = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "sh", "-c", 'exec "$0" "$@"')
 NEEDED = ("generator", "templates", "tests", "harness", "examples", "pyproject.toml")
 PACKAGES = tuple(p for p in sys.path if p.endswith("site-packages"))
@@ -25,7 +25,7 @@ PACKAGES = tuple(p for p in sys.path if p.endswith("site-packages"))
 
 @dataclass(frozen=True)
 class User:
-    """Somebody who runs the tool: `become` stands before each command, `root` is the checkout it comes from."""
+    """A user who runs the tool. `become` is the prefix of each command, and `root` is the checkout."""
 
     become: tuple[str, ...]
     python: str
@@ -33,7 +33,7 @@ class User:
     packages: tuple[str, ...]
 
     def command(self, program: str, *words: str) -> list[str]:
-        """A Python program as this user."""
+        """Return the command that runs a Python program as this user."""
         return [*self.become, self.python, "-c", program, *words]
 
     @property
@@ -43,7 +43,7 @@ class User:
         }
 
     def etcd(self, minor: str) -> Path:
-        """That folder of the checkout's own cache."""
+        """Return the folder of this etcd version in the checkout's cache."""
         return self.root / ".cache" / "etcd" / minor
 
 
@@ -52,7 +52,10 @@ WHOEVER_TESTS = User((), sys.executable, ROOT, PACKAGES)
 
 @cache
 def ordinary_user() -> User:
-    """Whoever runs the tests, unless that is root. The test fails where nothing can be started by anybody else."""
+    """Return the current user, or a non-root user if the tests run as root.
+
+    The test fails if no program can be started as another user.
+    """
     if os.geteuid():
         return WHOEVER_TESTS
     for python in (sys.executable, "/usr/bin/python3"):
@@ -72,7 +75,7 @@ def _starts(user: User) -> bool:
 
 
 def _copied() -> tuple[Path, tuple[str, ...]]:
-    """What a rehearsal and a bed need of the checkout and of its environment, for everybody to read, until the end."""
+    """Provide a world-readable copy of the parts of the checkout and its environment that a rehearsal needs."""
     top = Path(tempfile.mkdtemp(prefix="etcd-renumber-tests."))
     atexit.register(shutil.rmtree, top, ignore_errors=True)
     for name in (*NEEDED, ".cache/etcd"):

@@ -1,4 +1,4 @@
-"""Simulated evidence of a change. Import `made_paper` to get the fixture `paper`."""
+"""Simulated evidence of a change, and the fixture `paper` that provides it."""
 
 from __future__ import annotations
 

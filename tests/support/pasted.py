@@ -1,4 +1,4 @@
-"""What people paste into `init --from`: two control plane hosts in every form that they have."""
+"""Sample input for `init --from`: the same two control plane nodes in every supported format."""
 
 from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
@@ -111,7 +111,10 @@ scp 'root@10.2.0.1:/etc/kubernetes/manifests/*' prod/facts/cp1/manifests/
 
 
 def table(titles: str, order: str, sign: str = ",") -> str:
-    """The members with these titles, their columns in the order of `n` (name), `o` (old), `w` (new), `x` (something)."""
+    """Return the members as a table with these headers.
+
+    The column order is given in letters: `n` (name), `o` (old), `w` (new) and `x` (an unrelated column).
+    """
     rows = [{"n": name, "o": old, "w": new, "x": f"fra{n}"} for n, (name, old, new) in enumerate(BOTH)]
     return "\n".join([titles, *(sign.join(row[letter] for letter in order) for row in rows)])
 

@@ -1,4 +1,4 @@
-"""Lines that are tried again while they say that nothing was changed yet."""
+"""Retries a step while its exit status shows that it has changed nothing."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from harness.simulated_change import Rig
 
 
 def apply_patiently(rig: Rig, host: str, phase: str) -> None:
-    """As run.sh does: exit 3 while the API of a host that went back is not there again."""
+    """Apply a phase, and retry on exit status 3 as run.sh does.
+
+    That status occurs while the API server of a rolled-back host is still starting.
+    """
     until = time.monotonic() + 60
     while (ran := rig.runbook(host, "apply", phase)).exit == 3 and time.monotonic() < until:
         time.sleep(1)

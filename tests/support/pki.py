@@ -1,4 +1,4 @@
-"""Certificates as kubeadm and others make them, by openssl."""
+"""Creates certificates with openssl, like those of kubeadm and other installers."""
 
 from __future__ import annotations
 

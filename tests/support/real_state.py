@@ -1,4 +1,4 @@
-"""What a control plane must be able to do after its change: questions to a real cluster, each with its limit."""
+"""Checks that a real cluster works after its change. Each check has a timeout."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MANIFESTS = "/etc/kubernetes/manifests"
 MASTERLEASES = "/registry/masterleases/"
 CONFIGMAPS = (("kube-system", "kubeadm-config"), ("kube-public", "cluster-info"), ("kube-system", "kube-proxy"),
               ("kube-system", "kubelet-config"))  # fmt: skip
-# A static pod as kube-vip's is: the image says its command, the manifest an argument and this host's address.
+# A static pod like that of kube-vip. The image sets the command, and the manifest an argument and the host's address.
 VIRTUAL_IP = """apiVersion: v1
 kind: Pod
 metadata: {{name: kube-vip, namespace: kube-system}}
@@ -29,13 +29,13 @@ spec:
     env:
     - {{name: bgp_routerid, value: {address}}}
 """
-# What names a host's own address: kubeconfigs, manifests, kubelet's files. The folders of certificates are left out.
+# The files that contain a host's own address: kubeconfigs, manifests and kubelet files. Certificates are excluded.
 FILES = ("/etc/kubernetes/*.conf", "/etc/kubernetes/manifests", "/var/lib/kubelet/*.yaml", "/var/lib/kubelet/*.env",
          "/etc/default", "/etc/systemd/system", "/etc/sysconfig")  # fmt: skip
 
 
 def wait_for(what: str, seconds: float, holds: Callable[[], bool], said: Callable[[], str] = str) -> None:
-    """Until it holds; else fails and says what it heard last."""
+    """Wait until the condition is true. On a timeout, fail with the last result."""
     deadline = time.monotonic() + seconds
     while not holds():
         assert time.monotonic() < deadline, f"not within {seconds:g} s: {what}\n{said()}"
@@ -43,14 +43,14 @@ def wait_for(what: str, seconds: float, holds: Callable[[], bool], said: Callabl
 
 
 def field(cluster: LabCluster, path: str, *words: str) -> str:
-    """kubectl's answer by jsonpath. Fails when there is none."""
+    """Return the result of a kubectl JSONPath query. Fail if there is none."""
     ran = cluster.kubectl("get", *words, "-o", f"jsonpath={path}")
     assert ran.exit == 0, ran.text
     return ran.out.strip()
 
 
 def renewals(cluster: LabCluster) -> dict[str, str]:
-    """Lease to the time of its last renewal: of controller-manager, scheduler and every Node."""
+    """Return the last renewal time of each Lease: those of the controller manager, the scheduler and every Node."""
     path = '{range .items[*]}{.metadata.name} {.spec.renewTime}{"\\n"}{end}'
     names = {*LEASES, *(n.name for n in cluster.spec.nodes)}
     rows = [field(cluster, path, "leases", "-n", where) for where in ("kube-system", "kube-node-lease")]
@@ -70,7 +70,7 @@ def leases_are_renewed(cluster: LabCluster, seconds: float = 40) -> None:
 
 
 def node_addresses(cluster: LabCluster) -> dict[str, set[str]]:
-    """Node to its InternalIP and the podIPs of the static pods on it."""
+    """Return each Node's InternalIP and the podIPs of its static pods."""
     internal = '{range .items[*]}{.metadata.name} {.status.addresses[?(@.type=="InternalIP")].address}{"\\n"}{end}'
     pod = '{range .items[*]}{.spec.nodeName} {.status.podIP}{"\\n"}{end}'
     rows = [*field(cluster, internal, "nodes").splitlines()]
@@ -83,7 +83,7 @@ def node_addresses(cluster: LabCluster) -> dict[str, set[str]]:
 
 
 def ready_since(cluster: LabCluster) -> dict[str, str]:
-    """Node to the time at which it became Ready; "" while it is not."""
+    """Return the time at which each Node became Ready, or "" if it is not Ready."""
     path = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status} '
     path += '{.status.conditions[?(@.type=="Ready")].lastTransitionTime}{"\\n"}{end}'
     rows = (row.split() for row in field(cluster, path, "nodes").splitlines())
@@ -91,15 +91,18 @@ def ready_since(cluster: LabCluster) -> dict[str, str]:
 
 
 def nodes_have(cluster: LabCluster, which: str, *names: str) -> None:
-    """Every Node, or these, and its static pods have their `old` or `new` address and no other."""
+    """Check that these Nodes (default: all) and their static pods have only their `old` or their `new` address."""
     wanted = {n.name: {str(getattr(n, which))} for n in cluster.spec.nodes if not names or n.name in names}
     found = {name: a for name, a in node_addresses(cluster).items() if name in wanted}
     assert found == wanted
 
 
 def files_with(cluster: LabCluster, which: str, *names: str) -> list[str]:
-    """HOST FILE, of every kubeconfig, manifest and file of kubelet, on all hosts or these, that names an `old` (or `new`) one
-    of theirs: of the members'. Drafts, which nobody reads, do not count."""
+    """Return "HOST FILE" for each kubeconfig, manifest or kubelet file that contains a member's address.
+
+    `which` is "old" or "new". `names` limits both the hosts and the members. Temporary files of the runbook are
+    ignored, because no program reads them.
+    """
     spec = cluster.spec
     members, hosts = (
         [n for n in some if not names or n.name in names] for some in (spec.members, (*spec.nodes, *spec.etcd_hosts))
@@ -115,7 +118,7 @@ def files_with(cluster: LabCluster, which: str, *names: str) -> list[str]:
 
 
 def objects_with_old(cluster: LabCluster) -> list[str]:
-    """The ConfigMaps of kubeadm, and the masterleases, that name an old address."""
+    """Return the kubeadm ConfigMaps and the masterleases that contain an old address."""
     ends = "|".join(re.escape(str(n.old)) for n in cluster.spec.members)
     old = re.compile(rf"(?<![0-9.])(?:{ends})(?![0-9]|\.[0-9])")
     called = (
@@ -132,7 +135,7 @@ def objects_with_old(cluster: LabCluster) -> list[str]:
 
 
 def a_virtual_ip_pod_runs(cluster: LabCluster, name: str) -> None:
-    """On this host, beside the static pods of kubeadm."""
+    """Start a static pod like that of kube-vip on this host, beside those of kubeadm."""
     node = next(n for n in cluster.spec.nodes if n.name == name)
     image = cluster.programs.pause
     text = VIRTUAL_IP.format(image=image, address=node.old)
@@ -141,7 +144,7 @@ def a_virtual_ip_pod_runs(cluster: LabCluster, name: str) -> None:
 
 
 def virtual_ip_pod_has(cluster: LabCluster, name: str, address: str) -> None:
-    """One process, with this address in its environment."""
+    """Check that the pod has one process, with this address in its environment."""
 
     def said() -> list[str]:
         ran = cluster[name].run(["bash", "-c", "cat $(grep -l bgp_routerid= /proc/[0-9]*/environ) </dev/null"])
@@ -164,13 +167,13 @@ def a_deployment_gets_its_pods(cluster: LabCluster, name: str = "web", replicas:
 
 
 def pods_are_ready(cluster: LabCluster, count: int, name: str = "web") -> None:
-    """So many pods of the Deployment, within 90 s."""
+    """Wait up to 90 s until this number of the Deployment's pods is ready."""
     path = "{.status.readyReplicas}"
     wait_for(f"{count} pods of {name}", 90, lambda: field(cluster, path, "deployment", name) == str(count))
 
 
 def a_node_can_be_drained(cluster: LabCluster, name: str, deployment: str = "web") -> None:
-    """Its pods go elsewhere, and it takes pods again afterwards."""
+    """Check that a drain moves the node's pods elsewhere, and that the node accepts pods again afterwards."""
     words = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s")
     ran = cluster.kubectl("drain", name, *words, timeout=120)
     assert ran.exit == 0, ran.text
@@ -181,7 +184,7 @@ def a_node_can_be_drained(cluster: LabCluster, name: str, deployment: str = "web
 
 
 def kubeadm_works(cluster: LabCluster, name: str) -> None:
-    """kubeadm checks and renews the certificates, and plans an upgrade."""
+    """Check that kubeadm can check and renew the certificates, and plan an upgrade."""
     for words in (
         ["certs", "check-expiration"],
         ["certs", "renew", "all"],
@@ -192,7 +195,7 @@ def kubeadm_works(cluster: LabCluster, name: str) -> None:
 
 
 def the_change_is_whole(cluster: LabCluster, real: ChangeDriver) -> None:
-    """On new addresses only, and whoever must renew a Lease does."""
+    """Check that the cluster uses only new addresses, and that every Lease is renewed."""
     assert real.old_connections() == []
     leases_are_renewed(cluster)
     nodes_have(cluster, "new")
@@ -202,7 +205,7 @@ def the_change_is_whole(cluster: LabCluster, real: ChangeDriver) -> None:
 
 
 def its_owner_works(cluster: LabCluster, drained: str = "") -> None:
-    """What the owner of a cluster does: a Deployment, a drain, certificates, an upgrade planned, a further host joined."""
+    """Check routine administration: a Deployment, a drain, certificate renewal, an upgrade plan and a node join."""
     a_deployment_gets_its_pods(cluster)
     if drained:
         a_node_can_be_drained(cluster, drained)
@@ -216,7 +219,7 @@ def its_owner_works(cluster: LabCluster, drained: str = "") -> None:
 
 
 def old_addresses_are_off(cluster: LabCluster, real: Real, seconds: float = 120) -> None:
-    """The Leases are still renewed this long after the last old address was removed."""
+    """Check that the Leases are still renewed this long after the last old address was removed."""
     assert not [m.name for m in real.planned_members if real.has_address(m.name, m.old)]
     time.sleep(max(0.0, real.last_removal + seconds - time.monotonic()))
     leases_are_renewed(cluster)

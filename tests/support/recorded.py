@@ -1,4 +1,4 @@
-"""Unpacks what earlier releases wrote (see releases/README.md), and runs today's commands."""
+"""Unpacks the files of earlier releases (see tests/data/releases/README.md), and runs today's commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command line of a rehearsal, carried out to its end, and what it may leave behind."""
+"""Runs `rehearse` to completion, and checks that it leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ RESULTS = ["COMMANDS.md", "REPORT.html", "REPORT.md", "run.json"]
 
 
 def command(folder: Path, *words: str, user: User = WHOEVER_TESTS) -> list[str]:
-    """The command line of a rehearsal."""
+    """Return the command line of a rehearsal."""
     return user.command("from etcd_renumber.cli.main import main; main()", "rehearse", str(folder), *words)
 
 
 @contextmanager
 def owned_by(folder: Path, user: User) -> Iterator[Path]:
-    """The folder, or a copy where an ordinary user may come and write; the results come back from there."""
+    """Provide the folder, or a copy that a non-root user can write to. The results are copied back."""
     if not user.become:
         yield folder
         return
@@ -42,7 +42,10 @@ def owned_by(folder: Path, user: User) -> Iterator[Path]:
 
 
 def rehearse(folder: Path, *words: str, ordinary: bool = False, expect: int = 0) -> tuple[Run, str]:
-    """To its end, with the exit code that is expected: its record, and what it said. Nothing is left but the results."""
+    """Run a rehearsal, require the expected exit status, and return its record and its output.
+
+    Check that only the results remain.
+    """
     before = machine()
     user = ordinary_user() if ordinary else WHOEVER_TESTS
     with owned_by(folder, user) as there:
@@ -59,7 +62,7 @@ def rehearse(folder: Path, *words: str, ordinary: bool = False, expect: int = 0)
 
 
 def machine() -> tuple[list[str], str]:
-    """What a rehearsal could leave behind on it: interfaces and mounts."""
+    """Return the machine's interfaces and mounts, which a rehearsal could leave behind."""
     return sorted(os.listdir("/sys/class/net")), Path("/proc/mounts").read_text()
 
 
@@ -68,7 +71,7 @@ def lines_of(run: Run) -> list[tuple[int, str, str]]:
 
 
 def hash_again(folder: Path) -> None:
-    """Make the lists agree with the files again."""
+    """Update the checksums to match the files."""
     for top in [*(folder / "hosts").iterdir(), folder]:
         if (top / SHA256SUMS).is_file():
             names = [line.split("  ", 1)[1] for line in (top / SHA256SUMS).read_text().splitlines()]
@@ -77,7 +80,7 @@ def hash_again(folder: Path) -> None:
 
 
 def edited(folder: Path, old: str, new: str) -> None:
-    """Every host's runbook with another text there, and lists that say so."""
+    """Replace a text in every host's runbook, and update the checksums."""
     for runbook in folder.glob("hosts/*/runbook.sh"):
         text = runbook.read_text()
         assert text.count(old) == 1

@@ -1,6 +1,6 @@
-"""Members whose etcd is a unit of systemd, in the shapes of three installers: which files they have, where, and what is in them.
+"""Members whose etcd is a systemd service, with the files and paths of three installers.
 
-The names of variables and flags, their paths and their order are the installers' own; values are the scenario's.
+The names, paths and order of variables and flags are those of the installers. The values come from the scenario.
 """
 
 from __future__ import annotations
@@ -26,7 +26,11 @@ DEBIAN_UNIT = (
 
 @dataclass(frozen=True)
 class Shape:
-    """`files`: those of the facts; `where`: their places on the host; `changing`: the one that holds the addresses."""
+    """The file layout of one installer.
+
+    `files` are the files in the facts, and `where` their paths on the host. `changing` is the file that contains
+    the addresses.
+    """
 
     name: str
     where: dict[str, str]
@@ -59,7 +63,7 @@ SHAPES = {
 
 
 def facts(shape: Shape, host: Host, every: list[Host]) -> dict[str, str]:
-    """Name to text of all files of one host: of the unit, and of kubelet's folder where it has one."""
+    """Return the text of each file of one host, by name: the service's files, and any static pod manifests."""
     own, cluster = bracketed(host.old), ",".join(f"{h.name}=https://{bracketed(h.old)}:2380" for h in every)
     made = {"Kubespray": _kubespray, "kubeasz": _kubeasz, "Debian": _debian}[shape.name](host.name, own, cluster)
     if not shape.pods:

@@ -1,4 +1,4 @@
-"""A rig with workers on its wire: hosts with a kubelet that calls a master by its old address, and a pod of their own."""
+"""A simulated cluster with workers. Each has one pod, and a kubelet that connects to a member's old address."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ CONF = "/etc/kubernetes/kubelet.conf"
 
 
 def worker(name: str, calls: str, number: int = 50) -> HostSpec:
-    """A worker beside the masters, with an address in both of their networks; `calls` is HOST:PORT of its API."""
+    """Return a worker with an address in the old and the new network. `calls` is the HOST:PORT of its API server."""
     pods = {"nginx-proxy.yaml": NGINX.format(calls=calls)}
     both = ("192.168.100.{}/24", "192.168.110.{}/24")
     if calls.startswith("["):
@@ -40,7 +40,7 @@ def worker(name: str, calls: str, number: int = 50) -> HostSpec:
 
 
 class WithWorkers(Rig):
-    """The same, with workers/ of the change folder on each of `workers`."""
+    """A simulated change in which each of `workers` also has the change folder's workers/ directory."""
 
     def __init__(self, made: Scenario, version: str, workers: Sequence[HostSpec], **rest: object) -> None:
         self.has_kubelets = workers
@@ -64,24 +64,24 @@ class WithWorkers(Rig):
         return super().carry_out(line, *words)
 
     def killed_worker(self, host: str, verb: str, after: int) -> CommandResult:
-        """Its `move` ended by SIGKILL after that many commands, or at its own end."""
+        """Run the worker's `move`, and kill it with SIGKILL after this many commands unless it ends first."""
         return self.start_killed(host, verb, "move", after=after).wait(300)
 
     def calls_now(self, host: str) -> set[str]:
-        """The addresses at the other end of its kubelet's connections."""
+        """Return the remote addresses of the kubelet's connections."""
         rows = self[host].run_or_fail(["ss", "-Htnp", "state", "established"]).splitlines()
         ends = [row.split()[3] for row in rows if '"kubelet"' in row]
         return {str(ip_address(end.rpartition(":")[0].strip("[]").removeprefix("::ffff:"))) for end in ends}
 
     def pod(self, host: str) -> list[int]:
-        """The pids of its own pod."""
+        """Return the process IDs of the worker's pod."""
         return self[host].processes("nginx")
 
     def restart_kubelet(self, host: str) -> None:
-        """So that it has a connection: the one of its first start found no API."""
+        """Restart the kubelet so that it has a connection. No API server was running at its first start."""
         self[host].run_or_fail(["systemctl", "restart", "kubelet"])
 
 
 def at(address: str) -> str:
-    """HOST:PORT of an API there."""
+    """Return the HOST:PORT of an API server at this address."""
     return f"{bracketed(address)}:6443"

@@ -15,7 +15,7 @@ from typer.testing import CliRunner
 from etcd_renumber.artifacts.bundle import write_bundle
 from etcd_renumber.cli.main import app
 from harness.scenario import hosts, scenario
-from tests.cli.test_commands import codes
+from tests.support.command_line import codes
 
 
 @pytest.fixture(scope="module")

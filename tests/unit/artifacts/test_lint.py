@@ -1,4 +1,4 @@
-"""Scripts are checked before they are written: every value is one word, every body is clean bash."""
+"""Scripts are linted before they are written: every value must be one word, and every body valid bash."""
 
 import os
 import shlex
@@ -43,7 +43,7 @@ def codes(text: str) -> list[str]:
     return [p.code for p in lint({"runbook.sh": text})]
 
 
-def test_a_clean_script_has_no_problem_and_other_files_are_not_looked_at() -> None:
+def test_a_clean_script_passes_and_other_files_are_ignored() -> None:
     assert lint({"a/runbook.sh": script(), "x.json": "((", "RUNBOOK.md": "`"}) == []
 
 
@@ -69,12 +69,12 @@ VALUES = [
 
 
 @pytest.mark.parametrize(("name", "text", "code"), VALUES, ids=[c[0] for c in VALUES])
-def test_a_values_block_is_refused(name: str, text: str, code: str) -> None:
+def test_an_unsafe_values_block_is_refused(name: str, text: str, code: str) -> None:
     assert code in codes(text)
 
 
 @given(st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"]), max_size=20), min_size=1, max_size=3))
-def test_whatever_shlex_quotes_is_one_word_here(values: list[str]) -> None:
+def test_every_value_quoted_by_shlex_is_accepted_as_one_word(values: list[str]) -> None:
     text = script(shlex.quote(values[0]), f"({' '.join(shlex.quote(v) for v in values)})")
     assert linting.blank_values(text, "x")[1] == []
 
@@ -87,12 +87,12 @@ def test_bash_reads_hostile_values_as_they_are() -> None:
     assert out.split("\n")[1:-1] == values
 
 
-def test_a_syntax_error_is_named_with_its_line() -> None:
+def test_a_syntax_error_is_reported_with_its_line() -> None:
     (problem,) = lint({"runbook.sh": "#!/usr/bin/env bash\nif true; then\n"})
     assert (problem.code, problem.place) == ("bash-syntax", "runbook.sh:3")
 
 
-def test_what_shellcheck_dislikes_is_named_with_line_and_column() -> None:
+def test_a_shellcheck_finding_is_reported_with_line_and_column() -> None:
     (problem,) = lint({"runbook.sh": "#!/usr/bin/env bash\necho $1\n"})
     assert (problem.code, problem.place) == ("shellcheck-finding", "runbook.sh:2:6") and "SC2086" in problem.fact
 
@@ -105,20 +105,20 @@ def test_the_same_body_is_linted_once_whatever_the_values_and_the_title(monkeypa
     assert lint({"c.sh": script("c")}, seen) == []
 
 
-def test_a_body_that_lacks_a_value_is_another_body() -> None:
+def test_a_body_with_a_missing_value_is_linted_separately() -> None:
     seen: set[str] = set()
     lint({"a.sh": script()}, seen)
     assert "SC2153" in lint({"a.sh": script().replace("readonly HOST=m1\n", "readonly HOSTS=m1\n")}, seen)[0].fact
 
 
-def test_an_unclean_body_is_reported_each_time() -> None:
+def test_a_body_with_findings_is_reported_each_time() -> None:
     seen: set[str] = set()
     text = script() + "echo $1\n"
     assert lint({"a.sh": text}, seen) and lint({"a.sh": text}, seen)
     assert not seen
 
 
-def test_the_surroundings_of_the_caller_do_not_matter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_environment_does_not_affect_linting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / ".shellcheckrc").write_text("disable=all\n")
     (tmp_path / "env").write_text("echo hello >&2\n")
     monkeypatch.chdir(tmp_path)
@@ -206,7 +206,7 @@ def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
 
 
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
-def test_no_file_uses_a_value_of_one_that_is_read_after_it(tmp_path: Path, method: str) -> None:
+def test_no_library_file_uses_a_value_from_a_later_file(tmp_path: Path, method: str) -> None:
     made = scenario(tmp_path, hosts(3), method=method)
     words = ["bash", made.host_folder("master1") / "runbook.sh", "phases"]
     ran = subprocess.run(words, capture_output=True, text=True)
@@ -215,7 +215,7 @@ def test_no_file_uses_a_value_of_one_that_is_read_after_it(tmp_path: Path, metho
 
 
 @pytest.mark.parametrize("folder", ["hosts/master1", "workers", "apiservers"])
-def test_what_the_environment_says_to_bash_openssl_and_etcdctl_does_not_count(tmp_path: Path, folder: str) -> None:
+def test_environment_variables_of_bash_openssl_and_etcdctl_are_ignored(tmp_path: Path, folder: str) -> None:
     made = external(tmp_path) if folder == "apiservers" else scenario(tmp_path, hosts(3), workers=[{"name": "worker1"}])
     (tmp_path / "elsewhere" / folder).mkdir(parents=True)
     names = {"CDPATH": f"{tmp_path}/elsewhere", "POSIXLY_CORRECT": "1", "OPENSSL_CONF": "/x", "OPENSSL_MODULES": "/x"}

@@ -1,4 +1,4 @@
-"""A change folder is checked against itself: what anybody changed in it is named."""
+"""`review` checks that a change folder is consistent, and reports every edit."""
 
 import hashlib
 import json
@@ -33,7 +33,7 @@ def rendered() -> dict[str, str]:
 
 @pytest.fixture
 def out(rendered: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A rendered folder. ShellCheck looks once at the clean body and at every other one that a case makes."""
+    """Provide a rendered folder. ShellCheck runs once for the clean script body, and once for each edited one."""
     monkeypatch.setattr("etcd_renumber.artifacts.review.lint", lambda files: lint(files, SEEN))
     write_folder(tmp_path / "three-masters", rendered, "any")
     return tmp_path / "three-masters"
@@ -178,7 +178,7 @@ def test_an_altered_library_of_another_release_is_reported(out: Path) -> None:
     assert found(out) == {("library-changed", "hosts/master2/lib")}
 
 
-def test_a_manifest_and_change_json_edited_together_are_caught_by_the_proof(out: Path) -> None:
+def test_a_manifest_and_change_json_edited_together_fail_verification(out: Path) -> None:
     path = out / "hosts/master2/manifests/etcd.yaml"
     before = hashlib.sha256(path.read_bytes()).hexdigest()
     edit(path, "snapshot-count=10000", "snapshot-count=1")
@@ -187,19 +187,19 @@ def test_a_manifest_and_change_json_edited_together_are_caught_by_the_proof(out:
     assert ("rewrite-mismatch", ETCD) in found(out)
 
 
-def test_a_host_that_no_member_has_is_named(out: Path) -> None:
+def test_a_host_folder_without_a_member_is_reported(out: Path) -> None:
     (out / "hosts/master9").mkdir()
     (out / "hosts/master9/x").write_text("x")
     assert ("unexpected-host-folder", "hosts/master9") in found(out)
 
 
 @pytest.mark.parametrize("text", ["", "[]", "nope", "{}", "[" * 100_000, json.dumps({"format": 1, "members": []})])
-def test_any_change_json_is_a_problem_and_no_traceback(out: Path, text: str) -> None:
+def test_an_invalid_change_json_is_reported_without_a_traceback(out: Path, text: str) -> None:
     (out / "change.json").write_text(text)
     assert any(code.startswith("change-json-") for code, file in found(out) if file == "change.json")
 
 
-def test_a_folder_that_is_none_of_ours_is_refused(tmp_path: Path) -> None:
+def test_an_unrelated_folder_is_refused(tmp_path: Path) -> None:
     for path in (tmp_path, tmp_path / "none"):
         with pytest.raises(Refused) as refused:
             review(path)
@@ -216,5 +216,5 @@ def test_a_folder_that_is_none_of_ours_is_refused(tmp_path: Path) -> None:
         (False, "spec: {containers: [{command: [etcd]}]} # --initial-cluster-state=existing"),
     ],
 )  # fmt: skip
-def test_a_manifest_that_joins_an_existing_cluster_is_known(joined: bool, text: str) -> None:
+def test_a_manifest_that_joins_an_existing_cluster_is_recognised(joined: bool, text: str) -> None:
     assert pod_joins_existing_cluster(text) is joined

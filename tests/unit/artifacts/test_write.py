@@ -1,4 +1,4 @@
-"""A change folder on disk: rendered files are replaced, what a person made is never lost."""
+"""Writing a change folder replaces rendered files, and never loses a user's files."""
 
 import contextlib
 import hashlib
@@ -17,7 +17,7 @@ def sha(text: str) -> str:
 
 
 def files(**content: str) -> dict[str, str]:
-    """Files with their list, as render makes them; `__` stands for a slash, `_sh` for `.sh`."""
+    """Return files with their checksums, as `render` does. In a name, `__` means a slash and `_sh` means `.sh`."""
     named = {name.replace("__", "/").replace("_sh", ".sh"): text for name, text in content.items()}
     return named | {SHA256SUMS: "".join(f"{sha(named[n])}  {n}\n" for n in sorted(named))}
 
@@ -51,7 +51,7 @@ def test_a_first_rendering_writes_everything_with_its_modes(tmp_path: Path) -> N
     assert not [n for n in tree(out) if "/." in f"/{n}"]
 
 
-def test_the_same_again_changes_nothing_but_mends_a_mode(tmp_path: Path) -> None:
+def test_rendering_again_only_repairs_file_modes(tmp_path: Path) -> None:
     write_folder(tmp_path / "p", ONE, "d")
     (tmp_path / "p/hosts/m1/runbook.sh").chmod(0o600)
     before = (tmp_path / "p/RUNBOOK").stat()
@@ -76,7 +76,7 @@ def test_another_plan_replaces_and_removes_only_what_was_rendered(tmp_path: Path
     assert (out / "notes.txt").read_text() == (out / "hosts/m1/own.sh").read_text() == "mine"
 
 
-def test_every_edited_file_is_named_also_one_that_would_be_removed(tmp_path: Path) -> None:
+def test_every_edited_file_is_reported_including_those_to_be_removed(tmp_path: Path) -> None:
     out = tmp_path / "p"
     write_folder(out, ONE, "d")
     (out / "hosts/m1/runbook.sh").write_text("edited")
@@ -87,14 +87,14 @@ def test_every_edited_file_is_named_also_one_that_would_be_removed(tmp_path: Pat
     ]
 
 
-def test_a_file_that_was_taken_away_comes_back(tmp_path: Path) -> None:
+def test_a_deleted_file_is_written_again(tmp_path: Path) -> None:
     out = tmp_path / "p"
     write_folder(out, ONE, "d")
     (out / "RUNBOOK").unlink()
     assert write_folder(out, ONE, "d").added == ("RUNBOOK",)
 
 
-def test_a_file_of_a_person_where_a_new_one_belongs_is_kept(tmp_path: Path) -> None:
+def test_a_user_file_at_the_path_of_a_new_file_is_kept(tmp_path: Path) -> None:
     out = tmp_path / "p"
     write_folder(out, ONE, "d")
     (out / "hosts/m2").mkdir()
@@ -102,7 +102,7 @@ def test_a_file_of_a_person_where_a_new_one_belongs_is_kept(tmp_path: Path) -> N
     assert codes(out, TWO) == ["file-in-the-way"]
 
 
-def test_folders_that_are_not_ours_are_refused(tmp_path: Path) -> None:
+def test_unrelated_folders_are_refused(tmp_path: Path) -> None:
     (tmp_path / "p").mkdir()
     assert write_folder(tmp_path / "p", ONE, "d").added
     (tmp_path / "q").mkdir()
@@ -114,7 +114,7 @@ def test_folders_that_are_not_ours_are_refused(tmp_path: Path) -> None:
     assert codes(tmp_path / "link", ONE) == ["output-is-link"]
 
 
-def test_links_are_not_followed_out(tmp_path: Path) -> None:
+def test_links_that_leave_the_folder_are_not_followed(tmp_path: Path) -> None:
     out, away = tmp_path / "p", tmp_path / "away"
     write_folder(out, ONE, "d")
     (out / "hosts/m1").rename(away)
@@ -125,7 +125,7 @@ def test_links_are_not_followed_out(tmp_path: Path) -> None:
     assert (away / "runbook.sh").read_text() == "one\n"
 
 
-def test_a_folder_where_a_file_belongs_is_refused(tmp_path: Path) -> None:
+def test_a_directory_at_the_path_of_a_file_is_refused(tmp_path: Path) -> None:
     out = tmp_path / "p"
     write_folder(out, ONE, "d")
     (out / "hosts/m2/runbook.sh").mkdir(parents=True)
@@ -133,7 +133,7 @@ def test_a_folder_where_a_file_belongs_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["../x", "/x", "a/../x", "a\nb", "a\\b", "./x", "a//b", "", "."])
-def test_names_that_lead_out_are_refused_in_files_and_in_the_list(tmp_path: Path, name: str) -> None:
+def test_paths_outside_the_folder_are_refused_in_files_and_checksums(tmp_path: Path, name: str) -> None:
     assert codes(tmp_path / "p", ONE | {name: "x"}) == ["unsafe-file-name"]
     write_folder(tmp_path / "q", ONE, "d")
     (tmp_path / "x").write_text("x")
@@ -142,7 +142,7 @@ def test_names_that_lead_out_are_refused_in_files_and_in_the_list(tmp_path: Path
     assert codes(tmp_path / "q", ONE) == ["invalid-checksum-line"]
 
 
-def test_a_change_that_was_begun_takes_no_other_plan(tmp_path: Path) -> None:
+def test_a_started_change_cannot_be_replaced_by_another_plan(tmp_path: Path) -> None:
     out = tmp_path / "p"
     first, second = (files(**{"change.json": text}) for text in "12")
     write_folder(out, first, sha("1")[:12])
@@ -156,9 +156,7 @@ def test_a_change_that_was_begun_takes_no_other_plan(tmp_path: Path) -> None:
     assert problem.code == "change-already-started" and "unknown" in problem.fact
 
 
-def test_a_run_that_is_killed_anywhere_is_taken_up_by_any_later_one(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_write_that_is_killed_at_any_point_can_be_resumed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     class Killed(BaseException):
         pass
 

@@ -1,5 +1,5 @@
 # ruff: noqa: RUF001  full-width signs are what is tested
-"""What people paste into `init --from`, one case for each form, and its members."""
+"""`init --from` reads the members from each supported input format."""
 
 import pytest
 
@@ -133,7 +133,7 @@ READ = [
 
 
 @pytest.mark.parametrize(("name", "text", "rows"), READ, ids=[case[0] for case in READ])
-def test_a_form_is_read(name: str, text: str, rows: list[tuple[str, str, str | None]]) -> None:
+def test_each_format_is_read(name: str, text: str, rows: list[tuple[str, str, str | None]]) -> None:
     assert members(text) == rows
 
 
@@ -153,7 +153,7 @@ CHOSEN = [
 
 
 @pytest.mark.parametrize(("name", "text", "columns", "group", "rows"), CHOSEN, ids=[case[0] for case in CHOSEN])
-def test_the_user_says_which_column_is_which(
+def test_the_columns_option_assigns_the_columns(
     name: str, text: str, columns: str | None, group: str | None, rows: list[tuple[str, str, str | None]]
 ) -> None:
     assert members(text, columns, group) == rows
@@ -175,7 +175,7 @@ NOTED = [
 
 
 @pytest.mark.parametrize(("name", "text", "words"), NOTED, ids=[case[0] for case in NOTED])
-def test_what_was_left_out_or_should_be_known_is_said(name: str, text: str, words: list[str]) -> None:
+def test_skipped_input_and_caveats_are_reported_as_notes(name: str, text: str, words: list[str]) -> None:
     read = read_table(text)
     assert read.problems == ()
     assert [word for word in words if word not in "\n".join(read.notes)] == []

@@ -1,5 +1,5 @@
 # ruff: noqa: RUF001  full-width signs are what is tested
-"""Titles of columns decide in any language and order; whatever is pasted, there are members or problems."""
+"""Column headers are recognised in any language and order. Any input gives either members or problems."""
 
 import itertools
 import json
@@ -25,7 +25,7 @@ TITLES = {
 
 
 @pytest.mark.parametrize(("means", "title"), [(m, title) for m, titles in TITLES.items() for title in titles])
-def test_a_title_is_understood(means: str, title: str) -> None:
+def test_a_header_is_recognised(means: str, title: str) -> None:
     assert meaning_of(title, means not in ("name", "other")) == means
 
 
@@ -39,12 +39,12 @@ LANGUAGES = {
 
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("sign", [" ", ","])
-def test_titles_are_read_in_this_language(language: str, sign: str) -> None:
+def test_headers_are_read_in_each_language(language: str, sign: str) -> None:
     assert members(table(LANGUAGES[language].replace(" ", sign), "nwo", sign)) == BOTH
 
 
 @pytest.mark.parametrize("titles", list(itertools.product(*(TITLES[m][:4] for m in ("name", "old", "new")))))
-def test_titles_decide_in_any_order(titles: tuple[str, str, str]) -> None:
+def test_headers_assign_the_columns_in_any_order(titles: tuple[str, str, str]) -> None:
     for order in itertools.permutations(range(3)):
         lines = [titles, *BOTH]
         assert members("\n".join(",".join(line[n] for n in order) for line in lines)) == BOTH
@@ -56,9 +56,7 @@ def test_titles_decide_in_any_order(titles: tuple[str, str, str]) -> None:
     st.permutations(range(4)),
     st.sampled_from([",", ";", "\t", " | ", "，", "  "]),
 )
-def test_old_and_new_are_never_exchanged(
-    name: str, old: str, new: str, other: str, order: list[int], sign: str
-) -> None:
+def test_old_and_new_are_never_swapped(name: str, old: str, new: str, other: str, order: list[int], sign: str) -> None:
     lines = [(name, old, new, other), *((*row, "fra1") for row in BOTH)]
     read = read_table("\n".join(sign.join(line[n] for n in order) for line in lines))
     rows = [(r.name, str(r.old), str(r.new)) for r in read.rows]
@@ -74,7 +72,7 @@ WORDS = st.sampled_from(
 
 @settings(deadline=None)
 @given(st.lists(WORDS, max_size=40), st.sampled_from([None, "name,old,new", "old=旧IP", "-,name,old"]))
-def test_whatever_is_pasted_there_are_members_or_problems(words: list[str], columns: str | None) -> None:
+def test_any_pasted_text_gives_members_or_problems(words: list[str], columns: str | None) -> None:
     read = read_table("".join(words), "t", parse_import_options(columns, None))
     assert read.rows or read.problems
 
@@ -95,6 +93,6 @@ DOCUMENTS = st.recursive(
 
 @settings(deadline=None)
 @given(st.dictionaries(KEYS, DOCUMENTS, min_size=1, max_size=4), st.booleans())
-def test_whatever_is_in_a_document_there_are_members_or_problems(document: dict[str, object], is_json: bool) -> None:
+def test_any_document_gives_members_or_problems(document: dict[str, object], is_json: bool) -> None:
     read = read_table(json.dumps(document) if is_json else yaml.safe_dump(document))
     assert read.rows or read.problems

@@ -1,58 +1,16 @@
-"""Files of installers and address plans that list workers too: members of etcd are taken, and what was left out is said."""
+"""Installer files and address plans that also list workers: the members are read, and omissions are reported."""
 
 import pytest
 
 from etcd_renumber.importers.reader import read_table
 from tests.support.expected import Expected
+from tests.support.installer_files import ETCD, K0SCTL, KUBEASZ, KUBEONE, RKE, STATUS
 from tests.support.pasted import BOTH, OLD, members
 
-KUBEONE = """apiVersion: kubeone.k8c.io/v1beta2
-kind: KubeOneCluster
-versions: {kubernetes: 1.28.4}
-controlPlane:
-  hosts:
-  - {publicAddress: 203.0.113.1, privateAddress: 10.2.0.1, hostname: cp1, sshUsername: root}
-  - {publicAddress: 10.2.0.2, hostname: cp2}
-staticWorkers:
-  hosts:
-  - {publicAddress: 10.2.0.21, hostname: w1}
-"""
-K0SCTL = """apiVersion: k0sctl.k0sproject.io/v1beta1
-kind: Cluster
-spec:
-  hosts:
-  - {role: controller, hostname: cp1, privateAddress: 10.2.0.1, ssh: {address: 203.0.113.1, user: root}}
-  - {role: controller+worker, hostname: cp2, ssh: {address: 10.2.0.2}}
-  - {role: worker, hostname: w1, ssh: {address: 10.2.0.21}}
-"""
-STATUS = """apiEndpoints:
-  cp1: {advertiseAddress: 10.2.0.1, bindPort: 6443}
-  cp2: {advertiseAddress: 10.2.0.2, bindPort: 6443}
-apiVersion: kubeadm.k8s.io/v1beta2
-kind: ClusterStatus
-"""
 CONFIGMAP = (
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kubeadm-config}\ndata:\n  ClusterConfiguration: |\n    a: b\n"
 )
-KUBEASZ = """[etcd]
-10.2.0.1
-10.2.0.2
-[kube_master]
-10.2.0.1 k8s_nodename='cp1'
-10.2.0.2 k8s_nodename='cp2'
-[kube_node]
-10.2.0.21 k8s_nodename='w1'
-"""
-RKE = "nodes:\n" + "".join(
-    f"- {{address: {address}, hostname_override: {name}, user: rke, role: [{role}]}}\n"
-    for name, address, role in [
-        (*OLD[0][:2], "controlplane, etcd"),
-        (*OLD[1][:2], "etcd"),
-        ("w1", "10.2.0.21", "worker"),
-    ]
-)
 PLAN = "host,role,old,new\ncp1,master,10.2.0.1,10.3.0.1\ncp2,master,10.2.0.2,10.3.0.2\nw1,worker,10.2.0.21,10.3.0.21\n"
-ETCD = [(f"etcd-{old}", old, None) for _, old, _ in OLD]
 LEFT = "worker role: w1"
 
 READ = [
@@ -76,12 +34,14 @@ READ = [
 
 
 @pytest.mark.parametrize(("name", "text", "rows", "note"), READ, ids=[case[0] for case in READ])
-def test_the_members_are_taken(name: str, text: str, rows: list[tuple[str, str, str | None]], note: str) -> None:
+def test_members_are_read_from_installer_files(
+    name: str, text: str, rows: list[tuple[str, str, str | None]], note: str
+) -> None:
     assert members(text) == rows
     assert note in "\n".join(read_table(text).notes)
 
 
-def test_workers_are_left_out_where_the_user_names_the_columns() -> None:
+def test_workers_are_excluded_if_the_user_names_the_columns() -> None:
     assert members(PLAN.replace("old,new", "a,b"), "name,-,old,new") == BOTH
 
 

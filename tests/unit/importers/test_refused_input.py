@@ -5,7 +5,7 @@ import pytest
 from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
 from etcd_renumber.model.problem import Refused
-from tests.cli.test_commands import cli
+from tests.support.command_line import cli
 from tests.support.expected import Expected
 from tests.support.pasted import FIELDS, INI, INITIAL, JSON, KUBEKEY, NODES, SIMPLE, TWO, YAML, table
 
@@ -166,7 +166,7 @@ MISUSED = [
 
 
 @pytest.mark.parametrize(("name", "columns", "group", "expected"), MISUSED, ids=[case[0] for case in MISUSED])
-def test_an_option_that_says_nothing_is_refused(name: str, columns: str, group: str | None, expected: Expected) -> None:
+def test_an_empty_option_is_refused(name: str, columns: str, group: str | None, expected: Expected) -> None:
     with pytest.raises(Refused) as refused:
         parse_import_options(columns, group)
     assert refused.value.problems == (expected,)
@@ -205,13 +205,13 @@ UNFIT = [
 
 
 @pytest.mark.parametrize(("name", "text", "columns", "group", "expected"), UNFIT, ids=[case[0] for case in UNFIT])
-def test_an_option_that_does_not_fit_is_refused(
+def test_an_option_that_does_not_match_the_input_is_refused(
     name: str, text: str, columns: str | None, group: str | None, expected: Expected
 ) -> None:
     assert expected in read_table(text, "t", parse_import_options(columns, group)).problems
 
 
-def test_the_options_of_the_command(tmp_path) -> None:  # type: ignore[no-untyped-def]
+def test_init_applies_its_table_options(tmp_path) -> None:  # type: ignore[no-untyped-def]
     given_ = "fra1,cp1,10.2.0.1,10.3.0.1\n"
     code, _, err = cli("init", "c", "--from", "-", cwd=tmp_path, given=given_)
     assert code == 2 and "--columns -,name,old,new" in err

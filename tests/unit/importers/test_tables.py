@@ -1,4 +1,4 @@
-"""Tables in every shape people have them become a mapping."""
+"""Tables in common layouts are converted to a mapping."""
 
 import pytest
 import yaml
@@ -58,7 +58,7 @@ SHAPES = [
 
 
 @pytest.mark.parametrize(("name", "text", "rows"), SHAPES, ids=[c[0] for c in SHAPES])
-def test_a_table_is_understood(name: str, text: str, rows: list[tuple[str, str, str | None]]) -> None:
+def test_a_table_is_read(name: str, text: str, rows: list[tuple[str, str, str | None]]) -> None:
     table = read_table(text)
     assert table.problems == ()
     assert [(r.name, str(r.old), str(r.new) if r.new else None) for r in table.rows] == rows
@@ -93,16 +93,16 @@ def test_a_table_is_refused_with_its_line(name: str, text: str, expected: Expect
     )
 
 
-def test_what_was_passed_over_is_told() -> None:
+def test_skipped_lines_are_reported() -> None:
     assert read_table("The hosts in Frankfurt:\n\n" + ARTICLE).skipped == ((1, "The hosts in Frankfurt:"),)
 
 
 @pytest.mark.parametrize("text", [ARTICLE, "# name old new\n" + ARTICLE.partition("\n")[2], TABLE])
-def test_titles_that_were_read_are_not_called_skipped(text: str) -> None:
+def test_a_parsed_header_is_not_reported_as_skipped(text: str) -> None:
     assert read_table(text).skipped == ()
 
 
-def test_the_mapping_reads_back_and_open_addresses_are_marked() -> None:
+def test_the_written_mapping_loads_and_marks_missing_addresses() -> None:
     rows = read_table("on 192.0.2.1 192.0.2.2\nb 2001:db8::1\n").rows
     text = mapping_text(Draft("007", members=tuple(DraftHost(row.name, row.old, row.new) for row in rows)))
     data = yaml.safe_load(text)
@@ -119,12 +119,12 @@ def test_the_contacts_example_is_a_block_that_can_be_uncommented() -> None:
     assert list(yaml.safe_load(text)["contacts"]) == ["decides", "on_call"]
 
 
-def test_without_a_table_three_members_stand_open() -> None:
+def test_without_a_table_the_mapping_has_three_empty_members() -> None:
     members = yaml.safe_load(mapping_text(Draft("c")))["members"]
     assert [m["old"] for m in members] == [None] * 3
 
 
-def test_rows_are_values() -> None:
+def test_rows_are_compared_by_value() -> None:
     assert read_table("a 192.0.2.1").rows == (Row("a", read_table("x 192.0.2.1").rows[0].old, None),)
 
 
@@ -132,6 +132,6 @@ def test_rows_are_values() -> None:
 @pytest.mark.parametrize(
     "text", ['"ID" : {}\n"Name" : "cp1"\n"PeerURL" : "https://10.2.0.1:2380"\n', '{{"members":[{{"ID":"{}"}}]}}']
 )
-def test_an_id_that_no_etcd_has_is_no_error_of_ours(text: str, number: str) -> None:
+def test_an_invalid_member_id_does_not_crash_the_reader(text: str, number: str) -> None:
     table = read_table(text.format(number), "members.txt")
     assert table.rows or table.problems

@@ -1,6 +1,7 @@
-"""Whatever stands in a mapping, a manifest or a unit: it is planned or refused, with problems and never with a traceback.
+"""Any mapping, manifest or unit file is planned or refused with problems, and never causes a traceback.
 
-Seeded changes of good files, lines and words of them exchanged for what YAML, URLs and commands have at their edges.
+The tests mutate valid files with a fixed seed. They replace lines and words with edge cases of YAML, URLs and
+commands.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ VALUES = (
     "https://192.168.100.10:99999", "https://192.168.100.10:x", "https://[::1", "https://", "https://192.168.100.10:-1", ",", "=",
     "٣", "\u2028", "\0", "\n---\n\tx", "\n---\n- {", "{<<: {stays: true}}", "\n  command: 5", "\n  command: {a: b}", "!!int ''",
 )  # fmt: skip
-# A change: a line of the file becomes these lines.
+# Each mutation replaces one line of the file with the lines that it returns.
 CHANGES: tuple[Callable[[random.Random, str], str], ...] = (
     lambda r, line: "",
     lambda r, line: line + line,
@@ -49,7 +50,7 @@ CHANGES: tuple[Callable[[random.Random, str], str], ...] = (
 
 
 def changed(seed: int, text: str) -> str:
-    """One to three lines of it are other ones."""
+    """Return the text with one to three lines mutated."""
     chance = random.Random(seed)
     lines = text.splitlines(keepends=True)
     for _ in range(chance.choice((1, 1, 2, 3))):
@@ -59,7 +60,7 @@ def changed(seed: int, text: str) -> str:
 
 
 def taken(mapping: Path) -> list[Problem]:
-    """As `plan` and `render` take it: the errors that keep it from being rendered, none where it is."""
+    """Process the input as `plan` and `render` do. Return the errors that prevent rendering, if any."""
     try:
         cluster = load(mapping)
         found = [p for p in validate_cluster(cluster) if p.severity == "error"]
@@ -107,7 +108,7 @@ FILES: dict[str, tuple[Callable[[Path], None], str]] = {
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_no_change_of_a_good_file_ends_in_a_traceback(name: str, tmp_path: Path) -> None:
+def test_no_mutation_of_a_valid_file_causes_a_traceback(name: str, tmp_path: Path) -> None:
     made, file = FILES[name]
     made(tmp_path)
     good = (tmp_path / file).read_text()
@@ -148,7 +149,7 @@ ENDED_SO: dict[str, tuple[str, str, str, Expected | None]] = {
 
 
 @pytest.mark.parametrize("case", ENDED_SO)
-def test_what_ended_in_a_traceback_is_refused_or_planned(case: str, tmp_path: Path) -> None:
+def test_input_that_once_caused_a_traceback_is_refused_or_planned(case: str, tmp_path: Path) -> None:
     name, old, new, expected = ENDED_SO[case]
     made, file = FILES[name]
     made(tmp_path)
@@ -159,7 +160,7 @@ def test_what_ended_in_a_traceback_is_refused_or_planned(case: str, tmp_path: Pa
     assert (expected in found) if expected else found == []
 
 
-# What happens to a manifest in an editor or on its way: a line is gone, doubled, cut, shifted, or has another one's value.
+# Damage from editing or copying: a line is lost, doubled, truncated or shifted, or gets another line's value.
 SMALL = (CHANGES[0], CHANGES[1], CHANGES[2], CHANGES[3], CHANGES[9])
 
 
@@ -173,8 +174,8 @@ def slightly_changed(chance: random.Random, text: str) -> str:
 
 
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
-def test_of_a_slightly_changed_manifest_nothing_is_lost_without_a_word(method: str, tmp_path: Path) -> None:
-    """Either something is said of it, or the rendered file is the given one with the addresses of this change exchanged."""
+def test_a_mutated_manifest_loses_nothing_without_a_report(method: str, tmp_path: Path) -> None:
+    """Either a problem is reported, or the rendered file differs from the input only in the planned addresses."""
     made = scenario(tmp_path, HOSTS, version="3.5", method=method)
     moves, usual = made.change.cluster.mapping.moves(), {p.fact for p in validate_cluster(made.change.cluster)}
     chance = random.Random(method)

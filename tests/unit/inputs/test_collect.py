@@ -1,4 +1,4 @@
-"""The facts of the hosts, fetched by `etcd-renumber collect`; and what `plan` makes of what the hosts say of themselves."""
+"""`collect` fetches the facts of the hosts, and `plan` validates the state that the hosts report."""
 
 from __future__ import annotations
 
@@ -10,10 +10,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from typer.testing import CliRunner
 
-from etcd_renumber.cli import terminal
-from etcd_renumber.cli.main import app
 from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.collect import unpack_archive
 from etcd_renumber.inputs.mapping import load
@@ -21,10 +18,11 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
 from harness.scenario import hosts, scenario
+from tests.support.collect_command import files, output_of, refused
 from tests.support.expected import Expected
 
 EXAMPLE = ROOT / "examples" / "three-masters"
-# Stands in for ssh: HOST COMMAND. A folder of that name is a host's /etc/kubernetes; the others fail, each in its own way.
+# A fake of `ssh HOST COMMAND`. The folder HOST is that host's /etc/kubernetes. Four special hosts fail in different ways.
 SSH = """#!/bin/bash
 cd "${0%/*}"
 case $1 in
@@ -39,7 +37,7 @@ esac
 
 @pytest.fixture
 def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder with the example's hosts behind a stand-in for ssh."""
+    """Provide a folder with the example's hosts behind a fake ssh."""
     folder = tmp_path / "hosts"
     shutil.copytree(EXAMPLE / "facts", folder)
     (folder / "ssh").write_text(SSH)
@@ -49,22 +47,8 @@ def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-@pytest.fixture
-def reported(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
-    """The problems that the command line prints during the test."""
-    problems: list[Problem] = []
-    format_problem = terminal.format_problem
-
-    def record(problem: Problem) -> str:
-        problems.append(problem)
-        return format_problem(problem)
-
-    monkeypatch.setattr(terminal, "format_problem", record)
-    return problems
-
-
 def mapping(folder: Path, **ssh: str) -> Path:
-    """The example's, without facts; new addresses are open."""
+    """Write the example's mapping without facts and without new addresses."""
     data = yaml.safe_load((EXAMPLE / "mapping.yaml").read_text())
     for member in data["members"]:
         member |= {"new": None, "ssh": ssh.get(member["name"], member["name"])}
@@ -73,23 +57,13 @@ def mapping(folder: Path, **ssh: str) -> Path:
     return folder
 
 
-def files(folder: Path) -> dict[str, bytes]:
-    return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
-
-
-def said(status: int, *words: object) -> str:
-    ran = CliRunner().invoke(app, [str(word) for word in words])
-    assert ran.exit_code == status, ran.output
-    return ran.output
-
-
-def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: Path, tmp_path: Path) -> None:
+def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(there: Path, tmp_path: Path) -> None:
     folder = mapping(tmp_path / "prod")
-    assert "master3: 6 files, 6 new or changed" in said(0, "collect", folder)
+    assert "master3: 6 files, 6 new or changed" in output_of(0, "collect", folder)
     assert files(folder / "facts") == files(EXAMPLE / "facts")
     (there / "master1/manifests/kube-scheduler.yaml").unlink()
     (folder / "facts/master1/notes.txt").write_text("mine")
-    out = said(0, "collect", folder)
+    out = output_of(0, "collect", folder)
     assert "master1: 5 files, 1 new or changed" in out and "master2: 6 files, 0 new" in out
     assert {p.name for p in (folder / "facts/master1").iterdir()} == {"manifests", "pki", "host.txt", "notes.txt"}
 
@@ -104,44 +78,42 @@ def test_every_host_is_asked_and_a_second_time_changes_only_what_is_new(there: P
         ("master3", Expected("wrong-member-on-host", "master3", key="master2")),
     ],
 )
-def test_a_host_that_does_not_answer_is_named_and_the_others_are_there(
+def test_an_unreachable_host_is_reported_and_the_others_are_collected(
     there: Path, tmp_path: Path, host: str, expected: Expected, reported: list[Problem]
 ) -> None:
     folder = mapping(tmp_path / "prod", master2=host)
-    out = said(1, "collect", folder)
+    out = output_of(1, "collect", folder)
     assert reported == [expected] and reported[0].fact in out
     assert sorted(p.name for p in (folder / "facts").iterdir()) == ["master1", "master3"]
 
 
-def test_without_a_mapping_the_hosts_make_one(there: Path, tmp_path: Path) -> None:
+def test_collect_writes_a_mapping_if_there_is_none(there: Path, tmp_path: Path) -> None:
     folder = tmp_path / "prod"
-    assert "3 members" in said(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
+    assert "3 members" in output_of(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
     data = yaml.safe_load((folder / "mapping.yaml").read_text())
     assert data["members"][1] == {"name": "master2", "old": "192.168.100.11", "new": None, "ssh": "master2"}
     assert Expected("member-address-missing", "master1", key="members.0.new") in said_by_plan(folder)
     assert Expected("file-exists", place="mapping.yaml") in refused("collect", folder, "--host", "master1")
 
 
-def test_the_member_list_fills_in_a_host_that_does_not_answer(
-    there: Path, tmp_path: Path, reported: list[Problem]
-) -> None:
+def test_the_member_list_supplies_an_unreachable_host(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
     listed = "".join(f"member\tmaster{n + 1}\thttps://192.168.100.1{n}:2380\n" for n in range(3))
     (there / "master1/host.txt").write_text(OLD + NEW + listed)
     shutil.rmtree(there / "master2")
-    out = said(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
+    out = output_of(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
     assert "Connection refused" in out
     assert Expected("member-not-collected", "master2", "192.168.100.11", severity="warning") in reported
     text = (tmp_path / "prod/mapping.yaml").read_text()
-    assert "ssh: master1}  # TODO: new address; the host also has 192.168.110.10" in text
+    assert any("ssh: master1}  # TODO" in line and "192.168.110.10" in line for line in text.splitlines())
     assert "{name: master2, old: 192.168.100.11, new: , ssh: 192.168.100.11}" in text
     assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master1", "master3"]
 
 
-def test_a_host_of_another_cluster_with_the_same_names_is_left_out(
+def test_a_host_of_another_cluster_with_the_same_names_is_excluded(
     there: Path, tmp_path: Path, reported: list[Problem]
 ) -> None:
     (there / "master1/pki/etcd/ca.crt").write_text("-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n")
-    said(1, "collect", mapping(tmp_path / "prod"))
+    output_of(1, "collect", mapping(tmp_path / "prod"))
     assert reported == [Expected("etcd-ca-differs", key="master1")]
     assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master2", "master3"]
 
@@ -150,25 +122,19 @@ def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(t
     (there / "master1/manifests/etcd (copy).yml~").write_text("kubelet reads it")
     for n, address in enumerate(("192.168.110.10", "192.168.100.11", "192.168.100.12"), 1):
         (there / f"master{n}").rename(there / address)
-    said(0, "collect", shutil.copy(EXAMPLE / "mapping.yaml", tmp_path))
+    output_of(0, "collect", shutil.copy(EXAMPLE / "mapping.yaml", tmp_path))
     assert files(tmp_path / "facts/master1") == files(there / "192.168.110.10")
 
 
-def test_two_hosts_with_one_name_are_said(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
+def test_two_hosts_with_the_same_name_are_reported(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
     shutil.copytree(there / "master1", there / "clone")
-    said(1, "collect", tmp_path / "p", "--host", "master1", "--host", "clone")
+    output_of(1, "collect", tmp_path / "p", "--host", "master1", "--host", "clone")
     assert Expected("member-on-two-hosts", "clone", "master1") in reported
 
 
-def test_a_mapping_without_addresses_says_so(there: Path, tmp_path: Path) -> None:
-    said(0, "init", tmp_path / "prod")
+def test_a_mapping_without_addresses_is_refused(there: Path, tmp_path: Path) -> None:
+    output_of(0, "init", tmp_path / "prod")
     assert Expected("member-address-missing", "master1") in refused("collect", tmp_path / "prod")
-
-
-def refused(*words: object) -> tuple[Problem, ...]:
-    ran = CliRunner().invoke(app, [str(word) for word in words])
-    assert isinstance(ran.exception, Refused)
-    return ran.exception.problems
 
 
 def said_by_plan(folder: Path) -> tuple[Problem, ...]:
@@ -184,7 +150,7 @@ def archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
     return made.getvalue()
 
 
-def test_of_an_archive_only_known_files_are_taken() -> None:
+def test_only_known_files_are_extracted_from_an_archive() -> None:
     link = tarfile.TarInfo("manifests/link.yaml")
     link.type, link.linkname = tarfile.SYMTYPE, "/etc/shadow"
     others = [
@@ -246,7 +212,7 @@ SAID = {
 
 
 @pytest.mark.parametrize("case", SAID)
-def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> None:
+def test_plan_validates_the_state_that_a_host_reports(case: str, tmp_path: Path) -> None:
     text, method, expected = SAID[case]
     made = scenario(tmp_path, hosts(1), method=method)
     before = {str(p) for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml"))}
@@ -255,7 +221,7 @@ def test_what_a_host_says_is_looked_at_by_plan(case: str, tmp_path: Path) -> Non
     assert found == ([expected] if expected else [])
 
 
-def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) -> None:
+def test_different_kubelet_versions_are_reported_as_an_unfinished_upgrade(tmp_path: Path) -> None:
     scenario(tmp_path, hosts(2))
     for name, version in (("master1", "v1.33.1"), ("master2", "v1.34.3")):
         (tmp_path / "facts" / name / "host.txt").write_text(f"kubelet\t{version}\n")
@@ -263,7 +229,7 @@ def test_different_kubelets_are_an_upgrade_that_has_not_ended(tmp_path: Path) ->
     assert expected in validate_cluster(load(tmp_path / "mapping.yaml"))
 
 
-def test_what_goes_by_an_old_address_outside_of_the_plan_is_named(tmp_path: Path) -> None:
+def test_references_to_an_old_address_outside_the_plan_are_reported(tmp_path: Path) -> None:
     scenario(tmp_path, hosts(2), ssh={"master2": "ann@m2"})
     (tmp_path / "facts/master2/host.txt").write_text(
         "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"

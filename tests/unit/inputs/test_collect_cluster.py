@@ -19,8 +19,8 @@ from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import MEMBERS, NETPLAN, NODES, VIP, WORKERS, facts, moved, write_facts
+from tests.support.collect_command import files, output_of, refused
 from tests.support.expected import Expected
-from tests.unit.inputs.test_collect import files, refused, reported, said  # noqa: F401
 
 ONE = "--host=admin@192.168.100.10"
 TO = ("--to=192.168.110.0/24", "--gateway=192.168.110.1", "--change=CHG-1042")
@@ -52,7 +52,7 @@ class Site:
             path.write_text(path.read_text().replace(old, new))
 
     def collect(self, *words: str, status: int = 0) -> dict[str, Any]:
-        said(status, "collect", self.folder, *words)
+        output_of(status, "collect", self.folder, *words)
         return dict(yaml.safe_load((self.folder / "mapping.yaml").read_text()))
 
     def calls(self) -> list[str]:
@@ -88,7 +88,7 @@ def test_one_host_is_enough_for_a_complete_mapping(site: Site) -> None:
     assert "confirm-gateway" in {line.phase for line in plan(load(site.folder)).order if line.host == "worker2"}
 
 
-def test_without_to_the_members_alone_move_in_the_order_of_earlier_releases(site: Site) -> None:
+def test_without_the_option_to_only_members_move_in_the_order_of_earlier_releases(site: Site) -> None:
     data = site.collect(*(f"--host=admin@{address}" for address in MEMBERS.values()), "--change=CHG-1")
     assert not {"workers", "api_address", "networks", "host_network"} & data.keys()
     path = site.folder / "mapping.yaml"
@@ -102,7 +102,7 @@ def test_without_to_the_members_alone_move_in_the_order_of_earlier_releases(site
     assert cluster.workers.keys() == WORKERS.keys() and ip_address(VIP) in cluster.mapping.all_moves()
 
 
-def test_a_mapping_with_workers_collects_them_again(site: Site, reported: list[Problem]) -> None:  # noqa: F811
+def test_a_mapping_with_workers_collects_them_again(site: Site, reported: list[Problem]) -> None:
     site.collect(ONE, *TO)
     before = files(site.folder / "facts")
     shutil.rmtree(site.folder / "facts")
@@ -117,7 +117,7 @@ def test_a_mapping_with_workers_collects_them_again(site: Site, reported: list[P
 @pytest.mark.parametrize(("options", "status", "severity"), [(TO, 1, "error"), ((), 0, "warning")])
 def test_hosts_that_cannot_be_reached_are_all_listed(
     site: Site,
-    reported: list[Problem],  # noqa: F811
+    reported: list[Problem],
     options: tuple[str, ...],
     status: int,
     severity: str,
@@ -211,7 +211,7 @@ def test_a_destination_that_cannot_work_writes_nothing(site: Site, options: tupl
     assert not site.folder.exists()
 
 
-def test_a_failed_query_does_not_pass_for_a_cluster_without_workers(site: Site) -> None:
+def test_a_failed_query_is_not_treated_as_a_cluster_without_workers(site: Site) -> None:
     site.replace("checked\tnodes", "not-checked\tnodes\tTimed out")
     assert refused("collect", site.folder, ONE, *TO) == (Expected("cluster-facts-missing", "Timed out"),)
     assert not site.folder.exists()

@@ -21,7 +21,7 @@ from etcd_renumber.inputs.mapping import load, load_mapping
 from etcd_renumber.inputs.scaffold import example_files, write_new_files
 from etcd_renumber.model.problem import Refused
 from harness.paths import ROOT
-from tests.cli.test_commands import cli, codes
+from tests.support.command_line import cli, codes
 from tests.support.expected import Expected
 from tests.support.pasted import KUBEKEY, LISTED, NODES_JSON, YAML
 

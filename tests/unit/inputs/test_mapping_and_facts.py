@@ -1,4 +1,4 @@
-"""What is wrong with a mapping or a facts folder is said at once, with its place; nothing wrong is read."""
+"""All problems of a mapping or a facts folder are reported together, with their locations."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def refused(tmp: Path, text: str) -> tuple[Problem, ...]:
     return caught.value.problems
 
 
-def test_the_example_is_read_with_everything_its_manifests_say() -> None:
+def test_the_example_is_loaded_with_all_values_from_its_manifests() -> None:
     cluster = load(EXAMPLE / "mapping.yaml")
     etcd = cluster.facts["master2"].etcd
     assert etcd is not None
@@ -114,19 +114,19 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_mapping_is_refused_for(case: str, tmp_path: Path) -> None:
+def test_an_invalid_mapping_is_refused(case: str, tmp_path: Path) -> None:
     text, expected = CASES[case]
     found = refused(tmp_path, text if "members:" in text else GOOD + text)
     assert expected in found
 
 
-def test_all_problems_come_at_once(tmp_path: Path) -> None:
+def test_all_problems_are_reported_together(tmp_path: Path) -> None:
     text = GOOD.replace("CHG-1", "'C H'").replace("192.0.2.11", "x").replace("name: b", "name: b/c") + "colour: 1\n"
     assert len(refused(tmp_path, text)) >= 3
 
 
 @pytest.mark.parametrize("content", [b"", b"\xff\xfe\x00", b"- a\n- b\n", b"just a word"])
-def test_what_is_no_mapping_is_one_clear_problem(content: bytes, tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_mapping_gets_one_problem(content: bytes, tmp_path: Path) -> None:
     (tmp_path / "mapping.yaml").write_bytes(content)
     with pytest.raises(Refused) as caught:
         load_mapping(tmp_path / "mapping.yaml")
@@ -134,7 +134,7 @@ def test_what_is_no_mapping_is_one_clear_problem(content: bytes, tmp_path: Path)
 
 
 @pytest.mark.parametrize("path", ["missing.yaml", "."])
-def test_a_path_that_cannot_be_read_is_named(path: str, tmp_path: Path) -> None:
+def test_an_unreadable_path_is_reported(path: str, tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         load_mapping(tmp_path / path)
     assert caught.value.problems == (Expected("file-unreadable"),)
@@ -142,7 +142,7 @@ def test_a_path_that_cannot_be_read_is_named(path: str, tmp_path: Path) -> None:
 
 @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(text=st.text(max_size=300))
-def test_no_text_ends_in_anything_but_a_mapping_or_a_refusal(text: str, tmp_path: Path) -> None:
+def test_any_text_is_loaded_or_refused(text: str, tmp_path: Path) -> None:
     path = tmp_path / "mapping.yaml"
     path.write_bytes(text.encode("utf-8", "surrogatepass"))
     with pytest.raises(Refused):
@@ -185,7 +185,7 @@ FACTS = {
 
 
 @pytest.mark.parametrize("case", FACTS)
-def test_facts_are_refused_for(case: str, tmp_path: Path) -> None:
+def test_invalid_facts_are_refused(case: str, tmp_path: Path) -> None:
     name, text, expected = FACTS[case]
     example = copy(tmp_path)
     path = example / name
@@ -197,7 +197,7 @@ def test_facts_are_refused_for(case: str, tmp_path: Path) -> None:
     assert not any("abc" in p.fact + p.hint for p in caught.value.problems)
 
 
-def test_a_host_without_facts_is_named_with_what_to_copy(tmp_path: Path) -> None:
+def test_a_host_without_facts_is_reported_with_the_files_to_copy(tmp_path: Path) -> None:
     example = copy(tmp_path)
     shutil.rmtree(example / "facts" / "master3")
     with pytest.raises(Refused) as caught:
@@ -226,7 +226,7 @@ MANIFESTS = {
 
 
 @pytest.mark.parametrize("case", MANIFESTS)
-def test_an_etcd_manifest_is_refused_for(case: str, tmp_path: Path) -> None:
+def test_an_invalid_etcd_manifest_is_refused(case: str, tmp_path: Path) -> None:
     old, new, expected = MANIFESTS[case]
     example = copy(tmp_path)
     path = example / "facts/master1/manifests/etcd.yaml"
@@ -237,7 +237,7 @@ def test_an_etcd_manifest_is_refused_for(case: str, tmp_path: Path) -> None:
     assert expected in caught.value.problems
 
 
-def test_paths_are_those_of_the_host_and_the_environment_counts(tmp_path: Path) -> None:
+def test_paths_are_resolved_on_the_host_and_environment_variables_are_read(tmp_path: Path) -> None:
     example = copy(tmp_path)
     path = example / "facts/master1/manifests/etcd.yaml"
     text = path.read_text().replace("      path: /var/lib/etcd\n", "      path: /data/etcd\n")

@@ -87,7 +87,7 @@ def saved(random: Random, lines: list[str]) -> bytes:
 
 
 @pytest.mark.parametrize("form", FORMATS)
-def test_a_sound_table_gives_exactly_its_members(form: str) -> None:
+def test_a_valid_table_gives_exactly_its_members(form: str) -> None:
     for seed in SEEDS:
         random = Random(f"{form} {seed}")
         hosts = cluster(random)
@@ -150,7 +150,7 @@ def read_back(folder: Path, content: bytes) -> dict[str, Any]:
     }
 
 
-def test_a_sound_mapping_is_read_exactly(tmp_path: Path) -> None:
+def test_a_valid_mapping_is_read_exactly(tmp_path: Path) -> None:
     for seed in SEEDS:
         random = Random(seed)
         data = mapping_data(random)
@@ -158,8 +158,8 @@ def test_a_sound_mapping_is_read_exactly(tmp_path: Path) -> None:
         assert read_back(tmp_path, saved(random, lines)) == data, "\n".join(lines)
 
 
-def test_a_slip_in_the_syntax_of_a_mapping_changes_no_host(tmp_path: Path) -> None:
-    """The slips add or remove YAML's own characters. A wrong digit in an address is beyond any reader."""
+def test_a_syntax_typo_in_a_mapping_changes_no_host(tmp_path: Path) -> None:
+    """The typos add or remove YAML syntax characters. No reader could detect a wrong digit in an address."""
     for seed in range(5 * len(SEEDS)):
         random = Random(seed)
         data = mapping_data(random)

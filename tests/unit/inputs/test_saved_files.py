@@ -1,4 +1,4 @@
-"""Files as people, Excel and Windows save them: they are read right, or the message names the cause and what to do."""
+"""Files saved by editors, Excel and Windows are read correctly, or the message gives the cause and the fix."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support.pasted import BOTH, table
 MAPPING = "cluster: prod\nchange: CHG-1\nmembers:\n  - {name: a, old: 192.0.2.1, new: 192.0.2.2}\n"
 
 
-# titles, the order of their columns, and the encoding in which Excel of that country saves
+# The headers, the order of their columns, and the encoding that Excel uses in that country.
 SAVED = [
     ("name,old,new", "now", "utf-8-sig"),
     ("主机名,旧IP,新IP", "now", "utf-16"),
@@ -46,7 +46,7 @@ def test_a_table_is_read_in_the_encoding_in_which_it_was_saved(titles: str, orde
     assert [(r.name, str(r.old), str(r.new)) for r in read.rows] == BOTH
 
 
-def test_an_encoding_that_makes_no_difference_is_not_asked_for() -> None:
+def test_no_encoding_is_required_if_it_makes_no_difference() -> None:
     text = "Name;Standort;Alt;Neu\r\ncp1;München;10.2.0.1;10.3.0.1\r\ncp2;Köln;10.2.0.2;10.3.0.2\r\n"
     assert [(r.name, str(r.old), str(r.new)) for r in read_bytes(text.encode("cp1252")).rows] == BOTH
 
@@ -54,7 +54,7 @@ def test_an_encoding_that_makes_no_difference_is_not_asked_for() -> None:
 @pytest.mark.parametrize(
     ("text", "encoding", "expected"),
     [
-        # 0xE9 and the sign behind it are one letter in China: then the columns are others
+        # in Chinese encodings, 0xE9 and the next byte are one character
         (
             "clé|name|old|new\ncafé|cp1|10.2.0.1|10.3.0.1\n",
             "cp1252",
@@ -67,7 +67,7 @@ def test_an_encoding_that_makes_no_difference_is_not_asked_for() -> None:
         ),
     ],
 )
-def test_an_encoding_that_is_open_is_asked_for(text: str, encoding: str, expected: Expected) -> None:
+def test_an_ambiguous_encoding_must_be_specified(text: str, encoding: str, expected: Expected) -> None:
     read = read_bytes(text.encode(encoding), "t")
     assert read.rows == () and read.problems == (expected,)
     assert "GB18030" in read.problems[0].hint
@@ -88,7 +88,7 @@ def workbook() -> bytes:
         (b"\xff\xfen\0a\0m", Expected("encoding-broken", "utf-16")),
     ],
 )
-def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, expected: Expected) -> None:
+def test_a_binary_file_is_reported(tmp_path: Path, content: bytes, expected: Expected) -> None:
     (tmp_path / "mapping.yaml").write_bytes(content)
     for read in (lambda: read_bytes(content, "t"), lambda: load_mapping(tmp_path / "mapping.yaml")):
         with pytest.raises(Refused) as refused:
@@ -96,7 +96,7 @@ def test_what_is_no_text_is_said(tmp_path: Path, content: bytes, expected: Expec
         assert refused.value.problems == (expected,)
 
 
-def test_a_file_that_is_missing_is_said(tmp_path: Path) -> None:
+def test_a_missing_file_is_reported(tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_bytes(b"x")
     assert read_source(str(tmp_path / "t.csv")) == b"x"
     with pytest.raises(Refused) as refused:
@@ -113,7 +113,7 @@ def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, en
     assert (str(mapping.members[0].new), mapping.window) == ("192.0.2.2", "“Samstag”, 22:00 to 23:00")
 
 
-# what is in the mapping, what an editor made of it, and the character and the place of the message
+# The original text, the text after an editor changed it, and the character and location in the message.
 LOOKS_THE_SAME = {
     "a no-break space behind a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
     "a no-break space as indentation": ("  - {", "\u00a0 - {", "NO-BREAK SPACE", "4:1"),
@@ -131,7 +131,7 @@ LOOKS_THE_SAME = {
 
 
 @pytest.mark.parametrize("case", LOOKS_THE_SAME)
-def test_a_sign_that_only_looks_right_is_named_with_its_place(tmp_path: Path, case: str) -> None:
+def test_a_lookalike_character_is_reported_with_its_location(tmp_path: Path, case: str) -> None:
     typed, became, character, place = LOOKS_THE_SAME[case]
     assert typed in MAPPING
     path = tmp_path / "mapping.yaml"
@@ -143,12 +143,12 @@ def test_a_sign_that_only_looks_right_is_named_with_its_place(tmp_path: Path, ca
 
 
 @pytest.mark.parametrize("text", ["周六：10.2.0.9（跳板机）", "“Samstag”, 22–23 Uhr", "10.2.0.9 — gateway"])  # noqa: RUF001
-def test_such_signs_are_free_in_the_users_own_words(tmp_path: Path, text: str) -> None:
+def test_lookalike_characters_are_allowed_in_free_text(tmp_path: Path, text: str) -> None:
     (tmp_path / "mapping.yaml").write_text(f"{MAPPING}window: {text}\n", encoding="utf-8")
     assert load_mapping(tmp_path / "mapping.yaml").window == text
 
 
-def test_every_such_sign_is_said_at_once(tmp_path: Path) -> None:
+def test_all_lookalike_characters_are_reported_together(tmp_path: Path) -> None:
     path = tmp_path / "mapping.yaml"
     path.write_text(MAPPING.replace(": prod", ":\u00a0prod").replace(": CHG", ":\u00a0CHG"), encoding="utf-8")
     with pytest.raises(Refused) as refused:
@@ -156,7 +156,7 @@ def test_every_such_sign_is_said_at_once(tmp_path: Path) -> None:
     assert [p.place for p in refused.value.problems] == [f"{path}:1:9", f"{path}:2:8"]
 
 
-def test_a_mapping_in_another_encoding_says_where_and_what_to_do(tmp_path: Path) -> None:
+def test_a_mapping_in_another_encoding_is_reported_with_a_location_and_a_hint(tmp_path: Path) -> None:
     path = tmp_path / "mapping.yaml"
     path.write_bytes((MAPPING + "contacts: {decides: Jörg}\n").encode("cp1252"))
     with pytest.raises(Refused) as refused:
@@ -164,7 +164,7 @@ def test_a_mapping_in_another_encoding_says_where_and_what_to_do(tmp_path: Path)
     assert refused.value.problems == (Expected("encoding-not-utf8", "0xF6", place=f"{path}:5:22", hint="iconv"),)
 
 
-def test_a_file_of_a_host_is_taken_byte_for_byte_or_fetched_again(tmp_path: Path) -> None:
+def test_a_host_file_is_read_unchanged_or_must_be_collected_again(tmp_path: Path) -> None:
     path = tmp_path / "etcd.yaml"
     path.write_bytes(b"\xef\xbb\xbfkind: Pod\r\n")
     assert read_text(path) == "\ufeffkind: Pod\r\n"

@@ -1,6 +1,6 @@
-"""Small changes of a sound mapping and of sound tables, as slips of the hand make them.
+"""Valid mappings and tables with one typo are read correctly, or a problem is reported.
 
-What is read is right, or something is said: no member is lost, and no name or address exchanged, without a word.
+No member may be lost, and no name or address swapped, without a message.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ TYPED = " \t\u00a0,;|.:'\"\u201c#-=0a\u0410\u200b\n"  # U+0410 looks like an A
 
 
 def changed(seed: int, text: str) -> str:
-    """One slip: a character too many, too few, in the wrong place or another one; a line lost, twice or joined with the next."""
+    """Return the text with one typo.
+
+    A character is added, removed, moved or replaced, or a line is lost, repeated or joined with the next.
+    """
     chance = random.Random(seed)
     at = chance.randrange(len(text) - 1)
     lines = text.splitlines(keepends=True)
@@ -56,7 +59,7 @@ def changed(seed: int, text: str) -> str:
 
 
 def wrong(text: str, found: list[tuple[str, str, str]]) -> list[str]:
-    """Members that stand in the text and were not found so, values that do not stand in it, new addresses taken for old ones."""
+    """Return the reader's mistakes: missed members, invented values, and new addresses that were read as old ones."""
     words = set(re.split(r"-*>|[^\w.-]+", text)) | {OPEN}
     of = {name: (old, new) for name, old, new in found}
     lost = [m for m in MEMBERS if {*m} <= words and of.get(m[0]) not in (m[1:], (m[1], OPEN))]
@@ -67,7 +70,7 @@ def wrong(text: str, found: list[tuple[str, str, str]]) -> list[str]:
 
 
 @pytest.mark.parametrize("name", TABLES)
-def test_a_slip_in_a_table_is_read_right_or_something_is_said(name: str) -> None:
+def test_a_table_with_a_typo_is_read_correctly_or_reported(name: str) -> None:
     for seed in range(EACH):
         text = changed(seed, TABLES[name])
         try:
@@ -79,7 +82,7 @@ def test_a_slip_in_a_table_is_read_right_or_something_is_said(name: str) -> None
             assert wrong(text, found) == [], f"change {seed}:\n{text}\n{found}"
 
 
-def test_a_slip_in_a_mapping_is_read_right_or_refused(tmp_path: Path) -> None:
+def test_a_mapping_with_a_typo_is_read_correctly_or_refused(tmp_path: Path) -> None:
     scenario(tmp_path, HOSTS)
     for seed in range(EACH):
         text = changed(seed, MAPPING)

@@ -1,4 +1,4 @@
-"""Facts that are not what they should be: files that are no pods, a host that lacks one, files of others beside etcd's."""
+"""Unusable facts: files that are not pods, missing manifests, and unrelated files beside those of etcd."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from tests.support.unit_shapes import SHAPES, facts
 API = "kube-apiserver.yaml"
 
 
-def said(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
-    """What is found in the example with these files among its facts; None: it is not there."""
+def problems_with(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
+    """Return the example's problems with these files in its facts. None removes a file."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for file, text in files.items():
         path = tmp / "e/facts" / file
@@ -54,17 +54,17 @@ NO_PODS = {
 
 @pytest.mark.parametrize("case", NO_PODS)
 @pytest.mark.parametrize("file", [API, "etcd.yaml"])
-def test_a_manifest_that_is_no_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
+def test_a_manifest_that_is_not_a_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
     text, expected = NO_PODS[case]
-    (problem,) = said(tmp_path, {f"master2/manifests/{file}": text})
+    (problem,) = problems_with(tmp_path, {f"master2/manifests/{file}": text})
     assert problem == expected
     assert f"master2/manifests/{file}" in problem.place and problem.hint
 
 
 @pytest.mark.parametrize("case", NO_PODS)
-def test_another_file_that_is_no_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
+def test_another_file_that_is_not_a_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
     text, expected = NO_PODS[case]
-    said(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
+    problems_with(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
     change, problems = load_validated_change(tmp_path / "e", None)
     assert [(p.code, p.severity) for p in problems] == [(expected.code, "warning")] * 3
     # `preflight` refuses every file in the host's directory that is not in this list.
@@ -75,11 +75,11 @@ def test_another_file_that_is_no_pod_gets_a_warning(case: str, tmp_path: Path) -
     ("text", "code"), [("a: b: c\n", "invalid-yaml"), (pod("my api", "kube-apiserver"), "pod-invalid-name")]
 )
 def test_invalid_yaml_and_a_damaged_api_server_are_refused_under_any_name(text: str, code: str, tmp_path: Path) -> None:
-    assert said(tmp_path, {"master2/manifests/other": text}) == [Expected(code)]
+    assert problems_with(tmp_path, {"master2/manifests/other": text}) == [Expected(code)]
 
 
 @pytest.mark.parametrize("file", ["etcd.yaml", API, "kube-controller-manager.yaml", "kube-scheduler.yaml"])
-def test_a_manifest_that_was_copied_in_part_is_no_pod(file: str) -> None:
+def test_a_truncated_manifest_is_refused(file: str) -> None:
     lines = (EXAMPLE / "facts/master1/manifests" / file).read_text().splitlines(keepends=True)
     passed = [n for n in range(len(lines)) if not check_pod_schema("".join(lines[:n]), file)]
     named, mounts = lines.index(f"    name: {file.removesuffix('.yaml')}\n"), lines.index("    volumeMounts:\n")
@@ -87,7 +87,7 @@ def test_a_manifest_that_was_copied_in_part_is_no_pod(file: str) -> None:
     assert [n for n in passed if not named < n <= mounts + 1] == [len(lines) - 1]
 
 
-def test_the_manifest_of_a_host_without_a_member_is_a_pod_too(tmp_path: Path) -> None:
+def test_the_manifest_of_a_non_etcd_host_must_also_be_a_pod(tmp_path: Path) -> None:
     external(tmp_path)
     (tmp_path / "facts/master1/manifests" / API).write_text("")
     with pytest.raises(Refused) as refused:
@@ -95,8 +95,8 @@ def test_the_manifest_of_a_host_without_a_member_is_a_pod_too(tmp_path: Path) ->
     assert refused.value.problems == (Expected("pod-file-empty", place=API),)
 
 
-def test_a_host_that_lacks_a_manifest_is_named(tmp_path: Path) -> None:
-    (problem,) = said(tmp_path, {f"master2/manifests/{API}": None})
+def test_a_host_with_a_missing_manifest_is_reported(tmp_path: Path) -> None:
+    (problem,) = problems_with(tmp_path, {f"master2/manifests/{API}": None})
     assert (
         problem
         == Expected("pod-missing-on-host", "kube-apiserver", "master1, master3", key="master2", severity="warning")
@@ -104,8 +104,8 @@ def test_a_host_that_lacks_a_manifest_is_named(tmp_path: Path) -> None:
     )
 
 
-def test_a_pod_of_ones_own_may_be_on_one_host_alone(tmp_path: Path) -> None:
-    found = said(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
+def test_a_custom_pod_may_exist_on_only_one_host(tmp_path: Path) -> None:
+    found = problems_with(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
     assert found == [
         Expected("pod-missing-on-host", "cache.yaml", "master1", key=f"master{n}", severity="note") for n in (2, 3)
     ]
@@ -116,13 +116,13 @@ APISERVER = "[Service]\nExecStart=/opt/kube/bin/kube-apiserver \\\n  --etcd-cafi
 FLAGS = 'KUBELET_KUBEADM_ARGS="--node-ip=192.168.100.10"\n'
 
 
-def test_units_of_others_beside_the_manifests_do_not_count(tmp_path: Path) -> None:
+def test_unrelated_unit_files_beside_the_manifests_are_ignored(tmp_path: Path) -> None:
     beside = {"kubelet.service": KUBELET, "kube-apiserver.service": APISERVER, "kubeadm-flags.env": FLAGS}
-    assert said(tmp_path, {f"master1/{name}": text for name, text in beside.items()}) == []
+    assert problems_with(tmp_path, {f"master1/{name}": text for name, text in beside.items()}) == []
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_nor_do_they_beside_the_unit_of_etcd(shape: str, tmp_path: Path) -> None:
+def test_unrelated_unit_files_beside_the_etcd_service_are_ignored(shape: str, tmp_path: Path) -> None:
     masters = hosts(3)
     given = {h.name: facts(SHAPES[shape], h, masters) for h in masters}
     plain = rendered(tmp_path / "a", masters, given).change.digest
@@ -144,7 +144,7 @@ def test_another_program_that_starts_etcd_is_still_refused(
     name: str, command: str, program: str, tmp_path: Path
 ) -> None:
     unit = f"[Service]\nExecStart={command}\n"
-    found = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
+    found = problems_with(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
     assert found == [Expected("etcd-started-by-wrapper", program, key="ExecStart")]
 
 
@@ -158,20 +158,20 @@ OWNED = {
 
 
 @pytest.mark.parametrize("owner", OWNED)
-def test_a_kubernetes_that_writes_its_files_itself_is_named(owner: str, tmp_path: Path) -> None:
+def test_a_distribution_that_generates_its_own_files_is_reported(owner: str, tmp_path: Path) -> None:
     file, text = OWNED[owner]
-    (problem,) = said(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
+    (problem,) = problems_with(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
     assert problem == Expected("unsupported-distribution", owner, key="master1", hint=owner)
     assert "reconnect" not in problem.hint
 
 
 def test_a_readme_on_one_host_is_not_a_missing_pod_on_the_others(tmp_path: Path) -> None:
-    problems = said(tmp_path, {"master1/manifests/README": "Managed by Ansible.\n"})
+    problems = problems_with(tmp_path, {"master1/manifests/README": "Managed by Ansible.\n"})
     assert "pod-missing-on-host" not in [problem.code for problem in problems]
 
 
 def test_a_readme_that_mentions_kube_apiserver_is_not_taken_for_its_pod(tmp_path: Path) -> None:
     files = {f"master1/manifests/{API}": None, "master1/manifests/README": "kube-apiserver runs on other hosts.\n"}
-    problems = said(tmp_path, files)
-    assert "pod-missing-on-host" in [problem.code for problem in problems]
-    assert "apiserver-container-not-found" not in [problem.code for problem in problems]
+    codes = [problem.code for problem in problems_with(tmp_path, files)]
+    assert "pod-missing-on-host" in codes
+    assert "apiserver-container-not-found" not in codes

@@ -1,4 +1,4 @@
-"""Texts with an address in them that are names: they stay, and plan and RUNBOOK.md say so."""
+"""Identifiers that contain an address are not changed, and `plan` and RUNBOOK.md list them."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ STAYS = [
 
 
 @pytest.mark.parametrize("text", STAYS)
-def test_it_stays_byte_for_byte(text: str) -> None:
+def test_an_address_in_an_identifier_is_not_changed(text: str) -> None:
     assert rewrite_manifest(text, MOVES) == text
     assert verify_manifest(text, text, MOVES, "f") == []
 
 
-def test_everything_else_in_the_same_text_is_exchanged() -> None:
+def test_other_addresses_in_the_same_text_are_replaced() -> None:
     text = (
         f"# {OLD}\ncommand: [sh, -c, 'x --advertise-address={OLD} --service-account-issuer=https://{OLD}:6443 --bind={OLD}']\n"
         f"image: {OLD}/x\nhost: {OLD}\n"
@@ -66,12 +66,12 @@ def test_everything_else_in_the_same_text_is_exchanged() -> None:
 
 
 @pytest.mark.parametrize("old", [f"image: {OLD}/x\n", f"command: [--service-account-issuer=https://{OLD}]\n"])
-def test_the_proof_finds_one_that_was_exchanged(old: str) -> None:
+def test_verification_detects_a_changed_identifier(old: str) -> None:
     assert [p.place for p in verify_manifest(old, old.replace(OLD, NEW), MOVES, "f")] == ["f:1"]
 
 
 def with_names(tmp: Path) -> Path:
-    """The example with a registry and an issuer on the first master, on every host."""
+    """Return the example in which every host refers to a registry and an issuer at master1's address."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob("*/manifests/*.yaml"):
         text = path.read_text().replace("image: k8s.gcr.io/", f"image: {OLD}:5000/")
@@ -80,7 +80,7 @@ def with_names(tmp: Path) -> Path:
     return tmp / "e/mapping.yaml"
 
 
-def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
+def test_plan_and_the_page_list_the_unchanged_identifiers(tmp_path: Path) -> None:
     cluster = load(with_names(tmp_path))
     found = {p.key: p for p in validate_cluster(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
     issuer, image = found["service-account-issuer"], found["image"]
@@ -101,7 +101,7 @@ def test_plan_and_the_page_say_what_stays(tmp_path: Path) -> None:
     assert from_json(change.json).json == change.json
 
 
-def test_a_folder_in_which_something_stays_passes_its_review(tmp_path: Path) -> None:
+def test_a_folder_with_unchanged_identifiers_passes_review(tmp_path: Path) -> None:
     change = plan(load(with_names(tmp_path)))
     write_folder(tmp_path / "out", render(change), change.digest)
     assert [p for p in review(tmp_path / "out") if "old address" in p.fact] == []
@@ -114,5 +114,5 @@ def test_a_folder_in_which_something_stays_passes_its_review(tmp_path: Path) -> 
     assert len([p for p in found if OLD in p.fact]) == 1, "the image name is not reported"
 
 
-def test_the_page_of_the_example_has_no_such_part() -> None:
+def test_the_page_of_the_example_lists_no_unchanged_identifiers() -> None:
     assert "### Values that keep an old address" not in render(plan(load(EXAMPLE / "mapping.yaml")))["RUNBOOK.md"]

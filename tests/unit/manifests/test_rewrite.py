@@ -1,4 +1,4 @@
-"""Addresses exchanged where they stand, and the proof that nothing else changed."""
+"""Addresses are replaced in place, and verification shows that nothing else has changed."""
 
 from difflib import unified_diff
 from ipaddress import ip_address
@@ -80,23 +80,23 @@ UNTOUCHED = [
 
 
 @pytest.mark.parametrize(("name", "old", "new"), MOVED, ids=[c[0] for c in MOVED])
-def test_a_whole_address_moves(name: str, old: str, new: str) -> None:
+def test_a_complete_address_is_replaced(name: str, old: str, new: str) -> None:
     assert renumber(old, MOVES) == new
 
 
 @pytest.mark.parametrize(("name", "text"), UNTOUCHED, ids=[c[0] for c in UNTOUCHED])
-def test_what_is_no_whole_address_stays(name: str, text: str) -> None:
+def test_a_partial_match_is_not_replaced(name: str, text: str) -> None:
     assert renumber(text, MOVES) == text
     assert renumber(f"- x={text}\n", MOVES) == f"- x={text}\n"
 
 
-def test_a_chain_is_followed_one_step_only() -> None:
+def test_each_address_is_replaced_only_once() -> None:
     a, b, c = (ip_address(f"192.0.2.{n}") for n in (1, 2, 3))
     assert renumber("192.0.2.1 192.0.2.2", {a: b, b: c}) == "192.0.2.2 192.0.2.3"
 
 
 @given(st.text(alphabet="0129.:ab[]-/ \n=%", max_size=60))
-def test_any_text_without_the_address_is_untouched_and_going_back_restores_it(text: str) -> None:
+def test_other_text_is_unchanged_and_the_replacement_is_reversible(text: str) -> None:
     old, new = ip_address("192.0.2.1"), ip_address("198.51.100.7")
     moved = renumber(f"{text}\n192.0.2.1\n", {old: new})
     assert not any(address == old for address, _ in addresses_in(moved))
@@ -140,11 +140,11 @@ PROCESSES = [
 
 
 @pytest.mark.parametrize(("name", "text", "comm", "argv"), PROCESSES, ids=[c[0] for c in PROCESSES])
-def test_the_process_of_a_manifest(name: str, text: str, comm: str, argv: tuple[str, ...]) -> None:
+def test_the_process_is_read_from_a_manifest(name: str, text: str, comm: str, argv: tuple[str, ...]) -> None:
     assert (process_of_pod(text).name, process_of_pod(text).argv) == (comm, argv)
 
 
-def test_the_proof_holds_for_several_documents_and_keys() -> None:
+def test_verification_passes_for_several_documents_and_keys() -> None:
     old = "a: 192.168.100.10\n---\n192.168.100.1: [x, '192.168.100.10']\n---\n&a [*a]\n"
     assert verify_manifest(old, renumber(old, MOVES), MOVES, "f") == []
 
@@ -165,7 +165,7 @@ BROKEN = [
 
 
 @pytest.mark.parametrize(("name", "old", "new", "place"), BROKEN, ids=[c[0] for c in BROKEN])
-def test_the_proof_fails(name: str, old: str, new: str | None, place: str) -> None:
+def test_verification_rejects_other_changes(name: str, old: str, new: str | None, place: str) -> None:
     problems = verify_manifest(old, renumber(old, MOVES) if new is None else new, MOVES, "f")
     assert [p.place for p in problems] == [place]
     assert all(p.hint for p in problems)
@@ -196,20 +196,20 @@ def test_a_member_that_stays_keeps_every_byte() -> None:
     assert not made.changes
 
 
-def test_every_manifest_that_cannot_be_proved_is_named_at_once() -> None:
+def test_all_manifests_that_fail_verification_are_reported_together() -> None:
     member = Member("192.168.100.10", ip_address("192.168.100.10"), ip_address("192.168.110.10"))
     with pytest.raises(Refused) as refused:
         rewrite_host_files(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
     assert [p.code for p in refused.value.problems] == ["member-name-is-address", "invalid-yaml", "rewrite-mismatch"]
 
 
-def test_a_no_break_space_is_named_with_its_place() -> None:
+def test_a_no_break_space_is_reported_with_its_location() -> None:
     first = check_pod_schema("apiVersion:\u00a0v1\nkind: Pod\n", "etcd.yaml")[0]
     assert first == Expected("lookalike-character", "NO-BREAK SPACE", place="etcd.yaml:1:12")
 
 
 @given(st.lists(st.sampled_from("ab"), max_size=12), st.sets(st.integers(0, 11)))
-def test_a_diff_has_every_changed_line_and_three_behind_the_last(lines: list[str], changed: set[int]) -> None:
+def test_a_diff_has_every_changed_line_and_three_lines_of_trailing_context(lines: list[str], changed: set[int]) -> None:
     before = [f"{line}{n}\n" for n, line in enumerate(lines)]
     after = ["new " * (n in changed) + line for n, line in enumerate(before)]
     assert diff("f", "".join(before), "".join(after)) == "".join(unified_diff(before, after, "old/f", "new/f"))

@@ -1,4 +1,4 @@
-"""Shapes of static pods that people have: the program is found in each of them, or the refusal says why it is not."""
+"""The program is found in each common kind of static pod, or the refusal gives the reason."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ Edit = Callable[[str], str]
 
 
 def changed(tmp: Path, file: str, edit: Edit) -> Path:
-    """The mapping of the example, with this file of master1 changed."""
+    """Return the mapping of a copy of the example in which this file of master1 is edited."""
     shutil.copytree(EXAMPLE, tmp / "e")
     path = tmp / "e/facts/master1/manifests" / file
     path.write_text(edit(path.read_text()))
     return tmp / "e/mapping.yaml"
 
 
-def said(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
-    """What keeps the changed example from being planned."""
+def problems_with(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
+    """Return the problems that prevent planning the edited example."""
     try:
         found = validate_cluster(load(changed(tmp, file, edit)))
     except Refused as refused:
@@ -42,7 +42,7 @@ def said(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
 
 
 def in_a_shell(text: str) -> str:
-    """The whole command as one script of a shell, a flag a line."""
+    """Rewrite the command as one shell script, with one flag per line."""
     lines = re.findall(r"(?m)^    - (.*)$", text.partition("    image:")[0])
     script = " \\\n          ".join(lines)
     return re.sub(
@@ -66,7 +66,7 @@ API: dict[str, Edit] = {
 
 
 @pytest.mark.parametrize("case", API)
-def test_the_certificate_of_the_api_is_found_with(case: str, tmp_path: Path) -> None:
+def test_the_api_server_certificate_is_found(case: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, "kube-apiserver.yaml", API[case])
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
     certificates = re.findall(r"(?m)^host_certificate /etc/kubernetes/pki/(\S+)$", runbook)
@@ -75,7 +75,7 @@ def test_the_certificate_of_the_api_is_found_with(case: str, tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("case", ["a shell around it", "hyperkube", "a log runner around it", "no command"])
-def test_a_process_that_another_one_starts_is_looked_for_in_its_pod(case: str) -> None:
+def test_a_process_started_by_a_wrapper_is_searched_for_in_its_pod(case: str) -> None:
     text = (EXAMPLE / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     assert (process_of_pod(API[case](text)).name, process_of_pod(API[case](text)).argv) == ("kube-apiserver", ())
 
@@ -85,27 +85,27 @@ def test_a_process_that_another_one_starts_is_looked_for_in_its_pod(case: str) -
     ["nginx, -g, daemon off;", "nginx-debug", "openresty, -c, x", "/entrypoint.sh, --x", "/docker-entrypoint, nginx", "zsh, -c, x",
      "env, A=b, haproxy, -f, x"],
 )  # fmt: skip
-def test_what_proc_will_show_of_it_is_not_what_it_says(command: str) -> None:
+def test_a_command_that_proc_would_show_differently_gives_no_process(command: str) -> None:
     pod = f"spec: {{containers: [{{name: n, command: [{command}]}}]}}"
     assert (process_of_pod(pod).name, process_of_pod(pod).argv) == ("", ())
 
 
-def test_a_folder_of_the_same_name_is_no_program() -> None:
+def test_a_directory_with_the_same_name_is_not_taken_for_the_program() -> None:
     pod = "spec: {containers: [{command: [sh, -c, 'chown -R 1000 /var/lib/etcd && exec /bin/thing --data=/var/lib/etcd']}]}"
     assert main_command_of(pod).program != "etcd"
 
 
 @pytest.mark.parametrize("end", ["---\n", "---\nkind: ConfigMap\n"])
-def test_kubelet_reads_the_first_document(end: str, tmp_path: Path) -> None:
-    assert said(tmp_path, lambda t: t + end) == []
+def test_only_the_first_document_is_read_as_kubelet_does(end: str, tmp_path: Path) -> None:
+    assert problems_with(tmp_path, lambda t: t + end) == []
 
 
-def test_etcd_is_found_behind_a_container_beside_it(tmp_path: Path) -> None:
-    assert said(tmp_path, lambda t: t.replace("  containers:\n", SIDECAR)) == []
+def test_etcd_is_found_after_a_sidecar_container(tmp_path: Path) -> None:
+    assert problems_with(tmp_path, lambda t: t.replace("  containers:\n", SIDECAR)) == []
 
 
 def in_a_variable(text: str, flag: str, value: str) -> str:
-    """The flag as a variable of the container, with this value."""
+    """Replace the flag with an environment variable of the container that has this value."""
     name = "ETCD_" + flag.upper().replace("-", "_")
     text = re.sub(f"    - --{flag}=.*\n", "", text)
     return text.replace("    image:", f"    env:\n    - {{name: {name}, {value}}}\n    image:", 1)
@@ -162,12 +162,12 @@ ETCD: dict[str, tuple[Edit, Expected]] = {
 
 
 @pytest.mark.parametrize("case", ETCD)
-def test_one_cause_is_said_once(case: str, tmp_path: Path) -> None:
+def test_one_cause_is_reported_once(case: str, tmp_path: Path) -> None:
     edit, expected = ETCD[case]
-    assert said(tmp_path, edit) == [expected]
+    assert problems_with(tmp_path, edit) == [expected]
 
 
-def test_no_etcd_among_the_manifests_names_the_ways_out(tmp_path: Path) -> None:
+def test_a_missing_etcd_manifest_is_reported_with_the_alternatives(tmp_path: Path) -> None:
     mapping = changed(tmp_path, "etcd.yaml", str)
     (tmp_path / "e/facts/master1/manifests/etcd.yaml").unlink()
     with pytest.raises(Refused) as refused:
@@ -179,7 +179,7 @@ def test_no_etcd_among_the_manifests_names_the_ways_out(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("data", "code"), [("/var/lib/etcd", "etcd-manifest-copy"), ("/var/lib/ev", "second-etcd-on-host")]
 )
-def test_two_files_that_run_etcd(data: str, code: str, tmp_path: Path) -> None:
+def test_two_manifests_that_run_etcd_are_refused(data: str, code: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, "etcd.yaml", str)
     files = tmp_path / "e/facts/master1/manifests"
     text = (files / "etcd.yaml").read_text().replace("--data-dir=/var/lib/etcd", f"--data-dir={data}")
@@ -190,7 +190,7 @@ def test_two_files_that_run_etcd(data: str, code: str, tmp_path: Path) -> None:
     assert problem == Expected(code, "etcd.yaml, etcd.yaml.bak", key="master1")
 
 
-def test_a_certificate_of_the_api_that_is_not_found_is_said(tmp_path: Path) -> None:
+def test_a_missing_api_server_certificate_is_reported(tmp_path: Path) -> None:
     def without(text: str) -> str:
         return re.sub("    - --tls-cert-file=.*\n", "", text)
 
@@ -198,7 +198,7 @@ def test_a_certificate_of_the_api_that_is_not_found_is_said(tmp_path: Path) -> N
     assert found == [Expected("apiserver-certificate-not-found", "master1", key="tls-cert-file", severity="warning")]
 
 
-def test_a_pod_that_names_kube_apiserver_and_does_not_start_it_is_said(tmp_path: Path) -> None:
+def test_a_pod_that_mentions_kube_apiserver_without_starting_it_is_reported(tmp_path: Path) -> None:
     def hidden(text: str) -> str:
         return text.replace("    - kube-apiserver\n", "    - /entrypoint.bin\n").replace("image: k8s", "image: x")
 

@@ -1,4 +1,4 @@
-"""An etcd that systemd runs: what is read from its files, and what cannot be read."""
+"""Reading the files of an etcd that runs as a systemd service, and refusing those that cannot be read."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.unit_shapes import MASTERS, SHAPES, facts
 
 
 def files(shape: str) -> dict[str, str]:
-    """Those of master1's unit."""
+    """Return the files of master1's etcd service."""
     return {n: t for n, t in facts(SHAPES[shape], MASTERS[0], MASTERS).items() if n.endswith((".env", ".service"))}
 
 
@@ -27,7 +27,7 @@ def test_the_member_is_read_from_flags_or_variables(name: str) -> None:
     assert next(iter(etcd.unit.paths)) == shape.changing
 
 
-def test_what_tells_the_process_apart_is_its_arguments_and_its_variables_sorted() -> None:
+def test_the_process_is_identified_by_its_arguments_and_sorted_variables() -> None:
     argv = process_of_unit(files("kubeasz")).argv
     assert argv[0] == "--name=master1" and argv[-1] == "--auto-compaction-retention=12"
     argv = process_of_unit(files("Debian")).argv
@@ -36,13 +36,13 @@ def test_what_tells_the_process_apart_is_its_arguments_and_its_variables_sorted(
     assert not [word for word in process_of_unit(files("Kubespray")).argv if word.startswith("ETCDCTL")]
 
 
-def test_an_environment_file_alone_is_that_of_kubespray() -> None:
+def test_a_lone_environment_file_is_read_as_the_kubespray_layout() -> None:
     unit, problems = unit_of({"etcd.env": files("Kubespray")["etcd.env"]}, "f")
     assert problems == [] and unit
     assert (unit.name, unit.program, dict(unit.paths)) == ("etcd.service", "", {"etcd.env": "/etc/etcd.env"})
 
 
-def test_arguments_of_a_variable_are_words() -> None:
+def test_arguments_in_a_variable_are_split_into_words() -> None:
     text = files("Debian")
     text["etcd.env"] += "DAEMON_ARGS=--quota-backend-bytes=8589934592 --metrics=basic\n"
     unit, problems = unit_of(text, "f")
@@ -117,7 +117,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_what_cannot_be_read_is_refused_with_its_place(name: str) -> None:
+def test_unreadable_unit_files_are_refused_with_a_location(name: str) -> None:
     shape, file, old, new, expected = CASES[name]
     text = files(shape)
     assert old in text[file]

@@ -163,7 +163,7 @@ def test_a_line_break_inside_a_value_is_refused_except_in_free_text(tmp_path: Pa
 
 
 @pytest.mark.parametrize("value", [{"a": "b"}, [["a"]]], ids=["keys", "list"])
-def test_no_message_has_the_words_of_python_or_of_a_schema(value: Any, tmp_path: Path) -> None:
+def test_messages_contain_no_python_or_schema_terms(value: Any, tmp_path: Path) -> None:
     for path in PATHS:
         for problem in refused(tmp_path, changed(path, value)):
             assert problem.code in ("wrong-type", "invalid-choice", "invalid-ssh-target"), path
@@ -183,7 +183,7 @@ def test_names_and_addresses_are_read_as_they_were_typed(tmp_path: Path) -> None
     assert mapping.members[0].new == ip_address("2001:1:2:3:4:5:6:7")
 
 
-def test_workers_may_be_none_or_have_the_long_name_of_a_node(tmp_path: Path) -> None:
+def test_workers_may_be_empty_or_have_a_long_node_name(tmp_path: Path) -> None:
     assert loaded(tmp_path, SMALL + "workers: []\n").workers == ()
     assert loaded(tmp_path, SMALL + f"workers: [{{name: {'w' * 253}}}]\n").workers[0].name == "w" * 253
 
@@ -229,7 +229,7 @@ def test_an_empty_required_key_and_a_code_fence_are_reported_in_their_lines(tmp_
     assert refused(tmp_path, f"```yaml\n{SMALL}```\n") == (Expected("invalid-yaml", place=":1:1", hint="```"),)
 
 
-def test_problems_of_form_and_of_addresses_come_at_once(tmp_path: Path) -> None:
+def test_format_and_address_problems_are_reported_together(tmp_path: Path) -> None:
     text = LARGE.replace("size: 5", "size: x").replace(", new: 10.3.0.21", "").replace("10.3.0.10", "m1")
     assert {problem.key for problem in refused(tmp_path, text)} == {"batch_size", "workers.0.new", "members.0.new"}
 

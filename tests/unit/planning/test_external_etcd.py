@@ -1,4 +1,4 @@
-"""An etcd on hosts of its own: what is refused, the manifests of the apiservers, the order, what folder and pages say."""
+"""External etcd: refused input, the API servers' manifests, the order of steps, and the rendered folder."""
 
 from __future__ import annotations
 
@@ -41,13 +41,13 @@ def test_apiservers_widen_before_the_first_member_moves_and_switch_after_the_las
     assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in format_steps(made.change)
 
 
-def test_where_an_address_is_replaced_they_widen_before_the_first_leave(tmp_path: Path) -> None:
+def test_if_an_address_is_replaced_apiservers_widen_before_the_first_leave(tmp_path: Path) -> None:
     lines = [f"{n.host} {n.phase or n.action}" for n in external(tmp_path, addresses="replace").change.order]
     assert lines.index("master2 widen") == lines.index("etcd1 leave") - 1
     assert lines.index("master1 switch") == lines.index("etcd3 release") + 1
 
 
-def test_the_manifests_differ_in_the_addresses_of_etcd_alone(tmp_path: Path) -> None:
+def test_the_manifests_differ_only_in_the_etcd_addresses(tmp_path: Path) -> None:
     made = external(tmp_path)
     old = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     wide, new = (
@@ -60,7 +60,7 @@ def test_the_manifests_differ_in_the_addresses_of_etcd_alone(tmp_path: Path) -> 
     assert "+    - --etcd-servers=" + ",".join(NEWS) in (made.folder / "apiservers/master1/manifests.diff").read_text()
 
 
-def test_a_member_that_stays_and_one_that_has_moved_are_named_once(tmp_path: Path) -> None:
+def test_a_member_that_stays_and_one_that_has_moved_are_listed_once(tmp_path: Path) -> None:
     old = external(tmp_path).change.apiservers["master1"].old
     moves = {m.old: m.new for m in load(tmp_path / "mapping.yaml").mapping.members[1:]}
     once = rewrite_etcd_servers(old, moves)
@@ -69,14 +69,14 @@ def test_a_member_that_stays_and_one_that_has_moved_are_named_once(tmp_path: Pat
     assert again.widened == again.switched == again.old
 
 
-def test_another_change_in_the_manifest_is_proved_against(tmp_path: Path) -> None:
+def test_another_change_in_the_manifest_fails_verification(tmp_path: Path) -> None:
     made = external(tmp_path).change.apiservers["master1"]
     assert verify_etcd_servers(made.old, made.switched, "x") == []
     assert verify_etcd_servers(made.old, made.switched.replace("6443", "6444"), "x")
     assert verify_etcd_servers(made.old.replace("--etcd-servers=", "--etcd-servers= "), made.switched, "x")
 
 
-def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
+def test_the_change_survives_a_json_round_trip(tmp_path: Path) -> None:
     made = external(tmp_path)
     assert from_json(made.change.json).digest == made.change.digest
     assert json.loads(made.change.json)["mapping"]["apiservers"][0] == {
@@ -85,14 +85,14 @@ def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
     assert [p for p in review(made.folder) if p.severity != "note"] == []
 
 
-def test_review_sees_another_address_in_a_manifest_of_theirs(tmp_path: Path) -> None:
+def test_review_detects_an_edited_address_in_an_api_server_manifest(tmp_path: Path) -> None:
     made = external(tmp_path)
     file = made.folder / "apiservers/master2/kube-apiserver.widened.yaml"
     file.write_text(file.read_text().replace(NEWS[1], "https://192.168.110.99:2379"))
     assert {"unplanned-etcd-servers", "apiserver-checksum-mismatch"} <= {p.code for p in review(made.folder)}
 
 
-def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
+def test_the_pages_and_run_sh_include_the_apiservers(tmp_path: Path) -> None:
     made = external(tmp_path)
     page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
     for words in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |"):
@@ -106,7 +106,7 @@ def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
     assert "\nfirst_api_server_phases check-references\n" in (made.folder / "apiservers/runbook.sh").read_text()
 
 
-def test_an_apiserver_may_call_from_further_addresses(tmp_path: Path) -> None:
+def test_an_apiserver_may_connect_from_additional_addresses(tmp_path: Path) -> None:
     lines = [{"name": "master1", "address": "192.168.100.30", "calls_from": ["192.168.110.30"]}]
     made = external(tmp_path, masters=1, apiservers=lines)
     assert from_json(made.change.json).digest == made.change.digest
@@ -114,7 +114,7 @@ def test_an_apiserver_may_call_from_further_addresses(tmp_path: Path) -> None:
     assert "\napi_client master1 192.168.100.30 192.168.110.30\n" in runbook
 
 
-def test_none_at_all_is_an_answer_too(tmp_path: Path) -> None:
+def test_an_empty_list_of_apiservers_is_accepted(tmp_path: Path) -> None:
     made = external(tmp_path, masters=0)
     assert made.change.cluster.mapping.apiservers == () and not (made.folder / "apiservers").exists()
     assert "api_client" not in (made.host_folder("etcd1") / "runbook.sh").read_text()
@@ -143,13 +143,13 @@ WRONG: dict[str, tuple[dict[str, object], Expected]] = {
 
 
 def faults(tmp: Path, **keys: object) -> list[Problem]:
-    """What check, or the reading, says of the mapping with these keys."""
+    """Return the problems from loading and validating the mapping with these keys."""
     external(tmp)
     return faults_of(tmp, **keys)
 
 
 def faults_of(tmp: Path, **keys: object) -> list[Problem]:
-    """The same of what lies there."""
+    """Return the problems of the input that is already in this folder, with these keys in the mapping."""
     path = tmp / "mapping.yaml"
     data = yaml.safe_load(path.read_text()) | keys
     path.write_text(yaml.safe_dump({k: v for k, v in data.items() if v is not None}))
@@ -168,7 +168,7 @@ def faults_of(tmp: Path, **keys: object) -> list[Problem]:
 
 
 @pytest.mark.parametrize("case", WRONG)
-def test_a_mapping_that_cannot_be_meant_is_refused(case: str, tmp_path: Path) -> None:
+def test_an_inconsistent_mapping_is_refused(case: str, tmp_path: Path) -> None:
     keys, expected = WRONG[case]
     assert expected in faults(tmp_path, **keys)
 
@@ -186,13 +186,13 @@ ASKED = Expected("apiservers-not-declared", hint="--etcd-servers", severity="war
 
 
 @pytest.mark.parametrize("method", ["bridge", "restore"])
-def test_other_methods_ask_too_and_none_at_all_is_an_answer(method: str, tmp_path: Path) -> None:
+def test_other_methods_also_need_apiservers_and_accept_an_empty_list(method: str, tmp_path: Path) -> None:
     assert faults(tmp_path / "a", method=method, apiservers=None).count(ASKED) == 1
     found = faults(tmp_path / "b", method=method, apiservers=[])
     assert [p for p in found if "apiserver" in str(p) or p.severity == "error"] == []
 
 
-def test_a_manifest_that_kubeadm_did_not_write_is_asked_about(tmp_path: Path) -> None:
+def test_apiservers_must_be_declared_if_kubeadm_did_not_write_the_manifest(tmp_path: Path) -> None:
     external(tmp_path)
     for path in (tmp_path / "facts").glob("etcd*/manifests/etcd.yaml"):
         path.write_text(path.read_text().replace("kubeadm.kubernetes.io", "example.org"))
@@ -222,7 +222,7 @@ TEXTS = {
 
 
 @pytest.mark.parametrize("case", TEXTS)
-def test_a_manifest_that_calls_somebody_else_is_refused(case: str, tmp_path: Path) -> None:
+def test_a_manifest_that_connects_to_another_etcd_is_refused(case: str, tmp_path: Path) -> None:
     before, after, expected = TEXTS[case]
     external(tmp_path)
     path = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
@@ -231,7 +231,7 @@ def test_a_manifest_that_calls_somebody_else_is_refused(case: str, tmp_path: Pat
     assert expected in validate_cluster(load(tmp_path / "mapping.yaml"))
 
 
-def test_facts_that_lack_a_manifest_say_where_it_belongs(tmp_path: Path) -> None:
+def test_a_missing_manifest_is_reported_with_its_expected_path(tmp_path: Path) -> None:
     external(tmp_path)
     (tmp_path / "facts/master2/manifests/kube-apiserver.yaml").unlink()
     with pytest.raises(Refused) as refused:
@@ -241,7 +241,7 @@ def test_facts_that_lack_a_manifest_say_where_it_belongs(tmp_path: Path) -> None
     )
 
 
-def test_a_member_with_an_apiserver_of_its_own_and_others_beside_it_are_not_supported(tmp_path: Path) -> None:
+def test_mixing_stacked_and_external_apiservers_is_not_supported(tmp_path: Path) -> None:
     external(tmp_path)
     text = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     (tmp_path / "facts/etcd2/manifests/kube-apiserver.yaml").write_text(text)

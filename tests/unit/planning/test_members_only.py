@@ -1,4 +1,4 @@
-"""Situations from the field in which only the members move: what the plan and the runbook's checks do."""
+"""The plan and the runbook's checks in real-world situations in which only the members move."""
 
 from __future__ import annotations
 

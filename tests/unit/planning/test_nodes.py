@@ -26,7 +26,7 @@ def cluster(tmp: Path, old: str = "\0", new: str = "", added: str = "", **keys: 
     return load(write_cluster(tmp, lambda name, text: text.replace(old, new) + added, **keys))
 
 
-def test_the_complete_cluster(tmp_path: Path) -> None:
+def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path) -> None:
     change = plan(cluster(tmp_path, "node-name\tmaster1", "node-name\tcp1.example.com"))
     master, worker = change.cluster.nodes["master1"], change.cluster.nodes["worker1"]
     assert (master.node_name, master.old_link, master.new_link) == ("cp1.example.com", *[Link(24, "eth0")] * 2)
@@ -142,7 +142,7 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
 
 
 @pytest.mark.parametrize("case", ADDONS)
-def test_addons(tmp_path: Path, case: str) -> None:
+def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
     old, new, added, fields = ADDONS[case]
     usual = Addons("flannel", "app=flannel", True, kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1"))
     assert addons_of(cluster(tmp_path, old, new, added)) == replace(usual, **fields)

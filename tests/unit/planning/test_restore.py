@@ -25,14 +25,14 @@ def test_no_manual_step_prolongs_the_outage(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("size", "words"), [(1, "lost"), (4, "3 of the 4"), (5, "3 of the 5")])
-def test_the_page_says_first_when_another_way_loses_nothing(size: int, words: str, tmp_path: Path) -> None:
+def test_the_page_starts_with_the_methods_that_lose_no_data(size: int, words: str, tmp_path: Path) -> None:
     page = (scenario(tmp_path, hosts(size), method="restore").folder / "RUNBOOK.md").read_text()
     first = page[: page.index("| | |")]
     assert words in first and "`bash reconnect.sh on`" in first and "`method: rolling`" in first
     assert "3.5.26" in page
 
 
-def test_pods_of_other_names_are_refused_but_a_write_ahead_log_elsewhere_is_not(tmp_path: Path) -> None:
+def test_renamed_pods_are_refused_but_a_separate_wal_directory_is_not(tmp_path: Path) -> None:
     members = hosts(3)
     facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
     facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")

@@ -1,4 +1,4 @@
-"""Workers in the mapping: what is refused, where their lines stand, what the folder and its pages say of them."""
+"""Workers in the mapping: refused input, the position of their steps, and the rendered folder."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def with_two(tmp: Path, **mapping: object) -> Scenario:
 
 
 @pytest.mark.parametrize("case", ORDERS)
-def test_a_worker_follows_its_member_before_the_old_address_goes(case: str, tmp_path: Path) -> None:
+def test_a_worker_is_switched_before_its_members_old_address_is_removed(case: str, tmp_path: Path) -> None:
     mapping, wanted = ORDERS[case]
     made = with_two(tmp_path, **mapping)
     lines = [f"{n.host} {n.phase or n.action}" for n in made.change.order if not n.phase.startswith("check-")]
@@ -51,7 +51,7 @@ def test_a_worker_follows_its_member_before_the_old_address_goes(case: str, tmp_
     assert sum("worker" in line for line in lines) == 4
 
 
-def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
+def test_the_change_survives_a_json_round_trip(tmp_path: Path) -> None:
     made = with_two(tmp_path)
     assert from_json(made.change.json) == made.change or from_json(made.change.json).digest == made.change.digest
     assert json.loads(made.change.json)["mapping"]["workers"][0] == {"name": "worker1", "calls": "master1", "ssh": []}
@@ -59,7 +59,7 @@ def test_the_change_comes_out_of_its_own_json_again(tmp_path: Path) -> None:
     assert f"{step_number(made, 'worker2', 'move')}  worker2  bash runbook.sh apply move" in format_steps(made.change)
 
 
-def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
+def test_the_pages_and_run_sh_include_the_workers(tmp_path: Path) -> None:
     made = with_two(tmp_path)
     page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
     row = next(row for row in page.splitlines() if row.startswith(f"| {step_number(made, 'worker2', 'move')} |"))
@@ -71,17 +71,17 @@ def test_the_pages_and_run_sh_know_them(tmp_path: Path) -> None:
     ]
 
 
-def test_without_workers_there_is_no_word_of_them(tmp_path: Path) -> None:
+def test_workers_are_not_mentioned_if_there_are_none(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3))
     assert not (made.folder / "workers").exists() and "workers" not in json.loads(made.change.json)["mapping"]
     assert "workers/" not in (made.folder / "RUNBOOK.md").read_text()
 
 
-def test_review_names_a_workers_folder_that_lacks_or_is_too_much(tmp_path: Path) -> None:
+def test_review_reports_a_missing_or_extra_worker_folder(tmp_path: Path) -> None:
     made, plain = with_two(tmp_path / "a"), scenario(tmp_path / "b", hosts(3))
     shutil.copytree(made.folder / "workers", plain.folder / "workers")
     (made.folder / "workers" / "runbook.sh").unlink()
-    assert "this file is missing" in [p.fact for p in review(made.folder)]
+    assert "host-file-missing" in [p.code for p in review(made.folder)]
     assert "unexpected-host-folder" in [p.code for p in review(plain.folder)]
 
 
@@ -95,7 +95,7 @@ CASES: dict[str, tuple[Expected, str]] = {
 
 
 @pytest.mark.parametrize("text", CASES)
-def test_what_does_not_fit_is_refused_with_its_place(text: str, tmp_path: Path) -> None:
+def test_an_invalid_worker_is_refused_with_its_location(text: str, tmp_path: Path) -> None:
     expected, key = CASES[text]
     shutil.copytree(folder("examples") / "three-masters", tmp_path / "e")
     mapping = tmp_path / "e" / "mapping.yaml"
@@ -106,7 +106,7 @@ def test_what_does_not_fit_is_refused_with_its_place(text: str, tmp_path: Path) 
     assert found[0].place.startswith(str(mapping)) and found[0].hint
 
 
-def test_a_key_that_nobody_knows_and_a_wrong_name_are_said_at_once(tmp_path: Path) -> None:
+def test_an_unknown_key_and_an_invalid_name_are_reported_together(tmp_path: Path) -> None:
     mapping = tmp_path / "mapping.yaml"
     mapping.write_text(
         "cluster: c\nchange: d\nmembers: [{name: a, old: 10.0.0.1, new: 10.0.0.2}]\nworkers: [{name: 'a b'}, {call: a}]\n"

@@ -57,7 +57,7 @@ def test_a_vip_stays_if_only_one_member_has_left() -> None:
     assert found(cluster) == usual("master3")
 
 
-def test_a_vip_that_one_node_already_has_is_taken_for_all() -> None:
+def test_a_vip_that_one_node_already_has_is_used_for_all() -> None:
     cluster = replace(WITH_VIP, edit=replacing(VIP, "192.168.110.77", node="master1"))
     assert found(cluster)["api"] == f"{VIP} 192.168.110.77"
 
@@ -78,7 +78,7 @@ def test_an_external_load_balancer_in_the_old_subnet_needs_the_option(given: str
     assert bool(diagnose(cluster.survey(), addresses, ip_address(given)).api_address) == moves
 
 
-def test_a_worker_with_the_members_old_address_is_told_apart(tmp_path: Path) -> None:
+def test_a_worker_with_the_members_old_address_is_distinguished_from_it(tmp_path: Path) -> None:
     cluster = MovedCluster(present={"master1": NODES["worker1"], "worker1": OLD, "worker2": NODES["worker2"]})
     assert found(cluster) == {"master1": f"{OLD} {NODES['worker1']}", "worker1": f"{NODES['worker1']} {OLD}"}
     assert cluster.change(tmp_path).cluster.mapping.members[0].new == ip_address(NODES["worker1"])
@@ -115,7 +115,7 @@ def test_a_worker_that_missed_a_recovery_has_the_address_from_before_it() -> Non
     assert found(cluster)["master1"] == f"{NEW} {OLD} 192.168.120.10"
 
 
-def test_a_second_change_leaves_out_the_address_that_nothing_uses() -> None:
+def test_a_second_change_omits_the_unused_address() -> None:
     cluster = MovedCluster(ALONE, configured={"master1": NEW}, present={"master1": "192.168.120.10"})
     assert found(cluster) == {"master1": f"{NEW} 192.168.120.10"}
 
@@ -148,7 +148,7 @@ def test_a_tunnel_shows_the_old_address_of_a_worker_without_node_ip() -> None:
     assert found(cluster) == usual("worker1")
 
 
-def test_the_address_of_reconnect_does_not_count_as_the_hosts_own() -> None:
+def test_the_address_added_by_reconnect_is_not_treated_as_the_hosts_own() -> None:
     lines = (f"address | {OLD}/32 | lo | stays", "reconnect | on", f"reconnect-address | {OLD}")
     assert found(MovedCluster(ALONE, more={"master1": lines}, is_up=True)) == usual("master1")
 
@@ -162,13 +162,13 @@ def test_the_address_of_reconnect_does_not_count_as_the_hosts_own() -> None:
         ((f"address | {OLD}/32 | lo | stays", "reconnect | on"), 2),
     ],
 )
-def test_several_addresses_are_a_question(lines: tuple[str, ...], count: int) -> None:
+def test_several_candidate_addresses_require_a_choice(lines: tuple[str, ...], count: int) -> None:
     survey = MovedCluster(ALONE, more={"master1": lines}).survey()
     assert len(candidate_addresses(survey, survey.hosts[0])) == count
 
 
 @pytest.mark.parametrize(("gone", "codes"), [([], ["no-majority"]), (["master2", "master3"], [])])
-def test_one_of_three_members_is_no_majority(gone: list[str], codes: list[str]) -> None:
+def test_one_of_three_members_is_not_a_quorum(gone: list[str], codes: list[str]) -> None:
     cluster = MovedCluster(THREE)
     problems = obstacles.find_recovery_obstacles(cluster.survey("master1"), cluster.diagnosis("master1"), gone)
     assert [problem.code for problem in problems] == codes
@@ -211,7 +211,7 @@ def test_an_edited_mapping_is_checked(tmp_path: Path, old: str, new: str, code: 
     assert [problem.code for problem in refused.value.problems if problem.severity == "error"] == [code]
 
 
-def test_only_a_recovery_takes_earlier_addresses(tmp_path: Path) -> None:
+def test_only_a_recovery_accepts_earlier_addresses(tmp_path: Path) -> None:
     mapping = write_input(tmp_path, MovedCluster(ALONE).diagnosis()) / "mapping.yaml"
     mapping.write_text(mapping.read_text().replace(f"new: {NEW}", f"new: {NEW}, earlier: [192.168.90.10]"))
     with pytest.raises(Refused) as refused:

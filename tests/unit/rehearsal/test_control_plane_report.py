@@ -1,4 +1,4 @@
-"""`rehearse --control-plane`: what its report, its verdict and its bar say."""
+"""`rehearse --control-plane`: its report, its verdict and its progress bar."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.control_plane_run import ControlPlane, ControlPlaneHost, Lease
+from etcd_renumber.model.control_plane_run import ControlPlaneHost, Lease
 from etcd_renumber.model.run import StepRecord, from_json, to_json
 from etcd_renumber.rehearsal.control_plane import measurements
 from etcd_renumber.rehearsal.control_plane.lab_limitations import describe_differences
@@ -27,21 +27,10 @@ from etcd_renumber.rehearsal.progress import format_bar
 from etcd_renumber.rehearsal.runner import StatusChecks
 from etcd_renumber.reports.run_report import api_figures, rehearsal_verdict, render_rehearsal_pages
 from harness.scenario import Scenario, hosts
-from tests.unit.reports.test_rehearsal_report import made_up
-
-# --- what is said ---
+from tests.support.rehearsal_records import LINE, PLANE, made_up
 
 
-PLANE = ControlPlane(
-    kubernetes="1.24.3", own_bytes=True, endpoint="api.cluster.test:6443", acked=9000, failed=3, timeouts=0, refused=2,
-    lost_count=0, gap=0.21, gap_at=12.0, hosts=(ControlPlaneHost("master1", (8.5,), (2.1,), "192.168.110.10"),),
-    leases=(Lease("kube-scheduler", 40, 12.0, True), Lease("master1", 9, 10.1, False)),
-    left=("ConfigMap kube-system/kubeadm-config",), unlike=("the pod network is flannel",),
-)  # fmt: skip
-LINE = StepRecord(10, "master1", "phase", "move", 10.0, 9.0, gap=0.4, acked=90, term=3, api_gap=0.21, api_away=8.5)
-
-
-def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
+def test_a_report_includes_the_control_plane_results(tmp_path: Path) -> None:
     run = made_up(control_plane=PLANE, lines=(LINE,))
     assert from_json(to_json(run)) == run
     pages = render_rehearsal_pages(run)
@@ -55,7 +44,7 @@ def test_a_report_has_the_control_plane_beside_etcd(tmp_path: Path) -> None:
     assert "not its files" not in pages["REPORT.md"]
 
 
-def test_a_report_of_a_second_rendering_never_says_that_these_bytes_were_run(tmp_path: Path) -> None:
+def test_a_report_of_a_second_rendering_does_not_claim_that_the_original_files_ran(tmp_path: Path) -> None:
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
     run = made_up(control_plane=replace(PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
     text, html = render_rehearsal_pages(run)["REPORT.md"], render_rehearsal_pages(run)["REPORT.html"]
@@ -64,7 +53,7 @@ def test_a_report_of_a_second_rendering_never_says_that_these_bytes_were_run(tmp
     assert rehearsal_verdict(run) != rehearsal_verdict(replace(run, control_plane=PLANE))
 
 
-def test_what_was_not_like_the_users_cluster_is_listed_most_important_first(planned: Scenario) -> None:
+def test_differences_from_the_users_cluster_are_listed_most_important_first(planned: Scenario) -> None:
     want = LabPlan(ClusterSpec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
     version, files, reason, flag, *_ = describe_differences(want, False, ["a reason"], planned.change, planned.change)
     assert version == "Kubernetes 1.24.3: the nearest one"
@@ -75,7 +64,7 @@ def test_what_was_not_like_the_users_cluster_is_listed_most_important_first(plan
     assert "unmodified" in own[0] and not any("1.24.3" in text or "NOT" in text for text in own)
 
 
-def test_the_rehearsal_with_stand_ins_says_what_it_has_not_shown(planned: Scenario) -> None:
+def test_a_simulated_rehearsal_lists_what_it_did_not_test(planned: Scenario) -> None:
     assert describe_simulation(planned.change, None)[-1] == NOT_TESTED and "--control-plane" in NOT_TESTED
 
 
@@ -100,7 +89,7 @@ def load() -> ApiLoad:
     return made
 
 
-def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_write() -> None:
+def test_the_control_plane_passes_only_with_every_lease_node_and_write() -> None:
     made = load()
     leases = [Lease("kube-scheduler", 4, 2.0, True), Lease("m2", 1, 9.0, False)]
     there = [
@@ -118,7 +107,7 @@ def test_the_control_plane_holds_only_with_every_lease_every_node_and_every_writ
     ]
 
 
-def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
+def test_a_step_records_the_api_gap_and_the_downtime_of_its_host() -> None:
     made = load()
     made.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]
     line = StepRecord(1, "m1", "phase", "move", at=2.0, seconds=10.0)
@@ -133,12 +122,12 @@ def test_a_line_has_the_gap_of_the_api_and_how_long_its_host_was_away() -> None:
         (500, "[####################] 8:20 of about 6 min  hosts"),
     ],
 )
-def test_the_bar_says_how_long_it_takes(seconds: int, text: str) -> None:
+def test_the_progress_bar_shows_the_expected_duration(seconds: int, text: str) -> None:
     assert format_bar(seconds, 360, "hosts") == text
 
 
 class Answer:
-    """A `status` under way."""
+    """A fake of a running `status` command."""
 
     def __init__(self, log: list[str], host: str) -> None:
         self.log, self.host, self.is_running = log, host, True
@@ -150,7 +139,7 @@ class Answer:
 
 
 class Asked:
-    """A replica of two hosts that notes who is asked for a status, and how."""
+    """A fake cluster of two hosts that records each status query."""
 
     def __init__(self) -> None:
         self.log: list[str] = []
@@ -170,7 +159,7 @@ class Asked:
 
 
 @pytest.mark.parametrize("at_once", [True, False])
-def test_on_a_real_control_plane_the_order_waits_for_every_status(at_once: bool) -> None:
+def test_on_a_real_control_plane_the_next_step_waits_for_every_status(at_once: bool) -> None:
     replica = Asked()
     statuses = StatusChecks(replica, at_once)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
@@ -182,7 +171,7 @@ def test_on_a_real_control_plane_the_order_waits_for_every_status(at_once: bool)
     )
 
 
-def test_a_host_that_has_not_answered_is_not_asked_again() -> None:
+def test_a_host_with_a_pending_status_is_not_queried_again() -> None:
     replica = Asked()
     statuses = StatusChecks(replica)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
@@ -207,7 +196,7 @@ class NoAnswer(Answer):
 
 
 @pytest.mark.parametrize("hangs", [False, True], ids=["the machine was busy", "status hangs"])
-def test_a_status_that_got_no_processor_time_is_asked_again(hangs: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_status_that_got_no_processor_time_is_retried(hangs: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     replica = Asked()
     replica.planned_members = hosts(1)
     for way in ("start_low_priority", "start") if hangs else ("start_low_priority",):

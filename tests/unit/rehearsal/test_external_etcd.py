@@ -1,4 +1,4 @@
-"""`rehearse --control-plane` of an etcd on hosts of its own: the replica has both kinds of hosts, each with its own flags."""
+"""`rehearse --control-plane` with external etcd: the test cluster has both kinds of host, each with its flags."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_apiservers_are_the_nodes_and_keep_their_addresses(tmp_path: Path) -> No
     assert len(images_of(change)) == 2 and version_of(change)[0] == "1.20.3"
 
 
-def test_no_balancer_can_have_the_name_of_either_kind(tmp_path: Path) -> None:
+def test_no_load_balancer_shares_a_name_with_any_host(tmp_path: Path) -> None:
     change = external(tmp_path).change
     for name in ("etcd2", "master2"):
         with pytest.raises(Refused) as refused:
@@ -55,7 +55,7 @@ def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) ->
     assert left == []
 
 
-def test_the_folders_own_bytes_cannot_run_and_what_is_missing_is_said(tmp_path: Path) -> None:
+def test_the_original_files_cannot_run_and_the_reason_is_reported(tmp_path: Path) -> None:
     change = external(tmp_path).change
     topology, version = find_incompatibilities(change, "1.20.9", images_of(change), {}, "3.4")
     assert "external" in topology and "3.4" in version and "k8s.gcr.io/etcd:mirrored" in version

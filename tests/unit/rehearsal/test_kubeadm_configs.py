@@ -1,4 +1,4 @@
-"""What kubeadm, haproxy and /etc/hosts are told for a cluster, as text."""
+"""The configuration of kubeadm, HAProxy and /etc/hosts that is generated for a lab cluster."""
 
 import os
 from dataclasses import replace
@@ -29,7 +29,7 @@ def documents(text: str) -> dict[str, Any]:
     ],
     ids=["today's flags are a list", "1.24 wants a map"],
 )
-def test_flags_have_the_form_that_the_version_wants(spec: ClusterSpec, version: str, flags: object) -> None:
+def test_flags_have_the_format_that_the_version_requires(spec: ClusterSpec, version: str, flags: object) -> None:
     said = documents(configs.init(spec, "3.7.3-0"))
     assert said["InitConfiguration"]["apiVersion"] == said["ClusterConfiguration"]["apiVersion"] == version
     assert said["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == flags
@@ -44,7 +44,7 @@ def test_flags_have_the_form_that_the_version_wants(spec: ClusterSpec, version: 
         ("none", "", ""),
     ],
 )
-def test_an_endpoint_has_a_name_and_everybody_knows_it(kind: Any, wanted: str, who: str) -> None:
+def test_the_endpoint_name_is_configured_on_every_node(kind: Any, wanted: str, who: str) -> None:
     spec = replace(TODAY, endpoint=kind)
     said = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]
     assert said.get("controlPlaneEndpoint", "") == wanted
@@ -53,12 +53,12 @@ def test_an_endpoint_has_a_name_and_everybody_knows_it(kind: Any, wanted: str, w
     assert "192.168.100.12 master3\n" in known
 
 
-def test_without_node_ip_kubelet_is_told_none() -> None:
+def test_kubelet_gets_no_node_ip_unless_it_is_requested() -> None:
     spec = replace(TODAY, node_ip=False)
     assert "node-ip" not in configs.init(spec, "3.7.3-0") + configs.join(spec, spec.nodes[1])
 
 
-def test_a_users_flags_reach_their_component_and_no_other() -> None:
+def test_a_users_flags_reach_only_their_component() -> None:
     spec = replace(TODAY, arguments={"etcd": {"quota-backend-bytes": "1"}, "kubelet": {"v": "4"}})
     said = documents(configs.init(spec, "3.7.3-0"))
     assert said["ClusterConfiguration"]["etcd"]["local"]["extraArgs"] == [{"name": "quota-backend-bytes", "value": "1"}]
@@ -78,12 +78,12 @@ def test_the_balancer_has_both_addresses_of_every_host_and_its_own_in_each_netwo
     assert "inter 500ms fall 2 rise 1" in text
 
 
-def test_the_balancers_address_is_nobody_elses() -> None:
+def test_the_load_balancer_address_is_unique() -> None:
     last = NodeSpec("a", ip_address("192.0.2.254"), ip_address("198.51.100.1"))
     assert ClusterSpec(nodes=(last,)).balancer == ["192.0.2.253/24", "198.51.100.254/24"]
 
 
-def test_a_cluster_in_a_file_is_the_same_cluster() -> None:
+def test_a_cluster_spec_survives_a_file_round_trip() -> None:
     spec = ClusterSpec(
         "1.24.3", moving_masters(1, 1), moving_masters(2, 2), "none", node_ip=False, arguments={"etcd": {"name": "x"}}
     )
@@ -126,7 +126,7 @@ def test_the_labs_cgroups_go_below_our_own_with_v1_and_below_the_root_with_v2(tm
     assert lab.cgroup_parents(tmp_path, membership) == [tmp_path]
 
 
-def test_an_ordinary_user_is_told_that_it_takes_root(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_non_root_user_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match=r"root.* 1000"):
         requirements.check()

@@ -1,4 +1,4 @@
-"""Kubernetes from conda-forge, with packages of this test's own."""
+"""Downloading Kubernetes from conda-forge, tested with locally built packages."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def conda(name: str) -> bytes:
 
 @pytest.fixture
 def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder as the channel, with version 9.9.9 in both kinds of package."""
+    """Provide a folder that acts as the channel, with version 9.9.9 in both package formats."""
     folder = tmp_path / "channel"
     folder.mkdir()
     packages = {"kubelet.conda": conda("kubelet"), "kubectl.tar.bz2": tar_of("kubectl", "w:bz2")}
@@ -49,7 +49,7 @@ def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_both_kinds_of_package_give_their_programs_once(channel: Path) -> None:
+def test_both_package_formats_are_unpacked_once(channel: Path) -> None:
     heard: list[str] = []
     assert not releases.is_cached("9.9.9")
     folder = releases.kubernetes("9.9.9", heard.append)
@@ -59,7 +59,7 @@ def test_both_kinds_of_package_give_their_programs_once(channel: Path) -> None:
 
 
 @pytest.mark.parametrize("wrong", ["changed", "gone"])
-def test_a_package_that_is_not_the_known_one_is_refused(channel: Path, wrong: str) -> None:
+def test_a_package_with_a_wrong_checksum_is_refused(channel: Path, wrong: str) -> None:
     if wrong == "gone":
         (channel / "kubectl.tar.bz2").unlink()
     else:
@@ -71,6 +71,6 @@ def test_a_package_that_is_not_the_known_one_is_refused(channel: Path, wrong: st
     assert not releases.is_cached("9.9.9")
 
 
-def test_another_processor_is_offered_what_can_be_built(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_another_architecture_is_offered_the_buildable_versions(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(releases.platform, "machine", lambda: "aarch64")
     assert releases.versions() == ("1.37.2",)

@@ -1,4 +1,4 @@
-"""The figures that come out of what writers and watcher said."""
+"""The statistics that are computed from the output of the writers and the watcher."""
 
 import re
 from types import SimpleNamespace
@@ -8,23 +8,23 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 
 def load() -> ApiLoad:
-    """From 10 to 20 s, acknowledged at 11, 12, 12.5 and 16."""
+    """Return a load that runs from 10 to 20 s, with writes acknowledged at 11, 12, 12.5 and 16 s."""
     made = ApiLoad(SimpleNamespace(spec=ClusterSpec()))
     made.began, made.stopped = 10.0, 20.0
     made.acked = [("a", 11.0), ("c", 12.5), ("b", 12.0), ("d", 16.0)]
     return made
 
 
-def test_gaps_are_the_longest_first_with_both_edges() -> None:
+def test_gaps_are_sorted_longest_first_and_include_both_edges() -> None:
     assert load().gaps() == [(16.0, 4.0), (12.5, 3.5), (10.0, 1.0), (11.0, 1.0), (12.0, 0.5)]
 
 
-def test_a_gap_is_cut_where_somebody_looks_at_a_part() -> None:
+def test_a_gap_is_clipped_to_the_requested_interval() -> None:
     assert load().largest_gap(since=13.0, until=17.0) == 3.0
     assert load().largest_gap(since=17.0, until=17.5) == 0.5
 
 
-def test_what_was_away_counts_from_gone_to_back_and_to_the_end_where_it_stays_away() -> None:
+def test_downtime_lasts_until_recovery_or_the_end_of_the_run() -> None:
     made = load()
     made.changes = [
         ("etcd", 10.0, "master1", "77"),
@@ -39,7 +39,7 @@ def test_what_was_away_counts_from_gone_to_back_and_to_the_end_where_it_stays_aw
     assert made.downtimes("etcd", "master1", since=12.0) == []
 
 
-def test_renewals_of_a_lease_are_told_apart() -> None:
+def test_lease_renewals_are_distinguished() -> None:
     made = load()
     made.changes = [
         ("lease", 11.0, "kube-scheduler", "t1"),
@@ -51,7 +51,7 @@ def test_renewals_of_a_lease_are_told_apart() -> None:
     assert re.findall(r"[\d.]+", line) == ["2", "7.0"]
 
 
-def test_a_request_that_etcd_gave_up_counts_as_a_time_out() -> None:
+def test_a_request_that_etcd_abandoned_counts_as_a_timeout() -> None:
     made = load()
     made.failed = [
         (12.0, "w-1 RemoteDisconnected Remote end closed connection without response"),

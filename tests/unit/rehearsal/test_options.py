@@ -1,4 +1,4 @@
-"""What a rehearsal is asked for, and what it refuses before anything is built; no bed."""
+"""The options of a rehearsal, and what it refuses before anything is built. No test cluster is needed."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 # --- drills ---
 
 
-def test_a_drill_is_for_a_line_of_the_order(made: dict[str, Scenario]) -> None:
+def test_a_drill_selects_a_step_of_the_plan(made: dict[str, Scenario]) -> None:
     asked = parse_drills(["master2:move:3", "master3:down"], made["rolling"].change)
     assert asked.kills == (KillDrill("master2", "move", 3),)
     assert asked.downs == (
@@ -48,7 +48,7 @@ def test_a_drill_is_for_a_line_of_the_order(made: dict[str, Scenario]) -> None:
     assert asked.kill_for(PlanStep(1, "master2", "phase", "preflight")) is None
 
 
-def test_a_drill_on_the_source_needs_no_name_of_the_source(made: dict[str, Scenario]) -> None:
+def test_a_drill_on_the_source_needs_no_host_name(made: dict[str, Scenario]) -> None:
     assert parse_drills(["master2:restore:1"], made["restore"].change).kills == (KillDrill("master2", "restore", 1),)
 
 
@@ -61,7 +61,7 @@ WRONG = {
 }
 
 
-def test_every_drill_that_cannot_be_is_named_at_once(made: dict[str, Scenario]) -> None:
+def test_all_invalid_drills_are_reported_together(made: dict[str, Scenario]) -> None:
     with pytest.raises(Refused) as refused:
         parse_drills(list(WRONG), made["rolling"].change)
     for problem, (text, (code, value)) in zip(refused.value.problems, WRONG.items(), strict=True):
@@ -71,7 +71,7 @@ def test_every_drill_that_cannot_be_is_named_at_once(made: dict[str, Scenario]) 
 # --- the folder ---
 
 
-def test_only_a_folder_whose_bytes_are_in_its_lists_is_rehearsed(tmp_path: Path) -> None:
+def test_only_a_folder_with_matching_checksums_is_rehearsed(tmp_path: Path) -> None:
     folder = scenario(tmp_path, hosts(1)).folder
     assert [n.phase for n in open_change_folder(folder).order if n.kind == "phase"][:2] == ["preflight", "prepare"]
     with (folder / "hosts" / "master1" / "runbook.sh").open("a") as runbook:
@@ -93,7 +93,7 @@ IMPOSSIBLE: dict[str, tuple[str, Options, str]] = {
 
 
 @pytest.mark.parametrize("case", IMPOSSIBLE)
-def test_refused_before_anything_is_built_is(made: dict[str, Scenario], case: str) -> None:
+def test_invalid_options_are_refused_before_anything_is_built(made: dict[str, Scenario], case: str) -> None:
     method, options, code = IMPOSSIBLE[case]
     with pytest.raises(Refused) as refused:
         rehearse_of(made[method].folder, options, lambda progress: None)
@@ -116,16 +116,16 @@ def test_refused_before_anything_is_built_is(made: dict[str, Scenario], case: st
         ([], ""),
     ],
 )
-def test_an_image_says_its_minor(images: list[str], minor: str) -> None:
+def test_the_minor_version_is_read_from_the_image(images: list[str], minor: str) -> None:
     assert image_minor(images) == minor
 
 
 @pytest.mark.parametrize("said", ["flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n", "a\nb\n\nc\nd"])
-def test_what_an_etcd_said_last_is_one_line_without_its_usage(said: str) -> None:
+def test_the_last_etcd_output_is_one_line_without_the_usage_text(said: str) -> None:
     assert last_log_lines(said) == ("b / c / d" if said.startswith("a") else "flag provided but not defined: -x")
 
 
-# --- what is assumed of the network ---
+# --- assumptions about the network ---
 
 
 LENGTHS = {
@@ -139,15 +139,15 @@ LENGTHS = {
 
 
 @pytest.mark.parametrize("address", LENGTHS)
-def test_an_address_is_never_its_subnets_own(address: str) -> None:
+def test_a_host_address_is_never_the_network_address(address: str) -> None:
     assert prefix_length_of(ip_address(address)) == LENGTHS[address]
 
 
-def test_each_subnet_is_named_once_old_ones_first(made: dict[str, Scenario]) -> None:
+def test_each_subnet_is_listed_once_old_ones_first(made: dict[str, Scenario]) -> None:
     assert subnets_of(made["rolling"].change) == ["192.168.100.0/24", "192.168.110.0/24"]
 
 
-# --- what the machine lets us have ---
+# --- restrictions of the machine ---
 
 
 @pytest.mark.parametrize(
@@ -160,13 +160,13 @@ def test_each_subnet_is_named_once_old_ones_first(made: dict[str, Scenario]) -> 
         ("proc\ntmpfs\nveth\nnat\n", True, "NAT"),
     ],
 )
-def test_the_first_thing_that_the_machine_refuses_is_named_with_its_switch(said: str, nat: bool, named: str) -> None:
+def test_the_first_missing_kernel_feature_is_reported_with_its_setting(said: str, nat: bool, named: str) -> None:
     problem = find_restriction(said, "unshare: unshare failed: Operation not permitted", nat)
     assert problem is not None and problem.code == "machine-restricted"
     assert named in problem.fact and "Operation not permitted" in problem.fact and problem.hint
 
 
-def test_without_nat_a_rolling_change_is_rehearsed_all_the_same() -> None:
+def test_a_rolling_change_can_be_rehearsed_without_nat() -> None:
     assert find_restriction("proc\ntmpfs\nveth\nnat\n", "nft: no", needs_nat=False) is None
     assert find_restriction("proc\ntmpfs\nveth\nnat\nall\n", "", needs_nat=True) is None
 
@@ -174,7 +174,7 @@ def test_without_nat_a_rolling_change_is_rehearsed_all_the_same() -> None:
 # --- the folder of the results ---
 
 
-def test_what_a_killed_rehearsal_left_goes_with_the_next_one(tmp_path: Path) -> None:
+def test_the_next_rehearsal_removes_the_files_of_a_killed_one(tmp_path: Path) -> None:
     left = tmp_path / "rehearsal" / SCRATCH / "half"
     left.mkdir(parents=True)
     with scratch_folder(tmp_path) as scratch:
@@ -186,7 +186,7 @@ def test_what_a_killed_rehearsal_left_goes_with_the_next_one(tmp_path: Path) -> 
     assert not Path(tempfile.gettempdir()).is_relative_to(tmp_path / "rehearsal")
 
 
-def test_one_rehearsal_of_a_folder_at_a_time_and_nothing_stays_of_one_without_a_result(tmp_path: Path) -> None:
+def test_a_folder_is_locked_during_a_rehearsal_and_an_aborted_one_leaves_no_files(tmp_path: Path) -> None:
     with scratch_folder(tmp_path), pytest.raises(Refused) as refused, scratch_folder(tmp_path):
         pass
     assert codes(refused) == ["rehearsal-running"]
@@ -196,7 +196,7 @@ def test_one_rehearsal_of_a_folder_at_a_time_and_nothing_stays_of_one_without_a_
     assert codes(refused) == ["report-folder-unwritable"]
 
 
-def test_the_lists_do_not_cover_the_rehearsal(tmp_path: Path) -> None:
+def test_the_checksums_do_not_cover_the_rehearsal(tmp_path: Path) -> None:
     made = rendered(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
     (made.folder / "rehearsal").mkdir()
     (made.folder / "rehearsal" / "run.json").write_text("{}")

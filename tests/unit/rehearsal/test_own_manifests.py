@@ -1,4 +1,4 @@
-"""`rehearse --control-plane`: the folder's own bytes where they can run, else the same mapping rendered once more."""
+"""`rehearse --control-plane` runs the folder's own files if it can. Otherwise it renders the mapping again."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from harness.scenario import Scenario, hosts, manifests, rendered
 
 AUDIT_POLICY = "--audit-policy-file=/etc/audit/policy.yaml"
 
-# --- the folder's own bytes, or the same mapping once more ---
+# --- the folder's own files, or a second rendering ---
 
 
 def known(change: Scenario, *without: str) -> dict[str, SupportedFlags]:
-    """Programs that know every flag of the manifests but these."""
+    """Simulate programs that support every flag of the manifests except these."""
     texts = {c: next(t for f, t in change.facts["master1"].items() if f in (f"{c}.yaml",)) for c in COMPONENTS}
     return {c: SupportedFlags(frozenset({*flags(text)} - {*without}), "NodeRestriction") for c, text in texts.items()}
 
@@ -39,7 +39,10 @@ def known(change: Scenario, *without: str) -> dict[str, SupportedFlags]:
 def with_flags(
     tmp_path: Path, kubernetes: str, *more: str, component: str = "kube-apiserver", **other: str
 ) -> Scenario:
-    """Two masters, Kubernetes and etcd in the images' tags, further flags of a component; `other` are further manifests."""
+    """Return a change of two control plane nodes, with this Kubernetes version and further flags of a component.
+
+    `other` has further manifests.
+    """
     members = hosts(2)
     found = {}
     for m in members:
@@ -51,13 +54,13 @@ def with_flags(
     return rendered(tmp_path, members, found)
 
 
-def test_manifests_of_a_built_minor_that_name_kubeadms_files_alone_run_as_they_are(tmp_path: Path) -> None:
+def test_standard_manifests_of_a_supported_version_run_unchanged(tmp_path: Path) -> None:
     made = with_flags(tmp_path, "1.24.9")
     images = ["registry/kube-apiserver:v1.24.9"] * 2
     assert find_incompatibilities(made.change, "1.24.3", images, known(made), "3.5") == []
 
 
-def test_each_reason_against_the_folders_own_bytes_is_named_once_with_its_host(tmp_path: Path) -> None:
+def test_each_reason_for_a_second_rendering_is_listed_once_with_its_host(tmp_path: Path) -> None:
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: vip}\nspec:\n  containers:\n  - {name: vip, image: vip:1}\n"
     made = with_flags(tmp_path, "1.20.2", AUDIT_POLICY, vip=pod)
     reasons = find_incompatibilities(made.change, "1.24.3", ["x:v1.20.2"], known(made, "insecure-port"), "3.5")
@@ -66,7 +69,7 @@ def test_each_reason_against_the_folders_own_bytes_is_named_once_with_its_host(t
     assert all(reason.endswith("(master1)") for reason in reasons[1:])
 
 
-def test_flags_are_kept_where_the_version_knows_them_and_the_others_are_listed(tmp_path: Path) -> None:
+def test_supported_flags_are_kept_and_the_others_are_listed(tmp_path: Path) -> None:
     more = (
         AUDIT_POLICY, "--max-requests-inflight=800", "--bind-address=192.168.100.10",
         "--gone=1", "--disable-admission-plugins=NodeRestriction,Old",
@@ -119,13 +122,11 @@ def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path
     )
 
 
-def test_what_kubeadm_writes_by_itself_is_never_told_to_it() -> None:
+def test_flags_that_kubeadm_generates_are_not_passed_to_it() -> None:
     assert not OF_KUBEADM["etcd"] & {"quota-backend-bytes"} and "etcd-servers" in OF_KUBEADM["kube-apiserver"]
 
 
-def test_the_runbooks_of_a_second_rendering_are_the_same_but_for_their_values(
-    planned: Scenario, tmp_path: Path
-) -> None:
+def test_the_runbooks_of_a_second_rendering_differ_only_in_their_values(planned: Scenario, tmp_path: Path) -> None:
     members = hosts(3)
     other = {m.name: manifests(m, members, ("--quota-backend-bytes=1",), "3.5") for m in members}
     for name, files in other.items():

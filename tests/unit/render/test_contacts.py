@@ -1,4 +1,4 @@
-"""Whom to call and when: the mapping's words on the page that people sign, and what is said where they are missing."""
+"""RUNBOOK.md shows the contacts and the time from the mapping, or a hint if they are missing."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ PAGES = {"the short runbook": {}, "another runbook": {"objects": "kubeadm"}, "a 
 every_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
 
 
-def said(made: Scenario, title: str) -> str:
-    """What RUNBOOK.html shows beside this title, as a reader sees it."""
+def text_beside(made: Scenario, title: str) -> str:
+    """Return the visible text of RUNBOOK.html beside this title."""
     text = (made.folder / "RUNBOOK.html").read_text(encoding="utf-8")
     cell = re.search(rf"<td><strong>{title}</strong></td>\s*<td>(.*?)</td>", text, re.S)
     assert cell, title
@@ -47,9 +47,13 @@ WORDS = {
 
 @every_page
 @pytest.mark.parametrize("text", WORDS.values(), ids=WORDS.keys())
-def test_words_of_the_mapping_are_shown_as_they_are(tmp_path: Path, keys: dict[str, str], text: str) -> None:
+def test_contacts_are_shown_unchanged(tmp_path: Path, keys: dict[str, str], text: str) -> None:
     made = scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
-    assert [said(made, t) for t in ("When", "Decides on a rollback", "On call")] == [text.strip(), text.strip(), "B"]
+    assert [text_beside(made, t) for t in ("When", "Decides on a rollback", "On call")] == [
+        text.strip(),
+        text.strip(),
+        "B",
+    ]
     page = (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
     rows = [line for line in page.splitlines() if line.startswith(("| **When**", "| **Decides"))]
     assert [len(re.findall(r"(?<!\\)\|", row)) for row in rows] == [3, 3], "a row of two cells"
@@ -57,17 +61,15 @@ def test_words_of_the_mapping_are_shown_as_they_are(tmp_path: Path, keys: dict[s
 
 
 @every_page
-def test_without_them_the_page_says_which_key_to_add_and_has_nothing_to_fill_in(
-    tmp_path: Path, keys: dict[str, str]
-) -> None:
+def test_without_contacts_the_page_names_the_key_to_add_and_has_no_blanks(tmp_path: Path, keys: dict[str, str]) -> None:
     made = scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
-    assert "<code>window</code>" in said(made, "When")
-    assert "<code>contacts.decides</code>" in said(made, "Decides on a rollback")
-    assert said(made, "On call") == "Ben"
+    assert "<code>window</code>" in text_beside(made, "When")
+    assert "<code>contacts.decides</code>" in text_beside(made, "Decides on a rollback")
+    assert text_beside(made, "On call") == "Ben"
     assert "fill in" not in (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
 
 
-def test_change_json_has_the_keys_only_where_the_mapping_has_them(tmp_path: Path) -> None:
+def test_change_json_has_the_keys_only_if_the_mapping_has_them(tmp_path: Path) -> None:
     without = json.loads(scenario(tmp_path / "a", hosts(1)).change.json)
     with_both = json.loads(scenario(tmp_path / "b", hosts(1), contacts={"decides": "A"}, window="now").change.json)
     assert not {"contacts", "window"} & without["mapping"].keys() and without["format"] == 1
@@ -84,7 +86,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_refused_with_its_place_is(case: str, tmp_path: Path) -> None:
+def test_invalid_contacts_are_refused_with_their_location(case: str, tmp_path: Path) -> None:
     line, fact, key, hint = REFUSED[case]
     path = tmp_path / "mapping.yaml"
     path.write_text(f"cluster: a\nchange: b\n{line}\nmembers: [{{name: m, old: 10.0.0.1, new: 10.0.0.2}}]\n")
@@ -101,7 +103,7 @@ def test_a_change_json_of_the_first_release_is_still_read(tmp_path: Path) -> Non
     assert render(change) == render(from_json(change.json))
 
 
-def test_each_line_of_the_order_says_what_is_run_there(tmp_path: Path) -> None:
+def test_each_step_shows_its_command(tmp_path: Path) -> None:
     order = json.loads(scenario(tmp_path, hosts(2)).change.json)["order"]
     assert {line["command"] for line in order if line["kind"] == "address"} == {""}
     assert {line["command"] for line in order if line["phase"] == "move"} == {"bash runbook.sh apply move"}

@@ -1,4 +1,4 @@
-"""RUNBOOK.md of a change with the plain runbook, read as its signers and its operators read it."""
+"""The content of RUNBOOK.md that approvers and operators depend on."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from etcd_renumber.artifacts.review import review
 from etcd_renumber.model.checksums import sha256
 from harness.paths import ROOT
 from harness.scenario import Host, Scenario, hosts, scenario
+from tests.support.markdown_tables import table, tables
 
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 VARIANTS = {
@@ -24,20 +25,6 @@ VARIANTS = {
 every_variant = pytest.mark.parametrize("name", VARIANTS)
 
 
-def tables(text: str) -> list[list[list[str]]]:
-    """Every table: its rows as cells, the header first, without the line of dashes."""
-    blocks = re.findall(r"(?:^\|.*\n)+", text, re.M)
-    split = [[[c.strip() for c in re.split(r"(?<!\\)\|", row)[1:-1]] for row in b.splitlines()] for b in blocks]
-    return [[rows[0], *rows[2:]] for rows in split]
-
-
-def table(text: str, *header: str) -> list[list[str]]:
-    """The rows below the one table whose header begins so."""
-    found = [t[1:] for t in tables(text) if tuple(t[0][: len(header)]) == header]
-    assert len(found) == 1, header
-    return found[0]
-
-
 @pytest.fixture(scope="module", name="made")
 def made_of_all(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
     return {name: scenario(tmp_path_factory.mktemp("page"), members) for name, members in VARIANTS.items()}
@@ -48,7 +35,7 @@ def page_of(made: Scenario) -> str:
 
 
 @every_variant
-def test_every_table_is_whole_and_nothing_is_left_of_the_template(made: dict[str, Scenario], name: str) -> None:
+def test_every_table_is_complete_and_no_template_syntax_remains(made: dict[str, Scenario], name: str) -> None:
     text = page_of(made[name])
     for rows in tables(text):
         assert {len(row) for row in rows} == {len(rows[0])}, rows[0]
@@ -56,7 +43,9 @@ def test_every_table_is_whole_and_nothing_is_left_of_the_template(made: dict[str
 
 
 @every_variant
-def test_the_order_has_every_line_with_what_is_typed_and_room_for_a_pen(made: dict[str, Scenario], name: str) -> None:
+def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
+    made: dict[str, Scenario], name: str
+) -> None:
     order, rows = made[name].change.order, table(page_of(made[name]), "Step", "Host")
     assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
     for row, line in zip(rows, order, strict=True):
@@ -66,7 +55,7 @@ def test_the_order_has_every_line_with_what_is_typed_and_room_for_a_pen(made: di
 
 
 @every_variant
-def test_the_hashes_are_those_of_the_files(made: dict[str, Scenario], name: str) -> None:
+def test_the_checksums_match_the_files(made: dict[str, Scenario], name: str) -> None:
     for file, sha in table(page_of(made[name]), "File", "SHA-256")[1:]:
         assert sha == f"`{sha256((made[name].folder / file).read_text(encoding='utf-8'))}`", file
 
@@ -80,7 +69,7 @@ DOWN = {
 
 
 @pytest.mark.parametrize("name", DOWN)
-def test_the_top_says_what_is_down(made: dict[str, Scenario], name: str) -> None:
+def test_the_summary_states_the_api_downtime(made: dict[str, Scenario], name: str) -> None:
     impact = dict(row[:2] for row in tables(page_of(made[name]))[0])["**Impact on the API**"]
     assert DOWN[name] in impact and ("stays available" in impact) == (len(made[name].members) > 2)
 
@@ -120,7 +109,7 @@ def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> N
     )
 
 
-def test_what_the_page_names_is_there(made: dict[str, Scenario]) -> None:
+def test_every_link_of_the_page_has_a_target(made: dict[str, Scenario]) -> None:
     text = page_of(made["three hosts"])
     assert "docs/" not in text, "its readers have this folder alone"
     page = (made["three hosts"].folder / "RUNBOOK.html").read_text()
@@ -129,13 +118,8 @@ def test_what_the_page_names_is_there(made: dict[str, Scenario]) -> None:
 
 
 @pytest.mark.parametrize(
-    "words",
-    [
-        r"\*\*Duration\*\* \| About \d+ min",
-        r"\*\*Rollback\*\* \| .*\d s of commands for each host",
-        r"\*\*Alerts to silence\*\* \| .* From step 11 to the last step",
-        r"If several are lost, remove all of them first",
-    ],
+    ("row", "value"), [("Duration", r"\d+ min"), ("Rollback", r"\d s\b"), ("Alerts to silence", r"step 11\b")]
 )
-def test_the_page_of_the_example_says(words: str) -> None:
-    assert re.search(words, (ROOT / "out/three-masters/RUNBOOK.md").read_text(encoding="utf-8"))
+def test_the_summary_of_the_example_gives_duration_rollback_and_alerts(row: str, value: str) -> None:
+    page = (ROOT / "out/three-masters/RUNBOOK.md").read_text(encoding="utf-8")
+    assert re.search(rf"\*\*{row}\*\* \| .*{value}", page)

@@ -44,7 +44,7 @@ def test_the_help_names_every_sysctl_that_on_sets(tmp_path: Path) -> None:
     assert "Usage:  bash reconnect.sh" in shown
 
 
-def test_what_cannot_be_reconnected_is_said_at_once(tmp_path: Path) -> None:
+def test_all_reasons_that_prevent_a_reconnect_are_reported_together(tmp_path: Path) -> None:
     rows = [{"name": "a", "old": "10.0.0.1", "new": "10.0.0.2"}, {"name": "b", "old": "10.0.0.2", "new": "10.0.0.3"}]
     with pytest.raises(Exception, match=r"10\.0\.0\.2 of a is the old address of b"):
         render_reconnect_sh(plan_reconnect(load_mapping(mapping(tmp_path, *rows))))

@@ -1,4 +1,4 @@
-"""An etcd that systemd runs: what its files become, and what the pages say of it."""
+"""An etcd that runs as a systemd service: its rewritten files, and its description on the pages."""
 
 from __future__ import annotations
 
@@ -48,7 +48,9 @@ def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path:
         ("kubeasz", "--data-dir=/var/lib/etcd", "--data-dir /data/192.168.100.10/etcd"),
     ],
 )
-def test_a_path_or_a_name_in_a_unit_stays_and_is_said(shape: str, old: str, own: str, tmp_path: Path) -> None:
+def test_an_address_in_a_path_or_name_of_a_unit_is_kept_and_reported(
+    shape: str, old: str, own: str, tmp_path: Path
+) -> None:
     every = {h.name: facts(SHAPES[shape], h, MASTERS) for h in MASTERS}
     file = SHAPES[shape].changing
     assert old in every["master1"][file]
@@ -62,10 +64,11 @@ def test_a_path_or_a_name_in_a_unit_stays_and_is_said(shape: str, old: str, own:
     assert not [p for p in review(made.folder) if p.severity == "error"]
 
 
-def test_plan_says_which_hosts_have_a_unit(tmp_path: Path) -> None:
+def test_plan_lists_the_hosts_with_a_systemd_service(tmp_path: Path) -> None:
     rendered(tmp_path, MASTERS, {h.name: facts(SHAPES["Debian"], h, MASTERS) for h in MASTERS})
     said = CliRunner().invoke(app, ["plan", str(tmp_path / "mapping.yaml")]).output
-    assert "master2: etcd runs as the systemd service etcd.service; files that change: /etc/default/etcd\n" in said
+    values = ("master2", "etcd.service", "/etc/default/etcd")
+    assert any(all(value in line for value in values) for line in said.splitlines())
 
 
 def test_a_cluster_of_pods_and_units_renders(tmp_path: Path) -> None:

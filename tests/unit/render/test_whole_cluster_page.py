@@ -22,9 +22,9 @@ from harness.paths import ROOT
 from harness.scenario import hosts, scenario
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import PLANS
+from tests.support.markdown_tables import table, tables
 from tests.support.topologies import files_of
 from tests.support.whole_cluster import CHECKSUM, LINK, masters, node, planned
-from tests.unit.render.test_page import table, tables
 
 
 def page_of(topology: str) -> str:
@@ -134,7 +134,7 @@ def page_with_server(tmp: Path, server: str, **keys: object) -> str:
 @pytest.mark.parametrize(
     ("server", "warns"), [("192.168.100.5", True), ("192.168.100.10", False), ("10.9.9.9", False), ("127.0.0.1", False)]
 )
-def test_a_vip_that_stays_behind_in_the_old_network_is_at_the_top(tmp_path: Path, server: str, warns: bool) -> None:
+def test_a_vip_that_stays_in_the_old_network_is_in_the_summary(tmp_path: Path, server: str, warns: bool) -> None:
     assert (server in page_with_server(tmp_path, server, method="bridge").partition("\n## ")[0]) == warns
 
 

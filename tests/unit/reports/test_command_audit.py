@@ -1,4 +1,4 @@
-"""`report` on a change whose journals have every command: are they those that people signed?"""
+"""`report` compares the commands in the journals with those of the signed plan."""
 
 from __future__ import annotations
 
@@ -25,13 +25,16 @@ def plain_paper(tmp_path: Path) -> Paper:
 
 
 def ran(p: Paper, host: str, phase: str, line: str, verb: str = "apply") -> None:
-    """A command in the journal of a host, as runbook.sh writes it."""
+    """Add a command to a host's journal, in the format of runbook.sh."""
     data = {"at": stamp(START + timedelta(hours=1)), "event": "run", "verb": verb, "phase": phase, "step": line}
     add(p.top / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
 
 
 def undone(p: Paper, *ends: int | None) -> None:
-    """Runs of `undo move` on master1, by their exit codes; None: killed. The first sets a route from the new address."""
+    """Record runs of `undo move` on master1 with these exit statuses.
+
+    None means that the run was killed. The first run sets a route from the new address.
+    """
     for number, code in enumerate(ends):
         for event in ("begin", "run", "end"):
             data = {"at": stamp(START + timedelta(hours=1)), "event": event, "verb": "undo", "phase": "move"}
@@ -43,7 +46,7 @@ def undone(p: Paper, *ends: int | None) -> None:
 
 
 def line_of(p: Paper, host: str, line: str) -> str:
-    """A line of the page with words for what only a host knows."""
+    """Return a planned command with sample values for the parts that are known only on the host."""
     member = next(m for m in p.made.change.cluster.mapping.members if m.name == host)
     values = values_of(p.made.change, member)
     ctl = "timeout 10 {state}/etcdctl --endpoints=https://x:2379 --cacert={ca} --cert={cert} --key={key}"
@@ -60,17 +63,17 @@ def everything(p: Paper) -> None:
                     ran(p, host, phase.name, line_of(p, host, command.pattern))
 
 
-def test_exactly_the_commands_of_the_page_is_said_in_one_sentence(paper: Paper) -> None:
+def test_matching_commands_are_summarised_in_one_sentence(paper: Paper) -> None:
     everything(paper)
     assert serious(paper) == [] and EXACTLY in report(paper)
 
 
-def test_journals_without_commands_say_nothing_about_it(paper: Paper) -> None:
+def test_journals_without_commands_get_no_command_audit(paper: Paper) -> None:
     assert serious(paper) == [] and EXACTLY not in report(paper) and "command of" not in report(paper)
 
 
 @pytest.mark.parametrize(("ends", "named"), [((0,), True), ((0, 3), True), ((3, 0), False), ((None, 0), False)])
-def test_only_an_undo_that_did_not_go_through_sets_routes_from_the_new_address(
+def test_only_a_failed_undo_may_set_routes_from_the_new_address(
     paper: Paper, ends: tuple[int | None, ...], named: bool
 ) -> None:
     everything(paper)
@@ -112,7 +115,7 @@ FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
 
 
 @pytest.mark.parametrize("case", FOUND)
-def test_named_is(paper: Paper, case: str) -> None:
+def test_a_command_that_deviates_from_the_plan_is_reported(paper: Paper, case: str) -> None:
     everything(paper)
     change, code, host, line = FOUND[case]
     change(paper)

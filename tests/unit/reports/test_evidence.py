@@ -1,4 +1,4 @@
-"""The report of a real change: what the evidence says, and what is said about evidence that lacks or contradicts something."""
+"""The report of a real change, from complete, incomplete and contradictory evidence."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from harness.scenario import hosts, scenario
 from tests.support.paper import NAMES, START, Paper, add, report, serious
 
 
-def test_whole_evidence_says_who_ran_what_when_for_how_long_and_what_changed(paper: Paper) -> None:
+def test_complete_evidence_gives_operators_times_durations_and_changes(paper: Paper) -> None:
     files, problems = render_change_report(paper.made.folder)
     text = files["REPORT.md"]
     assert problems == []
@@ -52,7 +52,7 @@ QUIET: dict[str, tuple[Callable[[Paper], None], str]] = {
 
 
 @pytest.mark.parametrize("case", QUIET)
-def test_no_fault_is(paper: Paper, case: str) -> None:
+def test_harmless_deviations_are_not_faults(paper: Paper, case: str) -> None:
     change, said = QUIET[case]
     change(paper)
     assert serious(paper) == []
@@ -84,7 +84,7 @@ def test_a_phase_with_a_hyphen_is_read_with_either_summary_line(paper: Paper, su
     assert (last.phase, last.commands, last.by) == ("check-network", 7, "ann@jump")
 
 
-def test_the_last_ticket_is_that_of_the_greatest_number(paper: Paper) -> None:
+def test_the_ticket_with_the_highest_number_is_the_latest(paper: Paper) -> None:
     paper.numbers["master3"] = 998
     for hour in (1, 2):
         paper.run("master3", "finish", START + timedelta(hours=hour))
@@ -167,7 +167,7 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
 
 
 @pytest.mark.parametrize("case", FAULTS)
-def test_named_in_the_report_is(paper: Paper, case: str) -> None:
+def test_incomplete_or_contradictory_evidence_is_reported(paper: Paper, case: str) -> None:
     change, code, value = FAULTS[case]
     change(paper)
     files, problems = render_change_report(paper.made.folder)
@@ -191,7 +191,7 @@ def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> Non
     assert [(p.code, p.severity, p.fact.split()[0]) for p in problems] == [("member-rejoined", "note", "master2")]
 
 
-def test_a_majority_never_has_other_ids_nor_is_a_member_gone(paper: Paper) -> None:
+def test_changed_ids_of_a_majority_or_a_missing_member_are_reported(paper: Paper) -> None:
     for name in ("master2", "master3"):
         paper.run(name, "rejoin", START + timedelta(hours=1), by_hand=True)
     assert "ids-changed" not in codes(paper)
@@ -201,7 +201,7 @@ def test_a_majority_never_has_other_ids_nor_is_a_member_gone(paper: Paper) -> No
     assert "ids-changed" in codes(paper)
 
 
-def test_what_a_host_says_stays_words(paper: Paper) -> None:
+def test_host_output_is_escaped(paper: Paper) -> None:
     at = START + timedelta(hours=1)
     paper.run("master1", "finish", at, 1)
     paper.edit(paper.output("master1", "finish") + ".err", "no disk", "<script>|\x1b[2Jx|")
@@ -216,7 +216,7 @@ def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
     assert [p.code for p in refused.value.problems] == ["no-evidence"]
 
 
-def test_the_same_folder_is_the_same_bundle_and_holds_everything(paper: Paper, tmp_path: Path) -> None:
+def test_a_bundle_is_reproducible_and_complete(paper: Paper, tmp_path: Path) -> None:
     import tarfile
 
     (paper.made.folder / "signatures").mkdir()
@@ -245,8 +245,8 @@ def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper,
     assert not re.search("x.tar.gz", " ".join(p.name for p in tmp_path.iterdir()))
 
 
-def test_a_phase_that_stands_twice_needs_a_run_for_each_of_its_lines(paper: Paper) -> None:
-    """The first run is the first line's, whatever comes after it; one alone leaves the second line without."""
+def test_a_phase_that_is_planned_twice_needs_a_run_for_each_step(paper: Paper) -> None:
+    """The first run belongs to the first step, whatever follows it. With only one run, the second step has none."""
     first, second = (line.line for line in paper.made.change.order if line.phase == "cluster")
     for step in (first, second):
         assert f"| {step} | master1 | cluster | ann@jump | 2030-01-02 03:{step}:00 |" in report(paper)

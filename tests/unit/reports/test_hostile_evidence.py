@@ -1,4 +1,4 @@
-"""What a hostile host can send as evidence: the report is written all the same."""
+"""The report is written even if a hostile host has sent the evidence."""
 
 from __future__ import annotations
 
@@ -52,6 +52,6 @@ HOSTILE: dict[str, Callable[[Paper], None]] = {
 
 
 @pytest.mark.parametrize("case", HOSTILE)
-def test_the_report_is_written_whatever_a_host_has_sent(paper: Paper, case: str) -> None:
+def test_the_report_is_written_for_any_evidence(paper: Paper, case: str) -> None:
     HOSTILE[case](paper)
     assert "# " in report(paper)

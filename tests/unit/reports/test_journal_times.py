@@ -1,4 +1,4 @@
-"""Times of a journal mean the same with every Python that the tool runs on: 3.10 itself reads three or six digits only."""
+"""Journal times are parsed alike on every supported Python. Python 3.10 accepts only three or six decimals."""
 
 import pytest
 
@@ -14,5 +14,5 @@ def test_a_time_is_read_with_any_number_of_digits(fraction: str) -> None:
     assert seconds_between("2030-01-02T03:00:00Z", ended) == SECONDS[fraction]
 
 
-def test_a_day_that_does_not_exist_is_no_time() -> None:
+def test_an_invalid_date_is_not_parsed() -> None:
     assert not is_time("2030-02-30T03:00:00.000Z")

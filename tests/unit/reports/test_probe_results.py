@@ -1,4 +1,4 @@
-"""From the probes' log to outages, and from outages to the report."""
+"""Converting the probes' log to outages, and showing the outages in the report."""
 
 import json
 from dataclasses import replace
@@ -15,8 +15,7 @@ from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec, worker
 from etcd_renumber.reports import traffic
 from etcd_renumber.reports.chart import build_timeline
 from etcd_renumber.reports.run_report import render_rehearsal_pages
-from tests.unit.rehearsal.test_control_plane_report import LINE, PLANE
-from tests.unit.reports.test_rehearsal_report import made_up
+from tests.support.rehearsal_records import LINE, PLANE, made_up
 
 ROUTE = Route("pod", "master1", "worker1")
 TRAFFIC = Traffic(

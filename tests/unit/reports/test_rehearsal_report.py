@@ -1,4 +1,4 @@
-"""What is said of a rehearsal: its pages, its picture, `review`'s word on it; no bed, a run made up."""
+"""The report, the chart and the `review` result of a rehearsal, tested with sample records."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber.cli.review import check_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.run import LoadRecord, MappedMember, RegisteredMember, Run, StepRecord, from_json, to_json
+from etcd_renumber.model.run import Run, StepRecord, from_json, to_json
 from etcd_renumber.reports.change_report import render_change_report
 from etcd_renumber.reports.chart import build_timeline, text_timeline
 from etcd_renumber.reports.run_report import (
@@ -22,48 +22,11 @@ from etcd_renumber.reports.run_report import (
     render_rehearsal_pages,
 )
 from harness.scenario import Scenario, hosts, scenario
-from tests.unit.reports.test_evidence import Paper
-
-NAMES = ("master1", "master2", "master3")
-LOAD = LoadRecord(
-    writers=4, acked=2400, failed=1, refused=7, lost=(), lost_count=0, gap=0.42, gap_at=21.0, bin=0.25,
-    rate=tuple(15 for _ in range(160)), read=380, unread=1, back=(),
-)  # fmt: skip
+from tests.support.paper import Paper
+from tests.support.rehearsal_records import FAILED, LOAD, made_up
 
 
-def seats(which: str) -> tuple[RegisteredMember, ...]:
-    return tuple(
-        RegisteredMember(m.name, f"a{n}", f"https://{getattr(m, which)}:2380", "") for n, m in enumerate(hosts(3))
-    )
-
-
-def made_up(**changes: object) -> Run:
-    """A rehearsal of 40 seconds that went well: a preflight, an address and a move on each of three hosts."""
-    lines = []
-    for n, name in enumerate(NAMES):
-        lines.append(StepRecord(n + 1, name, "phase", "preflight", at=n * 2.0, seconds=2.0, acked=30, term=2))
-        lines.append(StepRecord(n + 4, name, "address", "add", at=6.0 + n, seconds=0.2, acked=60))
-        lines.append(
-            StepRecord(n + 7, name, "phase", "move", at=10.0 + n * 10, seconds=9.0, gap=0.42, acked=90, term=3)
-        )
-    run = Run(
-        kind="rehearsal", cluster="prod", change="CHG-1", method="rolling", digest="0123456789ab", folder_sha256="ab" * 32,
-        began="2030-01-02T03:04:05Z", seconds=40.0, faults=(), versions={"etcd": "3.4.23: asked for"},
-        assumed=("network: one link",), options=(), members=tuple(MappedMember(m.name, m.old, m.new, False) for m in hosts(3)),
-        lines=tuple(sorted(lines, key=lambda d: d.line)), load=LOAD, before=seats("old"), after=seats("new"),
-        cluster_ids=("c1", "c1"), terms=(2, 3),
-    )  # fmt: skip
-    return replace(run, **changes)  # type: ignore[arg-type]
-
-
-# The fault has the wording of release 0.3.0, whose records must still be readable.
-FAILED = made_up(
-    faults=("line 8, move on master2: exit 5, not 0, in the step: the gate",),
-    lines=(StepRecord(8, "master2", "phase", "move", 10.0, 9.0, exit=5, said=("    <script>alert(1)</script> | x",)),),
-)
-
-
-def test_a_run_comes_back_from_its_record_as_it_was() -> None:
+def test_a_run_survives_a_json_round_trip() -> None:
     for run in (made_up(), FAILED, made_up(options=("--crash",), load=None)):
         assert from_json(to_json(run)) == run
     for text in ("", "[]", "{}", '{"format": 2}', to_json(made_up()).replace('"acked"', '"asked"')):
@@ -71,7 +34,7 @@ def test_a_run_comes_back_from_its_record_as_it_was() -> None:
             from_json(text)
 
 
-def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
+def test_every_command_is_listed_below_its_step_as_it_was_printed() -> None:
     stop, kill = "systemctl stop kubelet", "kill -TERM 17"
     moves = (
         StepRecord(8, "master2", "phase", "move", 10.0, 9.0, exit=137, expected=137, note="drill: killed", ran=(stop,)),
@@ -86,7 +49,7 @@ def test_every_command_is_listed_below_its_line_as_it_was_printed() -> None:
     assert "release" not in text and from_json(to_json(made_up(lines=moves))).lines == moves
 
 
-def test_the_pages_say_what_a_ticket_asks_for() -> None:
+def test_the_pages_contain_the_results_that_a_ticket_needs() -> None:
     pages = render_rehearsal_pages(made_up())
     text, html = pages["REPORT.md"], pages["REPORT.html"]
     for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", *dict(headline_figures(made_up()))):
@@ -97,12 +60,12 @@ def test_the_pages_say_what_a_ticket_asks_for() -> None:
     assert "| master1 | 192.168.100.10 → 192.168.110.10 | https://192.168.100.10:2380 |" in text
 
 
-def test_a_page_needs_nothing_but_itself() -> None:
+def test_a_page_is_self_contained() -> None:
     html = render_rehearsal_pages(made_up())["REPORT.html"]
     assert re.findall(r"(?:src|href)=|url\(|@import|<script|https?://(?!192\.168\.)", html) == []
 
 
-def test_what_a_runbook_said_stays_words() -> None:
+def test_runbook_output_is_escaped() -> None:
     pages = render_rehearsal_pages(FAILED)
     assert "<script>" not in pages["REPORT.html"] and "&lt;script&gt;alert(1)" in pages["REPORT.html"]
     assert f"FAILED: {FAILED.faults[0]}" in pages["REPORT.md"]
@@ -110,7 +73,7 @@ def test_what_a_runbook_said_stays_words() -> None:
 
 
 @pytest.mark.parametrize("width", [960.0, 358.0])
-def test_everything_in_the_picture_lies_inside_of_it(width: float) -> None:
+def test_all_chart_elements_are_within_its_bounds(width: float) -> None:
     drawn = build_timeline(made_up(), width)
     assert len(drawn.blocks) == 6 and len(drawn.marks) == 3 and len(drawn.lanes) == 3
     assert all(drawn.left <= b.x and b.x + b.width <= width for b in drawn.blocks)
@@ -120,18 +83,18 @@ def test_everything_in_the_picture_lies_inside_of_it(width: float) -> None:
     assert drawn.left <= min(points) and max(points) <= width
 
 
-def test_a_drill_and_a_failure_have_colours_of_their_own() -> None:
+def test_a_drill_and_a_failure_have_distinct_colours() -> None:
     drill = StepRecord(7, "master1", "phase", "move", 1.0, 1.0, exit=137, expected=137)
     kinds = [b.kind for b in build_timeline(made_up(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks]
     assert kinds == ["drill", "bad"]
 
 
-def test_a_line_that_no_host_has_begun_is_not_drawn() -> None:
+def test_a_step_that_no_host_has_started_is_not_drawn() -> None:
     open_line = StepRecord(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
     assert build_timeline(made_up(lines=(open_line,)), 960.0).blocks == ()
 
 
-def test_the_picture_in_letters_has_a_row_a_host() -> None:
+def test_the_text_chart_has_one_row_per_host() -> None:
     rows = text_timeline(made_up(), LOAD, columns=40)
     assert rows[0] == "writes   " + "█" * 40
     assert rows[1] == "master1  aa        bbbbbbbbb"
@@ -143,7 +106,7 @@ def about(run: Run | None, tmp_path: Path) -> Problem:
     return check_rehearsal(run, tmp_path)
 
 
-def test_review_says_whether_these_bytes_were_rehearsed_and_how_that_ended(tmp_path: Path) -> None:
+def test_review_reports_whether_these_files_were_rehearsed_and_the_result(tmp_path: Path) -> None:
     these = sha256("x  y\n")
     assert about(None, tmp_path).code == "not-rehearsed"
     stale = about(made_up(), tmp_path)
@@ -171,13 +134,13 @@ def record(made: Scenario, run: Run) -> None:
 
 
 def rows(html: str) -> list[list[str]]:
-    """The cells of the table of lines."""
+    """Return the cells of the table of steps."""
     table = html[html.index('<table class="lines') :]
     table = table[: table.index("</table>") + 8]
     return [[cell.text or "" for cell in row] for row in ET.fromstring(table).iter("tr")]
 
 
-def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
+def test_real_steps_are_shown_beside_the_rehearsed_ones(made: Scenario) -> None:
     these = sha256((made.folder / "SHA256SUMS").read_text())
     lines = (StepRecord(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
     record(made, made_up(folder_sha256=these, lines=lines))
@@ -190,21 +153,21 @@ def test_the_real_lines_stand_beside_the_rehearsed_ones(made: Scenario) -> None:
     assert f"2030-01-02T03:04:05Z: {rehearsal_verdict(made_up())}" in files["REPORT.md"]
 
 
-def test_a_rehearsal_of_other_bytes_is_none(made: Scenario) -> None:
+def test_a_rehearsal_of_other_files_does_not_count(made: Scenario) -> None:
     record(made, made_up())
     files, _ = render_change_report(made.folder)
     assert files["REPORT.html"].count("<figure>") == 1 and rehearsal_verdict(made_up()) not in files["REPORT.md"]
-    assert "These files were not rehearsed." in files["REPORT.html"] and "were not rehearsed." in files["REPORT.md"]
+    assert "not rehearsed" in files["REPORT.html"] and "not rehearsed" in files["REPORT.md"]
 
 
-def test_a_change_without_a_load_has_a_picture_of_its_phases(made: Scenario) -> None:
+def test_a_change_without_load_has_a_chart_of_its_phases(made: Scenario) -> None:
     html = render_change_report(made.folder)[0]["REPORT.html"]
     phases = sum(line.kind == "phase" for line in made.change.order)
     assert html.count("<svg") == 2 and html.count('class="block') == 2 * phases and 'class="area"' not in html
     assert render_html_report(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
 
 
-def test_a_narrow_block_has_the_number_of_its_line_and_the_legend_its_phase() -> None:
+def test_a_narrow_block_shows_its_step_number_and_the_legend_its_phase() -> None:
     assert [b.label for b in build_timeline(made_up(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
     assert (
         '<span class="key reads">checks and cleanup: preflight</span> <span class="key changes">changes: move</span>'

@@ -1,4 +1,4 @@
-"""What check() says of addresses that are swapped, that listen everywhere, that have moved, that stay or that are virtual."""
+"""Validation of addresses that are swapped, wildcard, already moved, unchanged or virtual."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.support.checked_example import ETCD, EXAMPLE, MAPPING, found, pod
 from tests.support.expected import Expected
 
 
-def test_two_members_that_swap_their_addresses_are_told_to_do_it_in_two_changes(tmp_path: Path) -> None:
+def test_swapping_two_addresses_requires_two_changes(tmp_path: Path) -> None:
     problems = found(
         tmp_path, (MAPPING, "192.168.110.10", "192.168.100.11"), (MAPPING, "new: 192.168.110.11", "new: 192.168.100.10")
     )
@@ -35,12 +35,12 @@ def test_wildcard_listeners_pass(tmp_path: Path) -> None:
     )
 
 
-def test_a_host_that_moved_last_week_is_a_note_and_rendered_unchanged(tmp_path: Path) -> None:
+def test_a_host_that_has_already_moved_gets_a_note_and_is_rendered_unchanged(tmp_path: Path) -> None:
     problems = found(tmp_path, (ETCD, "192.168.100.10", "192.168.110.10"))
     assert problems == [Expected("member-already-moved", key="master1", severity="note")]
 
 
-def test_a_member_that_stays_keeps_its_manifests_and_is_told_what_they_hold(tmp_path: Path) -> None:
+def test_a_member_that_stays_keeps_its_manifests_and_their_addresses_are_reported(tmp_path: Path) -> None:
     apiserver = "facts/master3/manifests/kube-apiserver.yaml"
     servers = "--etcd-servers=https://127.0.0.1:2379"
     problems = found(
@@ -60,7 +60,7 @@ def test_a_member_that_stays_keeps_its_manifests_and_is_told_what_they_hold(tmp_
     ]
 
 
-def test_a_virtual_address_in_another_static_pod_is_no_new_address(tmp_path: Path) -> None:
+def test_the_vip_of_another_static_pod_cannot_be_a_new_address(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     text = pod("k", "kube-vip, --address, 192.168.110.11")
     (tmp_path / "e/facts/master1/manifests/kube-vip.yaml").write_text(text)

@@ -1,4 +1,4 @@
-"""Manifests that are on the new addresses before anything was done: a mapping the wrong way round, or the work of sed."""
+"""Manifests that already have the new addresses, because the mapping is reversed or they were edited by hand."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from tests.support.expected import Expected
 EXAMPLE = folder("examples") / "three-masters"
 
 
-def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> list[Problem]:
-    """What is found after `old` became `new` in these files of the example."""
+def problems_after(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> list[Problem]:
+    """Return the problems after `old` is replaced with `new` in these files of the example."""
     # host.txt would show that every host still has its old address.
     shutil.copytree(EXAMPLE, tmp / "e", ignore=shutil.ignore_patterns("host.txt"))
     for path in (tmp / "e").glob(files):
@@ -28,17 +28,17 @@ def said(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> 
     return validate_cluster(load(tmp / "e/mapping.yaml", method))
 
 
-def test_sed_over_all_manifests_needs_bridge(tmp_path: Path) -> None:
-    (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*")
+def test_manifests_that_were_all_edited_by_hand_need_bridge(tmp_path: Path) -> None:
+    (problem,) = problems_after(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*")
     assert problem == Expected("all-members-already-moved", hint="method: bridge")
 
 
-def test_bridge_takes_them(tmp_path: Path) -> None:
-    (problem,) = said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+def test_bridge_accepts_edited_manifests(tmp_path: Path) -> None:
+    (problem,) = problems_after(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     assert problem == Expected("all-manifests-already-edited", key="members", severity="note")
 
 
-def test_a_mapping_the_wrong_way_round_is_refused(tmp_path: Path) -> None:
+def test_a_reversed_mapping_is_refused(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     mapping = tmp_path / "e/mapping.yaml"
     mapping.write_text(re.sub(r"old: (\S+), new: ([^,}\s]+)", r"old: \2, new: \1", mapping.read_text()))
@@ -46,26 +46,26 @@ def test_a_mapping_the_wrong_way_round_is_refused(tmp_path: Path) -> None:
     assert errors == [Expected("all-members-already-moved", hint="swapped")]
 
 
-def test_a_change_that_is_half_done_goes_on(tmp_path: Path) -> None:
-    found = said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
+def test_a_half_finished_change_can_continue(tmp_path: Path) -> None:
+    found = problems_after(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
     assert found == [Expected("member-already-moved", key="master1", hint="method: bridge", severity="note")]
 
 
-def test_no_replica_is_founded_with_such_manifests(tmp_path: Path) -> None:
+def test_a_test_cluster_is_not_bootstrapped_from_edited_manifests(tmp_path: Path) -> None:
     assert validate_old_manifests(plan(load(EXAMPLE / "mapping.yaml", "bridge"))) == []
-    said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+    problems_after(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     (problem,) = validate_old_manifests(plan(load(tmp_path / "e/mapping.yaml", "bridge")))
     assert problem.code == "rehearsal-of-moved-members" and "master1, master2, master3" in problem.fact and problem.hint
 
 
-def test_nor_with_those_of_one_member_that_has_moved(tmp_path: Path) -> None:
-    said(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
+def test_a_test_cluster_is_not_bootstrapped_if_one_member_has_moved(tmp_path: Path) -> None:
+    problems_after(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
     (problem,) = validate_old_manifests(plan(load(tmp_path / "e/mapping.yaml")))
     assert problem.code == "rehearsal-of-moved-members" and "master1" in problem.fact and "master2" not in problem.fact
 
 
 def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) -> None:
-    said(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
+    problems_after(tmp_path, "192.168.100.", "192.168.110.", "facts/*/manifests/*", "bridge")
     change = plan(load(tmp_path / "e/mapping.yaml", "bridge"))
     reasons = [
         reason
@@ -75,9 +75,11 @@ def test_a_real_control_plane_gets_kubeadms_manifests_instead(tmp_path: Path) ->
     assert len(reasons) == 1 and reasons[0].endswith("(master1)")
 
 
-def test_an_api_that_is_ahead_of_its_etcd_is_said_where_a_leader_is_needed(tmp_path: Path) -> None:
+def test_an_api_server_that_moved_before_etcd_is_reported_if_a_leader_is_needed(tmp_path: Path) -> None:
     """As after `kubeadm init phase control-plane` on a host whose address has changed."""
-    (problem,) = said(tmp_path / "a", "192.168.100.10", "192.168.110.10", "facts/master1/manifests/kube-apiserver.yaml")
+    (problem,) = problems_after(
+        tmp_path / "a", "192.168.100.10", "192.168.110.10", "facts/master1/manifests/kube-apiserver.yaml"
+    )
     assert problem == Expected(
         "apiserver-moved-before-etcd",
         "master1",
@@ -87,11 +89,11 @@ def test_an_api_that_is_ahead_of_its_etcd_is_said_where_a_leader_is_needed(tmp_p
         severity="warning",
     )
     files = "facts/master1/manifests/kube-apiserver.yaml"
-    assert said(tmp_path / "b", "192.168.100.10", "192.168.110.10", files, "bridge") == []
+    assert problems_after(tmp_path / "b", "192.168.100.10", "192.168.110.10", files, "bridge") == []
 
 
-def test_the_last_of_three_that_is_left_on_its_old_address_moves_alone(tmp_path: Path) -> None:
-    """The others were removed and joined again on new addresses: they stay now."""
+def test_only_the_last_member_on_its_old_address_moves(tmp_path: Path) -> None:
+    """The other members were removed and joined again on new addresses, so they now stay."""
     shutil.copytree(EXAMPLE, tmp_path / "e")
     mapping = tmp_path / "e/mapping.yaml"
     for n in ("11", "12"):

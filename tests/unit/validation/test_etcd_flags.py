@@ -1,4 +1,4 @@
-"""The flags of etcd by class: what check() says of one, and the table beside what etcd itself says."""
+"""Validation of each class of etcd flag, and the completeness of the table of flags."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support.expected import Expected
         "peer-client-cert-file=/x",
     ],
 )
-def test_a_flag_that_cannot_be_carried_over_is_refused_with_the_reason(flag: str, tmp_path: Path) -> None:
+def test_an_unsupported_flag_is_refused_with_the_reason(flag: str, tmp_path: Path) -> None:
     problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --{flag}\n"))
     name = flag.partition("=")[0]
     assert Expected("etcd-flag-unsupported", flag, TABLE[name].why, key=name) in problems
@@ -62,7 +62,7 @@ KUBEADM_1_34 = "    - --feature-gates=InitialCorruptCheck=true\n    - --watch-pr
         ("3.6.10-0", "    - --proxy=off\n    - --not-ours=1\n", {"proxy": "remove"}),
     ],
 )
-def test_a_flag_that_etcd_of_the_images_minor_does_not_start_with_is_a_problem(
+def test_a_flag_that_the_images_etcd_version_rejects_is_reported(
     image: str, flags: str, said: dict[str, str], tmp_path: Path
 ) -> None:
     problems = found(tmp_path, (ETCD, FLAG, FLAG + flags), (ETCD, "etcd:3.4.13-0", f"etcd:{image}"))
@@ -72,8 +72,8 @@ def test_a_flag_that_etcd_of_the_images_minor_does_not_start_with_is_a_problem(
         assert errors[name] == Expected("etcd-flag-wrong-version", f"--{name}", image[:3], hint=hint)
 
 
-# Flags that `--help` leaves out, in whichever minor.
-# Those that came with a later patch than the one that is tried.
+# Flags that `--help` omits in at least one minor version.
+# Flags that were added in a later patch release than the tested one.
 
 
 def test_the_table_of_flags_has_reasons_for_every_refusal() -> None:

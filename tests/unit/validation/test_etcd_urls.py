@@ -1,4 +1,4 @@
-"""URLs in etcd's flags that sound clusters have: what is refused, what is said, and what is nothing."""
+"""URLs in the etcd flags of working clusters: which are refused, which are reported and which are accepted."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ TOKEN = "    - --snapshot-count=10000\n"
 
 
 def changed(tmp: Path, old: str, new: str, hosts: str = "*") -> Path:
-    """The mapping of the example with a text exchanged in etcd.yaml of these hosts."""
+    """Return the mapping of a copy of the example, with a text replaced in etcd.yaml of these hosts."""
     shutil.copytree(EXAMPLE, tmp / "e")
     paths = list((tmp / "e/facts").glob(f"{hosts}/manifests/etcd.yaml"))
     assert any(old in p.read_text() for p in paths)
@@ -33,8 +33,8 @@ def changed(tmp: Path, old: str, new: str, hosts: str = "*") -> Path:
     return tmp / "e/mapping.yaml"
 
 
-def said(mapping: Path) -> list[Problem]:
-    """Everything that is found."""
+def problems_of(mapping: Path) -> list[Problem]:
+    """Return all problems."""
     try:
         return validate_cluster(load(mapping))
     except Refused as refused:
@@ -98,7 +98,7 @@ SAID: dict[str, tuple[str, str, Expected]] = {
 @pytest.mark.parametrize("case", SAID)
 def test_unusual_url_is_reported(case: str, tmp_path: Path) -> None:
     old, new, expected = SAID[case]
-    found = said(changed(tmp_path, old, new, "master1"))
+    found = problems_of(changed(tmp_path, old, new, "master1"))
     assert {p.severity for p in found} == {expected.severity} and found[0] == expected, found
 
 
@@ -113,7 +113,7 @@ def test_unusual_url_is_reported(case: str, tmp_path: Path) -> None:
 )
 def test_loopback_may_be_on_another_port_by_name_and_without_tls(new: str, asked: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, LISTEN, new)
-    assert said(mapping) == []
+    assert problems_of(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
     assert ("\netcd_without_loopback\n" in runbook) == (asked != "127.0.0.1")
     assert "\netcd_ports 2379 2380\n" in runbook
@@ -129,13 +129,13 @@ def test_loopback_may_be_on_another_port_by_name_and_without_tls(new: str, asked
 )
 def test_metrics_on_the_address_of_the_node_move_with_it(urls: str, new: str, tmp_path: Path) -> None:
     mapping = changed(tmp_path, METRICS, f"--listen-metrics-urls={urls}", "master1")
-    assert said(mapping) == []
+    assert problems_of(mapping) == []
     manifest = render(plan(load(mapping)))["hosts/master1/manifests/etcd.yaml"]
     assert f"    - --listen-metrics-urls={new}\n" in manifest
 
 
-def test_a_member_on_loopback_alone_is_one_error_with_the_way_out(tmp_path: Path) -> None:
-    found = said(changed(tmp_path, "https://192.168.100.10:", "https://127.0.0.1:", "master1"))
+def test_a_member_that_listens_only_on_loopback_gets_one_error_with_a_hint(tmp_path: Path) -> None:
+    found = problems_of(changed(tmp_path, "https://192.168.100.10:", "https://127.0.0.1:", "master1"))
     errors = [p for p in found if p.severity == "error"]
     assert errors == [Expected("etcd-loopback-only", "master1", hint="etcdctl member update")]
     assert not [p for p in found if p.code == "member-already-moved"]

@@ -1,4 +1,4 @@
-"""Names where addresses are wanted, and the other way round: allowed names, peers by name, members under another name."""
+"""Names in place of addresses and the reverse: allowed names, peers by name, and members with another name."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PKI = "/etc/kubernetes/pki/etcd"
 
 
 @pytest.mark.parametrize(("name", "check"), [("etcd.example", "-checkhost"), ("192.168.100.10", "-checkip")])
-def test_clients_that_must_have_a_name_are_the_runbook_too(name: str, check: str, tmp_path: Path) -> None:
+def test_a_required_client_name_also_applies_to_the_runbook(name: str, check: str, tmp_path: Path) -> None:
     problem = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --client-cert-allowed-hostname={name}\n"))[0]
     assert problem == Expected(
         "client-name-restricted",
@@ -51,7 +51,7 @@ def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
 
 
 def kubeasz(tmp: Path) -> Path:
-    """The example with etcd's members called by their addresses, as kubeasz calls them."""
+    """Return the example with etcd members named after their addresses, as kubeasz names them."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob("*/manifests/etcd.yaml"):
         path.write_text(
@@ -60,7 +60,7 @@ def kubeasz(tmp: Path) -> Path:
     return tmp / "e/mapping.yaml"
 
 
-def test_a_member_under_another_name_is_said_once(tmp_path: Path) -> None:
+def test_a_member_with_a_different_name_is_reported_once(tmp_path: Path) -> None:
     problems = validate_cluster(load(kubeasz(tmp_path)))
     assert problems == [
         Expected("member-name-mismatch", f"--name=etcd-192.168.100.{n + 9}", f"master{n}") for n in (1, 2, 3)
@@ -81,7 +81,7 @@ def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
     )
 
 
-def test_one_that_has_the_new_address_beside_it_may_be_narrowed(tmp_path: Path) -> None:
+def test_a_certificate_that_also_has_the_new_address_may_be_narrowed(tmp_path: Path) -> None:
     flag = "--peer-cert-allowed-hostname=192.168.100.10,192.168.110.10"
     problems = found(
         tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), (MAPPING, "method: rolling", "certificates: narrow")

@@ -1,4 +1,4 @@
-"""Pods beside the control plane that list its hosts, whom kube-apiserver calls, and ranges that hold the hosts."""
+"""Static pods that list the control plane nodes, the etcd servers of kube-apiserver, and address ranges."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ spec:
 
 
 def with_pod(tmp: Path, file: str, text: str) -> Path:
-    """The mapping of the example, with one more static pod on master1."""
+    """Return the mapping of a copy of the example, with one more static pod on master1."""
     shutil.copytree(EXAMPLE, tmp / "e")
     (tmp / "e/facts/master1/manifests" / file).write_text(text)
     return tmp / "e/mapping.yaml"
@@ -46,12 +46,12 @@ def with_pod(tmp: Path, file: str, text: str) -> Path:
     ("name", "code", "severity"),
     [("keepalived", "vrrp-lists-old-address", "error"), ("haproxy", "pod-lists-old-address", "warning")],
 )
-def test_a_list_of_old_addresses_alone(name: str, code: str, severity: str, tmp_path: Path) -> None:
+def test_a_list_of_only_old_addresses_is_reported(name: str, code: str, severity: str, tmp_path: Path) -> None:
     problem = validate_cluster(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLDS))))[0]
     assert problem == Expected(code, "192.168.100.11", severity=severity, key=f"{name}.yaml") and problem.hint
 
 
-def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
+def test_a_list_with_both_addresses_stays_until_the_end(tmp_path: Path) -> None:
     cluster = load(with_pod(tmp_path, "keepalived.yaml", POD.format(name="keepalived", peers=BOTH)))
     problem = validate_cluster(cluster)[-1]
     assert problem == Expected("kept-address-list", BOTH, "keepalived.yaml of master1", severity="note")
@@ -61,7 +61,7 @@ def test_a_list_that_holds_both_stays_until_the_end(tmp_path: Path) -> None:
     assert re.search(rf"{BOTH}`? \| keepalived.yaml of master1 \|", render(change)["RUNBOOK.md"])
 
 
-def test_a_new_address_alone_is_still_somebody_elses(tmp_path: Path) -> None:
+def test_a_new_address_that_is_already_in_use_is_reported(tmp_path: Path) -> None:
     found = validate_cluster(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
     assert [p for p in found if p.severity == "error"] == [
         Expected("address-used-by-pod", "192.168.110.12", "master1/vip.yaml")
@@ -76,7 +76,7 @@ def test_a_file_of_any_name_is_read(tmp_path: Path) -> None:
 
 
 def api(tmp: Path, old: str, new: str) -> list[Problem]:
-    """What is found after a flag of kube-apiserver on master1 was changed."""
+    """Return the problems after a flag of kube-apiserver on master1 is changed."""
     shutil.copytree(EXAMPLE, tmp / "e")
     path = tmp / "e/facts/master1/manifests/kube-apiserver.yaml"
     assert old in path.read_text()
@@ -87,24 +87,24 @@ def api(tmp: Path, old: str, new: str) -> list[Problem]:
 SERVERS = "--etcd-servers=https://127.0.0.1:2379"
 
 
-def test_an_api_with_all_members_is_told_what_it_has_meanwhile(tmp_path: Path) -> None:
+def test_an_api_server_that_lists_all_members_gets_a_note(tmp_path: Path) -> None:
     urls = ",".join(f"https://{a}:2379" for a in OLDS.split(","))
     (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
     assert problem == Expected("etcd-servers-several-members", "master1", severity="note")
 
 
 @pytest.mark.parametrize("others", ["192.168.100.11", "192.168.100.11,192.168.100.12"])
-def test_an_api_that_calls_other_hosts_only_is_a_warning(others: str, tmp_path: Path) -> None:
+def test_an_api_server_that_connects_only_to_other_hosts_gets_a_warning(others: str, tmp_path: Path) -> None:
     urls = ",".join(f"https://{a}:2379" for a in others.split(","))
     (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
     assert problem == Expected("etcd-servers-only-remote", urls, hint="https://192.168.100.10:2379", severity="warning")
 
 
-def test_its_own_etcd_on_loopback_is_enough(tmp_path: Path) -> None:
+def test_a_local_etcd_on_loopback_is_sufficient(tmp_path: Path) -> None:
     assert api(tmp_path, SERVERS, f"{SERVERS},https://192.168.100.11:2379") == []
 
 
-def test_an_api_that_calls_a_stranger_is_a_warning(tmp_path: Path) -> None:
+def test_an_api_server_that_connects_to_an_unknown_host_gets_a_warning(tmp_path: Path) -> None:
     (problem,) = api(tmp_path, SERVERS, f"{SERVERS},https://etcd.example:2379")
     assert problem == Expected("etcd-server-not-member", "https://etcd.example:2379", severity="warning")
 
@@ -118,7 +118,7 @@ def test_certificates_for_names_of_the_api_are_a_note(tmp_path: Path) -> None:
     )
 
 
-def test_a_range_that_holds_the_old_address_too_is_a_warning(tmp_path: Path) -> None:
+def test_a_range_that_also_contains_the_old_address_gets_a_warning(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for path in (tmp_path / "e/facts").glob("*/manifests/kube-controller-manager.yaml"):
         path.write_text(path.read_text().replace("10.244.0.0/16", "192.168.0.0/16"))
@@ -129,7 +129,7 @@ def test_a_range_that_holds_the_old_address_too_is_a_warning(tmp_path: Path) -> 
     )
 
 
-def test_the_key_of_a_ca_pem_is_looked_for_as_cfssl_names_it(tmp_path: Path) -> None:
+def test_the_key_of_ca_pem_is_found_by_its_cfssl_name(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for path in (tmp_path / "e/facts").glob("*/manifests/etcd.yaml"):
         path.write_text(path.read_text().replace("etcd/ca.crt", "etcd/ca.pem"))
@@ -140,7 +140,7 @@ def test_the_key_of_a_ca_pem_is_looked_for_as_cfssl_names_it(tmp_path: Path) -> 
     assert [f"{pki}/{name}" for name in ("apiserver.crt", "apiserver.key", "ca.crt", "ca.key")] in declared
 
 
-def test_a_slow_election_is_said(tmp_path: Path) -> None:
+def test_a_long_election_timeout_is_reported(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for number in (2, 3):
         shutil.rmtree(tmp_path / f"e/facts/master{number}")

@@ -1,4 +1,4 @@
-"""Settings that name the network of the hosts and no host: ranges and virtual addresses. The new addresses may be outside."""
+"""Settings that refer to the hosts' network, such as ranges and VIPs. The new addresses may be outside it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PROXY = "{name: HTTPS_PROXY, value: 'http://proxy.example:3128'}"
 
 
 def with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Problem]:
-    """What is found with these variables in a pod of every host of the example."""
+    """Return the example's problems with these variables in a pod on every host."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob(f"*/manifests/{file}"):
         path.write_text(path.read_text().replace("    image:", f"    env: [{', '.join(env)}]\n    image:", 1))
@@ -39,7 +39,7 @@ def named(name: str, value: str) -> str:
 
 
 @pytest.mark.parametrize("name", ["no_proxy", "NO_PROXY"])
-def test_a_proxy_that_would_get_the_calls_between_hosts_is_refused(name: str, tmp_path: Path) -> None:
+def test_a_proxy_that_would_receive_traffic_between_hosts_is_refused(name: str, tmp_path: Path) -> None:
     (problem,) = with_env(tmp_path, PROXY, named(name, f"localhost,{OLD},10.96.0.0/12,.svc"))
     where = "kube-scheduler.yaml of master1, master2, master3"
     assert problem == Expected(
@@ -51,17 +51,17 @@ def test_a_proxy_that_would_get_the_calls_between_hosts_is_refused(name: str, tm
     "value",
     [f"{OLD},{NEW}", f"{OLD},192.168.110.0/24", "192.168.0.0/16", "0.0.0.0/0", "192.168.100.10,10.0.0.0/8", "a/24", ""],
 )  # fmt: skip
-def test_one_that_names_the_new_addresses_too_is_nothing(value: str, tmp_path: Path) -> None:
+def test_a_proxy_that_excludes_the_new_addresses_is_accepted(value: str, tmp_path: Path) -> None:
     assert with_env(tmp_path, PROXY, named("no_proxy", value)) == []
 
 
 @pytest.mark.parametrize("setting", [named("no_proxy", OLD), named("TRUSTED_PROXIES", f"127.0.0.1 {OLD}")])
-def test_without_a_proxy_and_in_other_variables_it_is_a_warning(setting: str, tmp_path: Path) -> None:
+def test_a_range_without_a_proxy_or_in_another_variable_gets_a_warning(setting: str, tmp_path: Path) -> None:
     (problem,) = with_env(tmp_path, setting)
     assert problem == Expected("range-misses-new-address", OLD, "192.168.100.10", severity="warning")
 
 
-def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(tmp_path: Path) -> None:
+def test_a_range_in_a_flag_gets_a_warning_except_for_pods_and_services(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     api = tmp_path / "e/facts/master3/manifests/kube-apiserver.yaml"
     flags = f"    - --proxy-cidr-whitelist={OLD}\n    - --service-cluster-ip-range={OLD},"
@@ -70,7 +70,7 @@ def test_a_range_in_a_flag_is_a_warning_and_those_of_pods_and_services_are_none(
     assert problem == Expected("range-misses-new-address", OLD, key="proxy-cidr-whitelist", severity="warning")
 
 
-def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> None:
+def test_proxies_of_external_apiservers_are_checked(tmp_path: Path) -> None:
     external(tmp_path)
     api = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
@@ -80,7 +80,7 @@ def test_apiservers_on_hosts_of_their_own_have_proxies_too(tmp_path: Path) -> No
 
 
 def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[Problem]:
-    """What is said of kube-vip's address on every host of the example."""
+    """Return the example's problems with this kube-vip address on every host."""
     shutil.copytree(EXAMPLE, tmp / "e")
     (tmp / "e/mapping.yaml").write_text((tmp / "e/mapping.yaml").read_text().replace(*mapping))
     for host in (tmp / "e/facts").iterdir():
@@ -89,7 +89,7 @@ def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> lis
     return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
-def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_path: Path) -> None:
+def test_a_vip_in_a_network_that_all_hosts_leave_is_reported(tmp_path: Path) -> None:
     where = "kube-vip.yaml of master1, master2, master3"
     assert virtual(tmp_path, "192.168.100.100") == [
         Expected("virtual-ip-in-old-network", "192.168.100.100", where, severity="warning")
@@ -106,7 +106,7 @@ def test_a_virtual_address_in_a_network_that_all_hosts_leave_is_asked_about(tmp_
         ("192.168.100.100", ("new: 192.168.110.12", "new: 192.168.100.52")),
     ],
 )
-def test_where_a_host_stays_in_its_network_nothing_is_said(
+def test_a_vip_is_not_reported_if_a_host_stays_in_its_network(
     address: str, mapping: tuple[str, str], tmp_path: Path
 ) -> None:
     assert not {p.code for p in virtual(tmp_path, address, mapping)} & {
@@ -115,7 +115,7 @@ def test_where_a_host_stays_in_its_network_nothing_is_said(
     }
 
 
-def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> None:
+def test_the_proxy_of_an_etcd_service_is_checked(tmp_path: Path) -> None:
     masters = hosts(3)
     given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
     rendered(tmp_path, masters, given)
@@ -126,14 +126,14 @@ def test_the_unit_of_etcd_calls_its_peers_by_the_proxy_too(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
-def test_check_looks_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
+def test_check_searches_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
     networks = old_networks_of(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
     for length in range(ip_address(old).max_prefixlen):
         network = ip_network((old, length), strict=False)
         assert (str(network) in networks) == (ip_address(new) not in network)
 
 
-def test_but_not_for_that_of_the_pods(tmp_path: Path) -> None:
+def test_check_does_not_search_for_the_pod_range(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     assert "192.168.96.0/21" in old_networks_of(load(tmp_path / "e"))
     file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"

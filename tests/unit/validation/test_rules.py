@@ -18,11 +18,11 @@ def test_the_example_has_no_problem(tmp_path: Path) -> None:
     assert found(tmp_path) == []
 
 
-def test_spellings_of_true_are_the_same_setting(tmp_path: Path) -> None:
+def test_all_spellings_of_true_are_equivalent(tmp_path: Path) -> None:
     assert found(tmp_path, (ETCD, "--peer-client-cert-auth=true", "--peer-client-cert-auth=True")) == []
 
 
-def test_a_name_twice_is_refused(tmp_path: Path) -> None:
+def test_a_duplicate_name_is_refused(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     shutil.rmtree(tmp_path / "e" / "facts" / "master2")
     mapping = tmp_path / "e" / "mapping.yaml"
@@ -169,7 +169,7 @@ def test_invalid_input_is_reported(case: str, tmp_path: Path) -> None:
         ("restore", ":3.4.13-0@sha256:ab", False),
     ],
 )
-def test_an_image_that_says_no_version_is_named_where_etcd_may_be_down(
+def test_an_image_without_a_version_is_reported_if_etcd_may_be_down(
     method: str, tag: str, warns: bool, tmp_path: Path
 ) -> None:
     problems = found(tmp_path, (M, "method: rolling", f"method: {method}"), (ETCD, "etcd:3.4.13-0", f"etcd{tag}"))
@@ -187,7 +187,7 @@ def test_without_any_ca_two_clusters_cannot_be_told_apart(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("size", [1, 2])
-def test_one_or_two_members_stand_still_during_a_restart(size: int, tmp_path: Path) -> None:
+def test_clusters_of_one_or_two_members_lose_quorum_during_a_restart(size: int, tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for number in range(size + 1, 4):
         shutil.rmtree(tmp_path / "e" / "facts" / f"master{number}")

@@ -1,4 +1,4 @@
-"""An etcd that systemd runs: the rules about its input, and what is refused."""
+"""Validation of an etcd that runs as a systemd service."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.support.unit_shapes import MASTERS, SHAPES, facts
 
 
 def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: object) -> list[Problem]:
-    """What check() says of three masters of this shape after (file, old text, new text) on master1."""
+    """Return the problems of three members with this layout, after a (file, old text, new text) edit on master1."""
     given = {h.name: facts(SHAPES[shape], h, MASTERS) for h in MASTERS}
     rendered(tmp, MASTERS, given)
     for file, old, new in changes:
@@ -52,13 +52,13 @@ RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] 
 
 
 @pytest.mark.parametrize("name", RULES)
-def test_the_rules_hold_for_units_too(name: str, tmp_path: Path) -> None:
+def test_the_rules_also_apply_to_systemd_services(name: str, tmp_path: Path) -> None:
     shape, change, mapping, expected = RULES[name]
     problems = checked(tmp_path, shape, change, **mapping)
     assert expected in problems
 
 
-def test_units_alone_are_asked_whose_etcd_they_are(tmp_path: Path) -> None:
+def test_a_cluster_of_only_systemd_services_must_declare_its_apiservers(tmp_path: Path) -> None:
     for number, (mapping, times) in enumerate(
         (({}, 1), ({"method": "bridge"}, 1), ({"apiservers": []}, 0), ({"method": "bridge", "apiservers": []}, 0))
     ):
@@ -68,7 +68,7 @@ def test_units_alone_are_asked_whose_etcd_they_are(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("method", "hint"), [("rolling", "before the first member"), ("bridge", "once etcd")])
-def test_apiservers_beside_members_and_further_ones_are_a_warning(method: str, hint: str, tmp_path: Path) -> None:
+def test_an_apiserver_count_above_the_number_of_members_gets_a_warning(method: str, hint: str, tmp_path: Path) -> None:
     for count, times in ((5, 1), (3, 0)):
         flag = (
             "manifests/kube-apiserver.yaml",
@@ -81,7 +81,7 @@ def test_apiservers_beside_members_and_further_ones_are_a_warning(method: str, h
         assert times or not [p for p in found if "apiserver" in p.fact]
 
 
-def test_a_host_with_a_unit_and_a_pod_of_etcd_is_refused(tmp_path: Path) -> None:
+def test_a_host_with_both_an_etcd_service_and_an_etcd_pod_is_refused(tmp_path: Path) -> None:
     given = {h.name: facts(SHAPES["Kubespray"], h, MASTERS) for h in MASTERS}
     rendered(tmp_path, MASTERS, given)
     (tmp_path / "facts" / "master1" / "manifests" / "etcd.yaml").write_text(pod("etcd", "etcd, --name=master1"))
@@ -90,7 +90,7 @@ def test_a_host_with_a_unit_and_a_pod_of_etcd_is_refused(tmp_path: Path) -> None
     assert Expected("etcd-pod-and-service", "etcd.yaml", "etcd.env") in refused.value.problems
 
 
-def test_a_member_that_stays_and_names_others_is_told(tmp_path: Path) -> None:
+def test_a_member_that_stays_and_refers_to_others_is_reported(tmp_path: Path) -> None:
     masters = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
     given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
     given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"

@@ -1,4 +1,4 @@
-"""Shapes of manifests and mappings that people have and that work, or are refused in the right words, as they are today."""
+"""Unusual manifests and mappings from real clusters either work or are refused with the right problem."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Edit = Callable[[str], str]
 
 
 def changed(tmp: Path, edits: dict[str, Edit]) -> Path:
-    """The mapping of the example, with these files of it changed."""
+    """Return the mapping of a copy of the example in which these files are edited."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for file, edit in edits.items():
         path = tmp / "e" / file
@@ -36,8 +36,8 @@ def changed(tmp: Path, edits: dict[str, Edit]) -> Path:
     return tmp / "e/mapping.yaml"
 
 
-def said(mapping: Path) -> list[Problem]:
-    """Everything that is found."""
+def problems_of(mapping: Path) -> list[Problem]:
+    """Return all problems."""
     try:
         return validate_cluster(load(mapping))
     except Refused as refused:
@@ -63,7 +63,7 @@ SHAPES: dict[str, Edit] = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_nothing_but_addresses_changes_in(shape: str, tmp_path: Path) -> None:
+def test_only_addresses_change_in_unusual_manifests(shape: str, tmp_path: Path) -> None:
     cluster = load(changed(tmp_path, {"facts/master1/manifests/etcd.yaml": SHAPES[shape]}))
     assert validate_cluster(cluster) == []
     manifest = plan(cluster).manifests["master1"][0]
@@ -71,7 +71,7 @@ def test_nothing_but_addresses_changes_in(shape: str, tmp_path: Path) -> None:
     assert manifest.new.replace("192.168.110.", "192.168.100.") == manifest.old
 
 
-# Empty: it finds the address out on the host.
+# Empty means that the address is detected on the host.
 ASKED = {
     "loopback, after a blank": ("https://192.168.100.10:2379, https://127.0.0.1:2379", "127.0.0.1"),
     "loopback of IPv6": ("https://[::1]:2379,https://192.168.100.10:2379", ""),
@@ -81,10 +81,10 @@ ASKED = {
 
 
 @pytest.mark.parametrize("case", ASKED)
-def test_etcd_is_asked_on_loopback_where_it_listens_there(case: str, tmp_path: Path) -> None:
+def test_etcd_is_queried_on_loopback_if_it_listens_there(case: str, tmp_path: Path) -> None:
     urls, asked = ASKED[case]
     mapping = changed(tmp_path, {"facts/master1/manifests/etcd.yaml": listening(urls)})
-    assert said(mapping) == []
+    assert problems_of(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
     assert ("\netcd_without_loopback\n" in runbook) == (not asked)
 
@@ -93,22 +93,22 @@ def test_etcd_is_asked_on_loopback_where_it_listens_there(case: str, tmp_path: P
 
 
 def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]:
-    """What is said after a member of the example was renamed, in the mapping and in its facts."""
+    """Return the problems after a member of the example is renamed in the mapping and in its facts."""
     (old, new), edits = renamed, {"mapping.yaml": mapping}
     path = changed(tmp, edits)
     if new != old:
         (tmp / f"e/facts/{old}").rename(tmp / f"e/facts/{new}")
         etcd = tmp / f"e/facts/{new}/manifests/etcd.yaml"
         etcd.write_text(etcd.read_text().replace(old, new))
-    return said(path)
+    return problems_of(path)
 
 
-def test_names_that_differ_in_capitals_only(tmp_path: Path) -> None:
+def test_names_that_differ_only_in_case_are_refused(tmp_path: Path) -> None:
     found = refused(tmp_path, ("master2", "MASTER1"), lambda t: t.replace("name: master2", "name: MASTER1"))
     assert Expected("member-listed-twice", "MASTER1") in found
 
 
-def test_two_hosts_that_exchange_their_addresses(tmp_path: Path) -> None:
+def test_two_hosts_that_swap_their_addresses_are_refused(tmp_path: Path) -> None:
     def swap(text: str) -> str:
         return text.replace("new: 192.168.110.10", "new: 192.168.100.11").replace("192.168.110.11", "192.168.100.10")
 
@@ -116,15 +116,15 @@ def test_two_hosts_that_exchange_their_addresses(tmp_path: Path) -> None:
     assert Expected("address-swap", "192.168.100.11", "master2", key="members.0.new") in found
 
 
-def test_a_member_whose_name_is_its_address(tmp_path: Path) -> None:
+def test_a_member_whose_name_is_its_address_is_refused(tmp_path: Path) -> None:
     found = refused(
         tmp_path, ("master1", "192.168.100.10"), lambda t: t.replace("name: master1", "name: 192.168.100.10")
     )
     assert Expected("member-name-is-address", "192.168.100.10") in found
 
 
-def test_one_node_with_paths_and_a_port_of_its_own(tmp_path: Path) -> None:
-    """As minikube has it."""
+def test_one_node_with_custom_paths_and_port_is_planned(tmp_path: Path) -> None:
+    """This is the layout of minikube."""
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for n in (2, 3):
         shutil.rmtree(tmp_path / f"e/facts/master{n}")

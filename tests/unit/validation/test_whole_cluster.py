@@ -283,12 +283,12 @@ REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
 
 
 @pytest.mark.parametrize("case", WITHOUT_PROBLEMS)
-def test_a_sound_move_has_no_problem(case: str, tmp_path: Path) -> None:
+def test_a_valid_move_has_no_problem(case: str, tmp_path: Path) -> None:
     assert result(tmp_path, *WITHOUT_PROBLEMS[case])[1] == []
 
 
 @pytest.mark.parametrize("case", ERRORS)
-def test_one_mistake_gives_one_kind_of_error_with_a_place_and_a_hint(case: str, tmp_path: Path) -> None:
+def test_one_mistake_gives_one_kind_of_error_with_a_location_and_a_hint(case: str, tmp_path: Path) -> None:
     code, edits = ERRORS[case]
     change, problems = result(tmp_path, *edits)
     assert (change, codes(problems, "error")) == (None, {code})

@@ -130,17 +130,15 @@ first_matching_labels() {
 # new_pod_is_running LABEL
 new_pod_is_running() {
   local label=$1
-  local pods uid phase
+  local pods
 
   if ! pods=$(own_pods "$label" metadata.uid status.phase); then
     api_has_failed 'the pods of this node'
     return 1
   fi
-  while read -r uid phase; do
-    if [[ $phase == Running && $deleted_pods != *" $uid "* ]]; then
-      return 0
-    fi
-  done <<<"$pods"
+  if lists_new_pod Running "$deleted_pods" <<<"$pods"; then
+    return 0
+  fi
   problem pod-not-ready "no new pod with the label $label is running on this node"
   hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
   return 1

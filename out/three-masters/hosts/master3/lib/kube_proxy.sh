@@ -29,18 +29,16 @@ restart_kube_proxy_on_all_nodes() {
 # kube_proxy_is_replaced NODE FORMER_UID
 kube_proxy_is_replaced() {
   local node=$1 former=$2
-  local pods uid ready
+  local pods
 
   if ! pods=$(api_table admin_api "$KUBE_PROXY_PODS&fieldSelector=spec.nodeName%3D$node" \
     metadata.uid status.conditions.Ready.status); then
     api_has_failed 'the pods of kube-proxy'
     return 1
   fi
-  while read -r uid ready; do
-    if [[ $ready == True && $uid != "$former" ]]; then
-      return 0
-    fi
-  done <<<"$pods"
+  if lists_new_pod True "$former" <<<"$pods"; then
+    return 0
+  fi
   problem pod-not-ready "no new pod of kube-proxy is ready on $node"
   hint "Check that node's kubelet. If the node is permanently lost, add: --without $node"
   return 1

@@ -289,19 +289,31 @@ wait_for_own_pods() {
 
 own_pod_is_ready() {
   local selector=$1
-  local pods uid ready
+  local pods
 
   if ! pods=$(own_pods "$selector" metadata.uid status.conditions.Ready.status); then
     api_has_failed 'the pods of this node'
     return 1
   fi
-  while read -r uid ready; do
-    if [[ $ready == True && $deleted_pods != *" $uid "* ]]; then
-      return 0
-    fi
-  done <<<"$pods"
+  if lists_new_pod True "$deleted_pods" <<<"$pods"; then
+    return 0
+  fi
   problem pod-not-ready "no new pod with the label $selector is ready on this node"
   hint "See why: kubectl describe pod -A -l $selector --field-selector spec.nodeName=$(node_name)"
+  return 1
+}
+
+# lists_new_pod STATE FORMER_UIDS
+# Reads lines of "UID STATE". Succeeds if a pod other than the former ones has this state.
+lists_new_pod() {
+  local wanted=$1 former=$2
+  local uid state
+
+  while read -r uid state; do
+    if [[ $state == "$wanted" && " $former " != *" $uid "* ]]; then
+      return 0
+    fi
+  done
   return 1
 }
 
