@@ -1,5 +1,5 @@
-# Two commands matter: `make demo` shows what the tool makes, `make test` proves it. Both make their own environment and
-# need no root. Everything that has to pass before a change goes in: `make test`, then `make test-all`.
+# `make demo` renders the example, and `make test` runs the tests. Both create their own environment and need no root.
+# Before a change is merged, `make test` and `make test-all` must pass.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
@@ -7,7 +7,7 @@ JOBS ?= 4
 LAB := $(BIN)/python -m etcd_renumber.rehearsal.kubeadm
 
 .PHONY: demo dist lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
-.NOTPARALLEL: # packages first, then the environment, then what runs in it
+.NOTPARALLEL: # The packages must be installed before the environment is created.
 
 demo: $(VENV)/tool
 	@$(BIN)/etcd-renumber plan examples/three-masters/mapping.yaml | sed -n '1,2p; /^ *[0-9][0-9]*  /p'
@@ -15,7 +15,7 @@ demo: $(VENV)/tool
 	@printf '%s\n' '' 'Now read out/three-masters/RUNBOOK.md, or RUNBOOK.html beside it: the page that people sign.' \
 	  'For your own cluster: $(BIN)/etcd-renumber init prod --from FILE, with a table or `etcdctl member list` in it.'
 
-# Source archive, wheel and their SHA-256 sums: the same files make the same bytes.
+# Source archive, wheel and their SHA-256 sums: the build is reproducible.
 DIST ?= dist
 dist: $(VENV)/made
 	rm -f $(DIST)/etcd_renumber-*
@@ -44,11 +44,11 @@ test-programs: prerequisites $(VENV)/ansible
 coverage: test-programs
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests --ignore tests/e2e --cov
 
-# What these tests need beside make. As root on Debian it is installed, else one message names all that is missing.
+# Installs the programs that the tests need, as root on Debian. Otherwise it lists those that are missing.
 prerequisites:
 	@bash tests/prerequisites.sh all $(if $(wildcard $(VENV)/made),$(BIN)/python,$(PYTHON))
 
-# Every kill point, and shapes that make test-all leaves out: some hours on two cores.
+# Every kill point, and the topologies that make test-all leaves out: some hours on two cores.
 chaos: prerequisites $(VENV)/ansible
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m slow
 
@@ -56,7 +56,7 @@ chaos: prerequisites $(VENV)/ansible
 real: prerequisites $(VENV)/ansible
 	$(BIN)/pytest tests/e2e
 
-# Figures, side by side in one run: more than an hour. One table: .venv/bin/python -m bench TABLE
+# The benchmarks take more than an hour. One table: .venv/bin/python -m bench TABLE
 bench: prerequisites $(VENV)/ansible
 	$(BIN)/python -m bench
 
@@ -71,7 +71,7 @@ cluster: $(VENV)/made
 cluster-down: $(VENV)/made
 	$(LAB) down
 
-# The tool alone: whoever has a cluster that is down does not wait for linters.
+# Installs only the tool, so that an operator whose cluster is down does not wait for the linters.
 $(VENV)/tool: pyproject.toml
 	@bash tests/prerequisites.sh environment $(PYTHON)
 	@$(PYTHON) -m venv $(VENV)
