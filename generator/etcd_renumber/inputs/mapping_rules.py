@@ -23,12 +23,12 @@ def check_method_keys(data: Data, places: Places) -> Iterator[Problem]:
     method = _value(data, "method")
     if not isinstance(method, str) or method not in METHODS:
         return
-    for owner in METHODS.values():
-        for key in owner.keys:
-            if key not in METHODS[method].keys and _value(data, key) != _value({}, key):
-                fact = f"`{key}: {data[key]}` has no effect with `method: {method}`"
-                hint = f"remove the key: only `method: {owner.name}` uses it"
-                yield Problem(fact, place_of(key, places), key, hint, code="key-of-other-method")
+    for key in dict.fromkeys(key for other in METHODS.values() for key in other.keys):
+        if key not in METHODS[method].keys and _value(data, key) != _value({}, key):
+            fact = f"`{key}: {data[key]}` has no effect with `method: {method}`"
+            owners = " or ".join(f"`method: {other.name}`" for other in METHODS.values() if key in other.keys)
+            hint = f"remove the key: only {owners} uses it"
+            yield Problem(fact, place_of(key, places), key, hint, code="key-of-other-method")
 
 
 def check_old_stays(data: Data, places: Places) -> Iterator[Problem]:
