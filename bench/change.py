@@ -11,7 +11,7 @@ from pathlib import Path
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
-from harness.lab_change import Real, sums
+from harness.lab_change import LabChange, sums
 from harness.versions import NOW, OLD
 
 # Seconds between the writes of each writer. With 0.02, the load alone can fill two cores.
@@ -20,7 +20,7 @@ PAUSE = float(os.environ.get("PAUSE", "0.1"))
 BOOT = 30
 
 
-def killed_and_reconnected(real: Real, load: ApiLoad) -> dict[str, str]:
+def killed_and_reconnected(real: LabChange, load: ApiLoad) -> dict[str, str]:
     """Boot each control plane node on its new address, then run `reconnect.sh on` host by host, the worker last."""
     hosts = [real[node.name] for node in real.cluster.spec.machines]
     for host in hosts:
@@ -41,7 +41,7 @@ def measured(version: str, method: str) -> dict[str, str]:
     row = {"Kubernetes": version}
     spec = ClusterSpec(version, workers=(worker(1),) if method == "bridge" else ())
     with tempfile.TemporaryDirectory() as tmp, running_cluster(spec) as cluster:
-        real = Real(cluster, Path(tmp), method=method)
+        real = LabChange(cluster, Path(tmp), method=method)
         with ApiLoad(cluster, pause=PAUSE) as load:
             load.wait_for(200)
             if method == "bridge":

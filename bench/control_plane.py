@@ -23,7 +23,7 @@ from bench.other_ways import remove_and_join, snapshot_and_restore
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 
 PATIENCE = 300  # seconds until the API has to take writes again
@@ -40,12 +40,12 @@ class Figures:
     lost: int
 
 
-def runbook(real: Real) -> None:
+def runbook(real: LabChange) -> None:
     """Run the steps of RUNBOOK.md from the first `move`, with `verify move` before each old address is removed."""
     real.follow_the_order(start=f"{real.planned_members[0].name} move")
 
 
-WAYS: dict[str, Callable[[Real], None]] = {
+WAYS: dict[str, Callable[[LabChange], None]] = {
     "snapshot and restore": snapshot_and_restore,
     "remove and join": remove_and_join,
     "runbook": runbook,
@@ -60,7 +60,7 @@ def all_are_ready(load: ApiLoad) -> bool:
 def measured(version: str, way: str) -> Figures:
     """Measure one procedure on a new cluster."""
     with tempfile.TemporaryDirectory() as tmp, running_cluster(ClusterSpec(version=version)) as cluster:
-        real = Real(cluster, Path(tmp))
+        real = LabChange(cluster, Path(tmp))
         for member in real.planned_members:
             real.apply(member.name, "prepare")
         for member in real.planned_members:

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 WRITERS, RATE = 16, 320
 DATA, MANIFEST = "/var/lib/etcd", "/etc/kubernetes/manifests/etcd.yaml"
@@ -27,7 +27,7 @@ FILES = "find /etc/kubernetes /var/lib/kubelet -xdev -type f ! -name '*.log' -ex
 MEBIBYTE = 2**20
 
 
-class Counting(Rig):
+class Counting(SimulatedChange):
     """A simulated change that counts the commands which it runs."""
 
     count = 0
@@ -118,7 +118,7 @@ def main(way: str, version: str, mebibytes: int) -> None:
             print(json.dumps([before, len(writer.lost()), round(back, 1), rig.count, changed]))
 
 
-def sums(rig: Rig) -> dict[str, str]:
+def sums(rig: SimulatedChange) -> dict[str, str]:
     """Return the checksum of each file on each host."""
     lines = [
         (m.name, line) for m in rig.made.members for line in rig[m.name].run_or_fail(["bash", "-c", FILES]).splitlines()
@@ -126,7 +126,7 @@ def sums(rig: Rig) -> dict[str, str]:
     return {f"{name} {line[66:]}": line[:64] for name, line in lines}
 
 
-def fill(rig: Rig, mebibytes: int) -> None:
+def fill(rig: SimulatedChange, mebibytes: int) -> None:
     """Write this much data, one mebibyte for each key."""
     host, pki = rig["master1"], "/etc/kubernetes/pki/etcd"
     host.run_or_fail(["bash", "-c", f"head -c {MEBIBYTE * 3 // 4} /dev/urandom | base64 -w 0 >/root/value"])

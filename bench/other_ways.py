@@ -9,12 +9,12 @@ from pathlib import Path
 from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.rehearsal.kubeadm import configs
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 
 DATA = "/var/lib/etcd"
 
 
-def snapshot_and_restore(real: Real) -> None:
+def snapshot_and_restore(real: LabChange) -> None:
     """Take one snapshot, stop everything, restore with the new initial cluster, and install the new manifests."""
     cluster, names = real.cluster, [member.name for member in real.planned_members]
     first = cluster[names[0]]
@@ -48,7 +48,7 @@ def _running(cluster: LabCluster, name: str) -> bool:
     return bool(cluster[name].processes("etcd") or cluster[name].processes("kube-apiserver"))
 
 
-def remove_and_join(real: Real) -> None:
+def remove_and_join(real: LabChange) -> None:
     """Reset each host, delete its Node, change its address and join it again, as most guides describe."""
     cluster = real.cluster
     cluster.upload_certificates()

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 METHODS = ("rolling", "bridge", "restore")
 
@@ -20,7 +20,7 @@ def measured(method: str) -> dict[str, list[float]]:
     took: dict[str, list[float]] = {}
     with tempfile.TemporaryDirectory() as tmp:
         made = scenario(Path(tmp), hosts(3), ca_pem(), "3.5", method=method)
-        with Rig(made, "3.5") as rig:
+        with SimulatedChange(made, "3.5") as rig:
             if method == "bridge":
                 rig.everybody_crashes()
             rig.follow_the_order()

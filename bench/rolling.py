@@ -11,7 +11,7 @@ from pathlib import Path
 
 from etcd_renumber.rehearsal.lab.load import WriteLoad
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 ETCD = "/etc/kubernetes/manifests/etcd.yaml"
 CASES = (("3.4", "another subnet"), ("3.5", "another subnet"), ("3.5", "OLD's own subnet"))
@@ -39,7 +39,7 @@ class Figures:
     lost: int
 
 
-def restart_first(rig: Rig) -> None:
+def restart_first(rig: SimulatedChange) -> None:
     """On each member in turn, edit the manifest, kill the container, and run `member update` after its restart."""
     for member in rig.made.members:
         host = rig[member.name]
@@ -54,13 +54,13 @@ def restart_first(rig: Rig) -> None:
         time.sleep(2)
 
 
-def runbook(rig: Rig) -> None:
+def runbook(rig: SimulatedChange) -> None:
     """Make the same three moves with the runbooks."""
     for member in rig.made.members:
         rig.apply(member.name, "move")
 
 
-def addresses_go(rig: Rig, writer: WriteLoad) -> None:
+def addresses_go(rig: SimulatedChange, writer: WriteLoad) -> None:
     """Remove the old addresses host by host. Then wait until writes have succeeded for five seconds without a gap."""
     for member in rig.made.members:
         rig.remove_old(member.name)
@@ -73,10 +73,13 @@ def addresses_go(rig: Rig, writer: WriteLoad) -> None:
         time.sleep(0.5)
 
 
-def measured(version: str, network: str, way: Callable[[Rig], None]) -> Figures:
+def measured(version: str, network: str, way: Callable[[SimulatedChange], None]) -> Figures:
     """Measure one procedure on a new cluster."""
     new = "192.168.110.{}" if network == "another subnet" else "192.168.100.1{}"
-    with tempfile.TemporaryDirectory() as tmp, Rig(scenario(Path(tmp), hosts(3, new=new), ca_pem()), version) as rig:
+    with (
+        tempfile.TemporaryDirectory() as tmp,
+        SimulatedChange(scenario(Path(tmp), hosts(3, new=new), ca_pem()), version) as rig,
+    ):
         for member in rig.made.members:
             for device in ("all", "eth0"):
                 rig[member.name].sysctl(f"net.ipv4.conf.{device}.promote_secondaries", "1")
@@ -95,7 +98,7 @@ def measured(version: str, network: str, way: Callable[[Rig], None]) -> Figures:
         return Figures(quiet, moving, leaving, len(writer.failed), term(rig) - before, len(writer.lost()))
 
 
-def term(rig: Rig) -> int:
+def term(rig: SimulatedChange) -> int:
     """Return the highest raft term that any member reports."""
     texts = [rig[m.name].etcdctl("endpoint", "status", "-w", "fields").out for m in rig.made.members]
     return max((int(t) for text in texts for t in re.findall(r'"RaftTerm" : (\d+)', text)), default=0)

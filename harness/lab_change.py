@@ -87,7 +87,7 @@ def sums(cluster: LabCluster) -> set[tuple[str, str]]:
     }
 
 
-class Real(KubeadmDriver):
+class LabChange(KubeadmDriver):
     """A change of a lab cluster, rendered from its facts by the tool's own functions and copied to its hosts.
 
     `told` lists the commands in order. Each entry has "HOST VERB PHASE", the start on the monotonic clock, and the
@@ -187,12 +187,12 @@ class Real(KubeadmDriver):
 
 
 @contextmanager
-def under_load(cluster: LabCluster, tmp: Path, until: str) -> Iterator[tuple[Real, ApiLoad]]:
+def under_load(cluster: LabCluster, tmp: Path, until: str) -> Iterator[tuple[LabChange, ApiLoad]]:
     """Run all steps before this one, and keep the cluster under load during the block.
 
     No write may be lost. The cluster must then pass the acceptance check, in the middle of its change.
     """
-    real = Real(cluster, tmp)
+    real = LabChange(cluster, tmp)
     with ApiLoad(cluster) as load:
         real.follow_the_order(until=until)
         yield real, load

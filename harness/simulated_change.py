@@ -29,7 +29,7 @@ from harness.scenario import Scenario, bracketed
 BROKEN = re.compile(r"unbound variable|syntax error|bad substitution|ambiguous redirect|division by 0")
 
 
-class Rig(ChangeDriver):
+class SimulatedChange(ChangeDriver):
     """A running simulated cluster and its change folder.
 
     `bits` is the prefix length of every address.
@@ -72,7 +72,7 @@ class Rig(ChangeDriver):
         there, bits_of = [a.name for a in apis or ()], lambda address: bits
         super().__init__(made.change, made.folder, bed, bits_of, device, self.put_default_route, there)
 
-    def __enter__(self) -> Rig:
+    def __enter__(self) -> SimulatedChange:
         self._stack = ExitStack()
         self._stack.enter_context(self.lab)
         self.copy_folders()

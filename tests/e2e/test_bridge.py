@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
-from harness.lab_change import Real, sums
+from harness.lab_change import LabChange, sums
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -21,7 +21,7 @@ SHAPES = [ClusterSpec(version, workers=(worker(1),)) for version in (NOW, OLD)]
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
 def test_the_same_cluster_returns_with_all_its_data(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     before = real.members("master1")
     with ApiLoad(cluster) as load:
         load.wait_for(200)
@@ -57,7 +57,7 @@ def test_the_same_cluster_returns_with_all_its_data(cluster: LabCluster, tmp_pat
 )
 def test_a_worker_that_uses_an_old_control_plane_address_recovers(cluster: LabCluster, tmp_path: Path) -> None:
     """Run `on`, the command that RUNBOOK.md gives for kubelet.conf, and `off` when no file has the old address."""
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     old, new = str(cluster.spec.nodes[0].old), str(cluster.spec.nodes[0].new)
     at = cluster["worker1"]
     at.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())

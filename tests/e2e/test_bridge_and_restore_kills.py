@@ -10,7 +10,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -24,7 +24,7 @@ MAY_ONLY_LOOK = (" release", " finish")  # they change something where somebody 
 A_MINUTE = 60
 
 
-def everything_is_killed(real: Real, method: str, start: str = "", until: str = "") -> dict[str, int]:
+def everything_is_killed(real: LabChange, method: str, start: str = "", until: str = "") -> dict[str, int]:
     """Run each step of the plan with a kill at every command. Return the number of kills for each step."""
     doing, found = not start, {}
     for line in real.change.order:
@@ -43,7 +43,7 @@ def everything_is_killed(real: Real, method: str, start: str = "", until: str = 
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_bridge_resumes_after_each_kill_and_a_move_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     with ApiLoad(cluster) as load:
         load.wait_for(200)
         real.reboot_on_new_addresses(crash=True)
@@ -63,7 +63,7 @@ def test_bridge_resumes_after_each_kill_and_a_move_can_be_undone(cluster: LabClu
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_restore_resumes_after_each_kill_and_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="restore")
+    real = LabChange(cluster, tmp_path, method="restore")
     state.a_deployment_gets_its_pods(cluster)
     with ApiLoad(cluster) as load:
         load.wait_for(200)

@@ -9,7 +9,7 @@ import pytest
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster
 
@@ -19,7 +19,7 @@ SPEC = ClusterSpec(version="1.20.3", docker=True)
 @pytest.mark.parametrize("method", ["rolling", "restore"])
 def test_a_change_loses_no_write(method: str, tmp_path: Path) -> None:
     with lab_cluster(SPEC) as cluster:
-        real = Real(cluster, tmp_path, method=method, objects="kubeadm")
+        real = LabChange(cluster, tmp_path, method=method, objects="kubeadm")
         with ApiLoad(cluster) as load:
             load.wait_for(100)
             if method == "restore":

@@ -8,7 +8,7 @@ from etcd_renumber.inputs.collect import collect_script_text
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from tests.support import environments
 from tests.support import real_state as state
 
@@ -24,10 +24,10 @@ def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: LabCluste
     profiles = environments.certificate_profiles(hosts)
 
     check_that_collect_lists_the_members(cluster)
-    check_that_quiesce_reads_the_database(Real(cluster, tmp_path / "restore", method="restore"))
+    check_that_quiesce_reads_the_database(LabChange(cluster, tmp_path / "restore", method="restore"))
     wait_for_control_plane(cluster)
 
-    real = Real(cluster, tmp_path / "rolling")
+    real = LabChange(cluster, tmp_path / "rolling")
     check_that_a_missing_connection_is_noticed(real)
     real.follow_the_order()
     print(real.seconds())
@@ -51,7 +51,7 @@ def check_that_collect_lists_the_members(lab: LabCluster) -> None:
     assert {line.split("\t")[1] for line in facts.splitlines() if line.startswith("member\t")} == set(lab.hosts)
 
 
-def check_that_a_missing_connection_is_noticed(real: Real) -> None:
+def check_that_a_missing_connection_is_noticed(real: LabChange) -> None:
     """Run this part of the health check for a member that is connected, and for one that does not exist."""
     declarations = "".join(f"etcd_member {member.name} {member.old} {member.new}\n" for member in real.planned_members)
     code = f"""cd {FOLDER_ON_HOST}; source lib/all.sh
@@ -62,7 +62,7 @@ def check_that_a_missing_connection_is_noticed(real: Real) -> None:
     assert real["master1"].run_or_fail(["bash", "-c", code]) == "member-not-connected\n"
 
 
-def check_that_quiesce_reads_the_database(real: Real) -> None:
+def check_that_quiesce_reads_the_database(real: LabChange) -> None:
     """Stop one member and start it again. The other two keep quorum."""
     for phase in ("preflight", "prepare", "quiesce"):
         real.apply("master1", phase)

@@ -7,7 +7,7 @@ from pathlib import Path
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster
@@ -19,7 +19,7 @@ def test_members_move_and_roll_back_even_if_a_unit_is_not_enabled(tmp_path: Path
     """systemd unloads a stopped unit that is not enabled, and `systemctl reset-failed` then fails."""
     with lab_cluster(SPEC) as cluster:
         cluster["master1"].run_or_fail(["systemctl", "disable", "etcd"])
-        real = Real(cluster, tmp_path, objects="kubeadm")
+        real = LabChange(cluster, tmp_path, objects="kubeadm")
         with ApiLoad(cluster, pause=0.1) as load:
             real.follow_the_order(until="master1 move")
             real.apply("master1", "move")

@@ -12,7 +12,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, etcd_hosts, staying_masters
-from harness.lab_change import START, STOP, Real
+from harness.lab_change import START, STOP, LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -35,14 +35,14 @@ def addresses(cluster: LabCluster, *which: str) -> set[str]:
     return {str(getattr(node, side)) for node in cluster.spec.members for side in which}
 
 
-def killed_and_carried_on(real: Real, host: str, phase: str) -> None:
+def killed_and_carried_on(real: LabChange, host: str, phase: str) -> None:
     """Kill the phase at the rename, while kubelet is stopped, and run it again."""
     ran = real.killed(host, "apply", phase, before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
     real.apply(host, phase)
 
 
-def signed_on_the_first(real: Real, host: str) -> None:
+def signed_on_the_first(real: LabChange, host: str) -> None:
     """Sign on the first host the certificates that `prepare` requests.
 
     kubeadm's documentation leaves the key of etcd's CA only on that host.
@@ -60,7 +60,7 @@ def signed_on_the_first(real: Real, host: str) -> None:
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
 def test_the_members_move_without_api_downtime(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, objects="kubeadm")
+    real = LabChange(cluster, tmp_path, objects="kubeadm")
     before, without_key = real.members("etcd1"), ("etcd2", "etcd3")
     for host in without_key:
         real[host].run_or_fail(["rm", CA_KEY])

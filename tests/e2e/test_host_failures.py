@@ -9,7 +9,7 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from harness.lab_change import START, Real, under_load
+from harness.lab_change import START, LabChange, under_load
 from tests.support import real_state as state
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
 
@@ -19,20 +19,20 @@ FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
 
 
 @pytest.fixture(scope="module")
-def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabChange]:
     """Provide a cluster just before the move of HOST. Each test returns it to that state and loses no write."""
     with under_load(cluster, tmp_path_factory.mktemp("trouble"), f"{HOST} move") as (made, _):
         yield made
 
 
-def goes_back(real: Real) -> None:
+def goes_back(real: LabChange) -> None:
     real.undo(HOST, "move")
     state.leases_are_renewed(real.cluster)
     state.nodes_have(real.cluster, "old", HOST)
     assert state.files_with(real.cluster, "new", HOST) == []
 
 
-def test_power_failure_while_kubelet_is_stopped(real: Real) -> None:
+def test_power_failure_while_kubelet_is_stopped(real: LabChange) -> None:
     """The host boots with the old files. The member answers on its old address, and the step can be run again."""
     assert real.killed(HOST, "apply", "move", before="kill -TERM").exit == 137
     assert "kubelet: not running" in real.status(HOST)
@@ -44,7 +44,7 @@ def test_power_failure_while_kubelet_is_stopped(real: Real) -> None:
     goes_back(real)
 
 
-def test_power_failure_after_all_renames(real: Real) -> None:
+def test_power_failure_after_all_renames(real: LabChange) -> None:
     """The host boots with the new files. The repeated step finds the work done and runs the health checks."""
     assert real.killed(HOST, "apply", "move", before=START).exit == 137
     real.cluster.reboot(HOST)
@@ -54,7 +54,7 @@ def test_power_failure_after_all_renames(real: Real) -> None:
     goes_back(real)
 
 
-def test_power_failure_between_renames(real: Real) -> None:
+def test_power_failure_between_renames(real: LabChange) -> None:
     """Some files are old and some are new, but each is complete.
 
     With both addresses everything runs, and undo works.
@@ -68,7 +68,7 @@ def test_power_failure_between_renames(real: Real) -> None:
     state.no_draft_is_left(real)
 
 
-def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> None:
+def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: LabChange) -> None:
     """An unknown flag makes kubelet exit at once. etcd has not been stopped and its peer URL is unchanged."""
     machine = real[HOST]
     before = machine.read_text(FLAGS)
@@ -84,7 +84,7 @@ def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(real: Real) -> Non
     goes_back(real)
 
 
-def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(real: Real) -> None:
+def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(real: LabChange) -> None:
     machine, drop_in = real[HOST], "/etc/systemd/system/kubelet.service.d/99-broken.conf"
     pid = machine.etcd_pid()
     machine.write_text(drop_in, "[Service]\nEnvironment=KUBELET_CONFIG_ARGS=--no-such-flag=yes\n")
@@ -96,7 +96,7 @@ def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(re
     goes_back(real)
 
 
-def test_a_move_whose_api_server_cannot_start_can_be_undone(real: Real) -> None:
+def test_a_move_whose_api_server_cannot_start_can_be_undone(real: LabChange) -> None:
     """One of its certificates is unreadable. The runbook exits with status 5 and names the undo, which works."""
     machine = real[HOST]
     ca = "/etc/kubernetes/pki/front-proxy-ca.crt"

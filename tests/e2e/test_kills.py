@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from harness.lab_change import Real, under_load
+from harness.lab_change import LabChange, under_load
 from tests.support import real_state as state
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
 
@@ -31,14 +31,14 @@ KILL_POINTS = [
 
 
 @pytest.fixture(scope="module")
-def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Real]:
+def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabChange]:
     """Provide a cluster just before the move of HOST. It is under load until the last kill."""
     with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
         yield made
     assert load.unanswered == []
 
 
-def is_where(real: Real, verb: str) -> None:
+def is_where(real: LabChange, verb: str) -> None:
     """Check that this host is in the state after a complete `move`, or after a complete undo."""
     here, there = AT_THE_END[verb], AT_THE_END[OTHER[verb]]
     assert state.files_with(real.cluster, there, HOST) == []
@@ -47,7 +47,7 @@ def is_where(real: Real, verb: str) -> None:
 
 
 @pytest.mark.parametrize("command", KILL_POINTS)
-def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(real: Real, command: str) -> None:
+def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(real: LabChange, command: str) -> None:
     for verb, then in (("apply", "undo"), ("apply", "apply"), ("undo", "undo")):
         assert real.killed(HOST, verb, "move", before=command).exit == 137
         assert "Next on " in real.status(HOST)
@@ -55,7 +55,7 @@ def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(real: Real, 
         is_where(real, then)
 
 
-def test_a_move_can_be_applied_after_a_killed_undo(real: Real) -> None:
+def test_a_move_can_be_applied_after_a_killed_undo(real: LabChange) -> None:
     real.apply(HOST, "move")
     assert real.killed(HOST, "undo", "move", before=LAST_RENAME).exit == 137
     real.apply(HOST, "move")

@@ -7,7 +7,7 @@ from pathlib import Path
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW
 from tests.support import real_state as state
 
@@ -35,7 +35,7 @@ def test_kubelet_gets_the_new_address_and_undo_restores_its_files(cluster: LabCl
         host.write_text(path, text)
     host.run_or_fail(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
     host.run_or_fail(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
-    real = Real(cluster, tmp_path)
+    real = LabChange(cluster, tmp_path)
     real.follow_the_order(until="master1 remove")
     real.undo("master1", "move")
     assert {path: host.read_text(path) for path in files} == files

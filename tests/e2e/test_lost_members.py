@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support.lab_cluster import named
 
@@ -28,7 +28,7 @@ def blocks(page: str) -> list[list[str]]:
     "cluster", [ClusterSpec(NOW), ClusterSpec(OLD, nodes=moving_masters(1, 5))], indirect=True, ids=named
 )
 def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     names = [m.name for m in real.planned_members]
     left, gone = names[: len(names) // 2 + 1], names[len(names) // 2 + 1 :]
     without = [word for name in gone for word in ("--without", name)]
@@ -58,7 +58,7 @@ def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, 
     accept(cluster)
 
 
-def joins(real: Real, host: str, well: list[str], lost: list[str]) -> None:
+def joins(real: LabChange, host: str, well: list[str], lost: list[str]) -> None:
     new = {m.name: str(m.new) for m in real.planned_members}
     typed = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *well[3:]]).replace("NAME", host)
     typed = typed.replace(

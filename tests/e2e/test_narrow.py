@@ -12,7 +12,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named
 PEER, ADDRESS = "/etc/kubernetes/pki/etcd/peer", r"192\.168\.1[01]0\.[0-9]+"
 
 
-def shown(real: Real, host: str, port: int) -> list[str]:
+def shown(real: LabChange, host: str, port: int) -> list[str]:
     """Return the addresses of both networks in the served certificate, as openssl on the host reads them."""
     own = "" if port == 6443 else f"-cert {PEER}.crt -key {PEER}.key"
     ask = f"openssl s_client -connect {real.member(host).new}:{port} {own} </dev/null 2>/dev/null"
@@ -33,13 +33,13 @@ def shown(real: Real, host: str, port: int) -> list[str]:
     )
 
 
-def containers(real: Real, host: str) -> dict[str, list[int]]:
+def containers(real: LabChange, host: str) -> dict[str, list[int]]:
     """Return the containers that `narrow` must not restart."""
     return {name: real[host].processes(name) for name in ("etcd", "kube-apiserver", "kubelet")}
 
 
 def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, certificates="narrow", objects="kubeadm")
+    real = LabChange(cluster, tmp_path, certificates="narrow", objects="kubeadm")
     with ApiLoad(cluster) as load:
         real.follow_the_order(until="master1 cluster")
         assert ("kube-proxy" in state.objects_with_old(cluster)) == (cluster.spec.endpoint == "none")

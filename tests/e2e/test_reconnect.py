@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, worker
-from harness.lab_change import Real, sums
+from harness.lab_change import LabChange, sums
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -33,7 +33,7 @@ def on(*specs: ClusterSpec) -> pytest.MarkDecorator:
 
 
 @contextmanager
-def reconnected(real: Real, die: Callable[[], None]) -> Iterator[None]:
+def reconnected(real: LabChange, die: Callable[[], None]) -> Iterator[None]:
     """Crash the cluster, run `on` on every host, run the block, and complete the change. No write may be lost."""
     cluster, spec = real.cluster, real.cluster.spec
     hosts = [cluster[node.name] for node in (*spec.nodes, *spec.workers)]
@@ -66,7 +66,7 @@ def test_reconnect_across_a_router_with_only_iptables(cluster: LabCluster, tmp_p
     three = cluster["master3"]
     for host in cluster.hosts.values():
         host.write_text("/usr/local/sbin/nft", "#!/bin/sh\nexit 1\n", 0o755)
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):
         assert " via 192.168.113.1 " in three.run_or_fail(["ip", "route", "get", "192.168.100.11"])
         assert "etcd_renumber" in three.run_or_fail(["iptables", "-w", "-t", "nat", "-S"])
@@ -86,7 +86,7 @@ def test_reconnect_across_a_router_with_only_iptables(cluster: LabCluster, tmp_p
 @on(ClusterSpec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
 def test_reconnect_five_hosts_in_their_old_subnet_with_a_taken_address(cluster: LabCluster, tmp_path: Path) -> None:
     """The gateway takes the old address of master1."""
-    real, stranger = Real(cluster, tmp_path, method="bridge"), cluster.gateway
+    real, stranger = LabChange(cluster, tmp_path, method="bridge"), cluster.gateway
 
     def die() -> None:
         real.reboot_on_new_addresses(crash=True)
@@ -101,7 +101,7 @@ def test_reconnect_five_hosts_in_their_old_subnet_with_a_taken_address(cluster: 
 @on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
 def test_reconnect_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
     """The others have quorum, so the method is `rolling`. Its `preflight` names the command that helps."""
-    real = Real(cluster, tmp_path)
+    real = LabChange(cluster, tmp_path)
 
     def die() -> None:
         cluster["master3"].down()
@@ -115,6 +115,6 @@ def test_reconnect_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> Non
 
 @on(ClusterSpec(NOW, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"))
 def test_reconnect_with_ipv6(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="bridge")
+    real = LabChange(cluster, tmp_path, method="bridge")
     with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):
         assert "fd00:a::11" in cluster["master1"].run_or_fail(["ip", "-6", "address", "show", "lo"])

@@ -12,7 +12,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import lab_cluster, named
@@ -22,7 +22,7 @@ SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
 def test_nothing_written_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, method="restore", objects="kubeadm")
+    real = LabChange(cluster, tmp_path, method="restore", objects="kubeadm")
     state.a_deployment_gets_its_pods(cluster)
     with ApiLoad(cluster) as load:
         load.wait_for(200, 120)
@@ -53,7 +53,7 @@ def test_nothing_written_before_the_snapshot_is_lost(cluster: LabCluster, tmp_pa
 def test_all_members_are_restored_from_the_only_host_with_data(version: str, tmp_path: Path) -> None:
     """Two of three disks are lost under load. Writes that the third host had not seen committed may be missing."""
     with lab_cluster(ClusterSpec(version)) as made:
-        real = Real(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
+        real = LabChange(made, tmp_path, method="restore", objects="kubeadm", accept_loss=True, tools="/opt/etcd")
         with ApiLoad(made) as load:
             load.wait_for(200, 120)
             lost = [made["master2"], made["master3"]]

@@ -9,7 +9,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import START, STOP, Real
+from harness.lab_change import START, STOP, LabChange
 from harness.versions import NOW
 from tests.support import real_state as state
 
@@ -17,7 +17,7 @@ SPEC = ClusterSpec(NOW, joining=moving_masters(4, 4))
 GAP = 5.0  # seconds; what it is on a quiet machine `make real` and `make bench` say
 
 
-def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
+def killed_in_its_middle_and_carried_on(real: LabChange, host: str) -> None:
     """Kill `apply move` at the first rename, while kubelet is stopped. Check the status, and run the step again."""
     ran = real.killed(host, "apply", "move", before="mv /etc/kubernetes/")
     assert ran.exit == 137 and STOP in printed_commands(ran) and START not in printed_commands(ran), ran.text
@@ -29,7 +29,7 @@ def killed_in_its_middle_and_carried_on(real: Real, host: str) -> None:
 
 def test_three_control_plane_nodes_get_new_addresses_without_disruption(cluster: LabCluster, tmp_path: Path) -> None:
     state.a_virtual_ip_pod_runs(cluster, "master1")
-    real = Real(cluster, tmp_path)
+    real = LabChange(cluster, tmp_path)
     # etcd drops what is proposed while it hands leadership over. Each of the busy writers may wait 7 s for such a request:
     # the slow one shows whether the cluster took writes meanwhile.
     with ApiLoad(cluster) as load, ApiLoad(cluster, writers=1, pause=1) as slow:

@@ -10,7 +10,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -34,7 +34,7 @@ SHAPES = [
 def test_every_step_succeeds_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
     spec, first = cluster.spec, cluster.spec.nodes[0]
     of_the_endpoint = {"endpoint": first.name} if spec.endpoint == "first" else {}
-    real = Real(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)
+    real = LabChange(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)
     with ApiLoad(cluster) as load:
         real.follow_the_order(until=f"{first.name} move")
         if not spec.node_ip:  # kubelet takes the address that its host's name leads to

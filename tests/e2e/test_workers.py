@@ -13,7 +13,7 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 from harness.versions import NOW, OLD
 from tests.support import real_state as state
 from tests.support.lab_cluster import named
@@ -49,7 +49,7 @@ def container(made: LabCluster) -> str:
 
 @pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
 def test_a_worker_follows_its_control_plane_node_and_no_pod_stops(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    real = LabChange(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     old, new = (str(getattr(cluster.spec.nodes[0], which)) for which in ("old", "new"))
     assert f"server: https://{old}:6443" in cluster[WORKER].read_text(CONF)
     before, ready = a_pod_runs_on_the_worker(cluster), state.ready_since(cluster)[WORKER]
@@ -76,7 +76,7 @@ def test_a_worker_follows_its_control_plane_node_and_no_pod_stops(cluster: LabCl
 
 @pytest.mark.parametrize("cluster", [BALANCED], indirect=True, ids=named, scope="function")
 def test_with_an_endpoint_there_is_nothing_to_do(cluster: LabCluster, tmp_path: Path) -> None:
-    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    real = LabChange(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     conf = cluster[WORKER].read_text(CONF)
     real.follow_the_order()
     said = [ran.text for words, _, ran in real.told if words == f"{WORKER} apply move"]
@@ -111,7 +111,7 @@ def test_a_balancer_on_the_worker_must_have_the_new_address_first(cluster: LabCl
     worker1.write_text("/etc/hosts", worker1.read_text("/etc/hosts") + "127.0.0.1 kubernetes\n")
     worker1.run_or_fail(["sed", "-i", f"s#https://{master.old}:6443#https://kubernetes:7443#", CONF])
     worker1.run_or_fail(["systemctl", "restart", "kubelet"])
-    real = Real(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
+    real = LabChange(cluster, tmp_path, workers=[{"name": WORKER}], objects="kubeadm")
     with ApiLoad(cluster) as load:
         real.follow_the_order(until=f"{WORKER} move")
         refused = real.say(WORKER, "apply", "move", expect=3).text

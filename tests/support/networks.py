@@ -7,17 +7,17 @@ from dataclasses import dataclass, field
 
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
 from harness.scenario import Host, hosts
-from harness.simulated_change import Rig
+from harness.simulated_change import SimulatedChange
 
 ROUTER = HostSpec(
     "router", addresses=("192.168.100.1/24",), extra_nics=(Nic("new", ("192.168.110.1/24",)),), forwards=True
 )
 
 
-def without(*tools: str) -> Callable[[Rig], None]:
+def without(*tools: str) -> Callable[[SimulatedChange], None]:
     """Make these commands unusable on the hosts."""
 
-    def take(rig: Rig) -> None:
+    def take(rig: SimulatedChange) -> None:
         for member in rig.made.members:
             for tool in tools:
                 rig[member.name].write_text(f"/usr/local/sbin/{tool}", "#!/bin/bash\nexit 1\n", 0o755)
@@ -25,14 +25,14 @@ def without(*tools: str) -> Callable[[Rig], None]:
     return take
 
 
-def without_closing(rig: Rig) -> None:
+def without_closing(rig: SimulatedChange) -> None:
     """Simulate a kernel that cannot close connections: ss prints nothing and closes nothing."""
     text = '#!/bin/bash\nfor word; do case $word in -K*) exit 0 ;; esac; done\nexec /usr/bin/ss "$@"\n'
     for member in rig.made.members:
         rig[member.name].write_text("/usr/local/sbin/ss", text, 0o755)
 
 
-def tracked(rig: Rig) -> None:
+def tracked(rig: SimulatedChange) -> None:
     """Add a rule like those of kube-proxy, so that connections are tracked with and without the runbook's rules."""
     for member in rig.made.members:
         tool = "ip6tables" if ":" in member.old else "iptables"
@@ -49,7 +49,7 @@ class Shape:
 
     version: str
     members: list[Host] = field(default_factory=lambda: hosts(3))
-    before: tuple[Callable[[Rig], None], ...] = (tracked,)
+    before: tuple[Callable[[SimulatedChange], None], ...] = (tracked,)
     keeps: str = ""
     bits: int = 24
     rig: Mapping[str, object] = field(default_factory=dict)

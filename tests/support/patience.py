@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from harness.simulated_change import Rig
+from harness.simulated_change import SimulatedChange
 
 
-def apply_patiently(rig: Rig, host: str, phase: str) -> None:
+def apply_patiently(rig: SimulatedChange, host: str, phase: str) -> None:
     """Apply a phase, and retry on exit status 3 as run.sh does.
 
     That status occurs while the API server of a rolled-back host is still starting.

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from etcd_renumber.rehearsal.driver import ChangeDriver
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
-from harness.lab_change import Real
+from harness.lab_change import LabChange
 
 LEASES = ("kube-controller-manager", "kube-scheduler")
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -218,7 +218,7 @@ def its_owner_works(cluster: LabCluster, drained: str = "") -> None:
             assert further.name in cluster[cluster.spec.nodes[0].name].etcdctl("member", "list").out
 
 
-def old_addresses_are_off(cluster: LabCluster, real: Real, seconds: float = 120) -> None:
+def old_addresses_are_off(cluster: LabCluster, real: LabChange, seconds: float = 120) -> None:
     """Check that the Leases are still renewed this long after the last old address was removed."""
     assert not [m.name for m in real.planned_members if real.has_address(m.name, m.old)]
     time.sleep(max(0.0, real.last_removal + seconds - time.monotonic()))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from harness.simulated_change import Rig
+from harness.simulated_change import SimulatedChange
 
 DATA = "/var/lib/etcd"
 
 
-def assert_restored(rig: Rig, before: dict[str, str], cluster: str) -> None:
+def assert_restored(rig: SimulatedChange, before: dict[str, str], cluster: str) -> None:
     """Check that all members are healthy on their new client and peer URLs, with new member and cluster IDs."""
     rig.lab.wait_healthy()
     for member in rig.made.members:

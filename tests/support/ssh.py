@@ -20,7 +20,7 @@ from etcd_renumber.rehearsal.lab.host import LabHost
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.scenario import Scenario
-from harness.simulated_change import Rig
+from harness.simulated_change import SimulatedChange
 
 # In CI these tests are never skipped.
 AS_ROOT = pytest.mark.skipif(os.geteuid() != 0 and not os.environ.get("CI"), reason="sshd needs root to switch users")
@@ -117,7 +117,7 @@ def at_desk(host: LabHost, config: Path, *words: object, expect: int = 0) -> str
 class Jump:
     """A test cluster with a jump host. ssh logs in as `user`, and knows the host keys only by the old addresses."""
 
-    def __init__(self, rig: Rig, keys: Path, user: str = "root") -> None:
+    def __init__(self, rig: SimulatedChange, keys: Path, user: str = "root") -> None:
         self.rig, self.keys, self.user = rig, keys, user
         self.host: LabHost = rig.lab["jump"]
         self.servers: dict[str, RunningCommand] = {}
@@ -164,7 +164,7 @@ class Jump:
 
 
 @contextmanager
-def people(rig: Rig, running: RunningCommand) -> Iterator[None]:
+def people(rig: SimulatedChange, running: RunningCommand) -> Iterator[None]:
     """Act as the operator: make each address change that run.sh prints, until the block ends."""
     over = threading.Event()
     thread = threading.Thread(target=_obey, args=(rig, running, over), daemon=True)
@@ -176,7 +176,7 @@ def people(rig: Rig, running: RunningCommand) -> Iterator[None]:
         thread.join()
 
 
-def _obey(rig: Rig, running: RunningCommand, over: threading.Event) -> None:
+def _obey(rig: SimulatedChange, running: RunningCommand, over: threading.Event) -> None:
     done = 0
     while not over.wait(0.1):
         asked = re.findall(r"^(\S+) +\| NOW: (add|remove|replace) ", running.text, re.M)
@@ -191,5 +191,5 @@ def _obey(rig: Rig, running: RunningCommand, over: threading.Event) -> None:
 @contextmanager
 def jump(made: Scenario, version: str, keys: Path, user: str = "root", **rig: object) -> Iterator[Jump]:
     """Start the cluster with an sshd on every host, and copy the change folder to the jump host."""
-    with Rig(made, version, extra=[JUMP], **rig) as running:  # type: ignore[arg-type]
+    with SimulatedChange(made, version, extra=[JUMP], **rig) as running:  # type: ignore[arg-type]
         yield Jump(running, keys, user)

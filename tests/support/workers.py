@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness import command_coverage
 from harness.scenario import Scenario, bracketed
-from harness.simulated_change import Rig
+from harness.simulated_change import SimulatedChange
 
 NGINX = """apiVersion: v1
 kind: Pod
@@ -39,7 +39,7 @@ def worker(name: str, calls: str, number: int = 50) -> HostSpec:
     return HostSpec(name, pods, tuple(a.format(number) for a in both), calls=calls)
 
 
-class WithWorkers(Rig):
+class WithWorkers(SimulatedChange):
     """A simulated change in which each of `workers` also has the change folder's workers/ directory."""
 
     def __init__(self, made: Scenario, version: str, workers: Sequence[HostSpec], **rest: object) -> None:

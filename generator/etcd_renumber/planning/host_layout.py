@@ -101,5 +101,5 @@ def _key_of_ca(ca: PurePosixPath) -> str:
     """
     # A change.json is read without validation, so its etcd may have no CA.
     if not ca.name:
-        return ""
+        raise ValueError("the manifest of etcd names no CA")
     return str(ca.with_name(f"{ca.stem}-key.pem") if ca.suffix == ".pem" else ca.with_suffix(".key"))

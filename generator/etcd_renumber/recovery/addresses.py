@@ -16,7 +16,7 @@ PRIVATE_NETWORKS = tuple(
 
 
 def candidate_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
-    """Return the addresses that the node could use from now on. If there are several, the user must choose address."""
+    """Return the addresses that the node could use from now on. If there are several, the user must choose one."""
     possible = _possible_addresses(survey, host)
     return [address for address in possible if address in survey.chosen] or possible
 

@@ -36,7 +36,7 @@ class NodeFinding:
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """The findings for the members and then the workers, and the move of the API's node_references address."""
+    """The findings for the members and then the workers, and the move of the API's own address."""
 
     nodes: tuple[NodeFinding, ...]
     api_address: ApiAddress | None

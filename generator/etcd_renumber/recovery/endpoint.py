@@ -1,4 +1,4 @@
-"""Determines whether the API's interface address, a VIP or a load balancer, is still in the old network."""
+"""Determines whether the API's own address, a VIP or a load balancer, is still in the old network."""
 
 from __future__ import annotations
 
@@ -80,9 +80,7 @@ def _move_to_given_address(endpoints: list[Address], given: Address) -> ApiAddre
         return None
     in_kubeconfigs = ", ".join(map(str, others)) or "no address other than those of nodes"
     message = f"it is not clear which address {given} replaces: the kubeconfigs have {in_kubeconfigs}"
-    hint = (
-        f"{OPTION} is for address VIP or load balancer. Leave it out if clients connect to a node's interface address"
-    )
+    hint = f"{OPTION} is for one VIP or load balancer. Leave it out if clients connect to a node's own address"
     raise Refused(Problem(message, OPTION, hint=hint, code="api-address-unclear"))
 
 

@@ -1,4 +1,4 @@
-"""Checks what depends on the method: the downtime to expect, and the limits of reconnect.sh and of a restore."""
+"""Checks what depends on the method: the downtime to expect, and the limits of a restore."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.playbooks import ADDRESS_TASKS, PLAY
 from tests.support.run_sh_fakes import CANNOT_CHECK, NOT_DONE
 from tests.support.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, JUMP, at_desk, jump, serve, ssh_config
@@ -20,11 +20,11 @@ from tests.support.stub import step_number, stubs, wait_for
 pytestmark = AS_ROOT
 
 
-def is_on(rig: Rig, which: str) -> bool:
+def is_on(rig: SimulatedChange, which: str) -> bool:
     return {name: m[1:] for name, m in rig.members("master1").items()} == rig.urls(which)
 
 
-def is_untouched(rig: Rig) -> bool:
+def is_untouched(rig: SimulatedChange) -> bool:
     return is_on(rig, "old") and not any(
         rig[m.name].path("/var/lib/etcd-renumber").exists() for m in rig.planned_members
     )
@@ -74,7 +74,7 @@ def test_the_waves_stop_at_the_cluster_that_fails_and_continue_from_there(tmp_pa
         run("etcd-renumber", "bundle", "fleet/reports/b")
 
 
-def exported(rig: Rig, tmp: Path):
+def exported(rig: SimulatedChange, tmp: Path):
     """Export this cluster, and return a function that runs a program beside the export."""
     (keys := tmp / "keys").mkdir()
     for member in rig.planned_members:
@@ -88,7 +88,7 @@ def exported(rig: Rig, tmp: Path):
 
 @pytest.mark.slow
 def test_the_steps_of_one_cluster_stop_at_a_refusal_and_continue_from_there(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", extra=[JUMP], wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", extra=[JUMP], wide=True) as rig:
         run = exported(rig, tmp_path)
         (tmp_path / "fleet/mine.yml").write_text(ADDRESS_TASKS)
         play = partial(run, *PLAY, "fleet/hosts.yml", "-e", "cluster=test address_tasks=mine.yml")
@@ -113,7 +113,7 @@ def test_the_steps_of_one_cluster_stop_at_a_refusal_and_continue_from_there(tmp_
 def test_the_steps_run_if_addresses_are_replaced(keys: dict[str, str], tmp_path: Path) -> None:
     (tmp_path / "hook{{x}}").write_text(HOOK_TEXT.replace("/BITS", "/16").replace("/root", str(tmp_path)))
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", address_command=f"bash {tmp_path}/hook{{{{x}}}}", **keys)
-    with Rig(made, "3.5", extra=[JUMP], wide=True, bits=16) as rig:
+    with SimulatedChange(made, "3.5", extra=[JUMP], wide=True, bits=16) as rig:
         run = exported(rig, tmp_path)
         if made.change.method.begins_down:
             rig.everybody_crashes()

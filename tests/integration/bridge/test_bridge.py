@@ -10,7 +10,7 @@ import pytest
 
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, manifests, rendered, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without, without_closing
 from tests.support.subnets import SAME_SUBNET
 
@@ -33,7 +33,7 @@ ip -o address show dev lo | grep -v ' 127.0.0.1/8 \| ::1/128 '; true"""
 
 def carried_out(tmp: Path, shape: Shape, *, again: bool = False) -> None:
     made = scenario(tmp, shape.members, ca_pem(), shape.version, method="bridge")
-    with Rig(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
+    with SimulatedChange(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
         for prepare in shape.before:
             prepare(rig)
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
@@ -82,7 +82,7 @@ MANIFESTS = "/etc/kubernetes/manifests"
 @pytest.mark.slow
 def test_only_reconnect_is_repeated_after_a_reboot(tmp_path: Path) -> None:
     """Reboot a host that has moved and one that has not. The earlier names of the phases still work."""
-    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 release")
         assert "bash runbook.sh apply move" in rig.status("master2"), "the next step according to its own journal"
@@ -107,7 +107,7 @@ def test_a_single_host_that_changed_its_address_rejoins(tmp_path: Path) -> None:
 
     The runbook names the command that helps, and then continues.
     """
-    with Rig(scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5"), "3.5", wide=True) as rig:
         rig["master3"].kill_etcd()
         rig.remove_old("master3")
         rig.add_new("master3")
@@ -131,7 +131,7 @@ def test_a_host_that_has_not_moved_is_reconnected_despite_its_arp_cache(tmp_path
     rejects them.
     """
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5", method="bridge")
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes("master3")
         rig.follow_the_order(until="master3 reconnect")
         three = rig["master3"]
@@ -147,7 +147,7 @@ def test_a_host_that_has_not_moved_is_reconnected_despite_its_arp_cache(tmp_path
 
 @pytest.mark.slow
 def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge"), "3.5", wide=True) as rig:
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 move")
         with rig.writer() as writer:
@@ -169,7 +169,7 @@ def test_manifests_that_were_edited_on_every_host_are_bridged(tmp_path: Path) ->
     new = {n: {f: t.replace("192.168.100.", "192.168.110.") for f, t in of.items()} for n, of in old.items()}
     made = rendered(tmp_path, members, new, ca_pem(), method="bridge")
     made.facts = old  # with them the cluster is founded
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         with rig.writer() as writer:
             writer.wait_for(60)
             rig.everybody_crashes()

@@ -12,7 +12,7 @@ from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.reconnect import render_reconnect_sh
 from harness.scenario import hosts, manifests, scenario
-from harness.simulated_change import BROKEN, Rig, ca_pem
+from harness.simulated_change import BROKEN, SimulatedChange, ca_pem
 from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without
 from tests.support.subnets import SAME_SUBNET
 
@@ -31,7 +31,7 @@ MORE = {
 }
 
 
-def script(rig: Rig, host: str, *words: str, expect: int = 0) -> CommandResult:
+def script(rig: SimulatedChange, host: str, *words: str, expect: int = 0) -> CommandResult:
     ran = rig[host].run(["bash", "/root/reconnect.sh", *words], timeout=120)
     assert ran.exit == expect and not BROKEN.search(ran.text), ran.text
     return ran
@@ -53,18 +53,18 @@ def patient(text: str) -> str:
     return patched(text, "REPLY_SECONDS=0.3", "REPLY_SECONDS=1.2")
 
 
-def install(rig: Rig, *names: str) -> None:
+def install(rig: SimulatedChange, *names: str) -> None:
     for name in names:
         rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(rig.made.change.cluster.mapping)))
 
 
-def network_state(rig: Rig, host: str) -> str:
+def network_state(rig: SimulatedChange, host: str) -> str:
     """Return the addresses on lo, the routes of protocol 148 in all tables, and the nftables rules."""
     routes = "ip -4 route show table all proto 148; ip -6 route show table all proto 148"
     return rig[host].run_or_fail(["bash", "-ec", f"ip -o address show dev lo; {routes}; nft list ruleset"])
 
 
-def assert_refused(rig: Rig, host: str, code: str) -> CommandResult:
+def assert_refused(rig: SimulatedChange, host: str, code: str) -> CommandResult:
     """Check that `on` exits with status 3 and this code, and changes neither the network nor kubelet."""
     before = network_state(rig, host), rig[host].processes("kubelet")
     ran = script(rig, host, "on", expect=3)
@@ -73,7 +73,7 @@ def assert_refused(rig: Rig, host: str, code: str) -> CommandResult:
     return ran
 
 
-def sums(rig: Rig, host: str) -> str:
+def sums(rig: SimulatedChange, host: str) -> str:
     return rig[host].run_or_fail(
         ["bash", "-c", "find /etc/kubernetes /var/lib/kubelet -type f -exec sha256sum {} + | sort"]
     )
@@ -82,7 +82,7 @@ def sums(rig: Rig, host: str) -> str:
 def reconnected(tmp: Path, shape: Shape) -> None:
     made = scenario(tmp, shape.members, ca_pem())
     names = [m.name for m in made.members]
-    with Rig(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
+    with SimulatedChange(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
         for prepare in shape.before:
             prepare(rig)
         assert rig["master1"].etcdctl("put", "kept", "whole").exit == 0
@@ -113,7 +113,7 @@ def reconnected(tmp: Path, shape: Shape) -> None:
         assert {name: sums(rig, name) for name in names} == files
 
 
-def a_service_leads_to_an_old_address(rig: Rig) -> None:
+def a_service_leads_to_an_old_address(rig: SimulatedChange) -> None:
     """Check that the route alone reaches an old address behind a Service.
 
     kube-proxy translates the Service's address, and the kernel translates a connection only once.
@@ -139,7 +139,7 @@ def test_a_dead_cluster_is_reconnected_in_other_topologies(name: str, tmp_path: 
 def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
     """Writes between the reconnect and the bridge are kept."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")
-    with Rig(made, "3.5", wide=True) as rig:
+    with SimulatedChange(made, "3.5", wide=True) as rig:
         rig.everybody_crashes()
         names = [m.name for m in made.members]
         for name in names:
@@ -155,7 +155,7 @@ def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
 def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
     """etcd must wait neither for an API server that cannot answer kubelet, nor for the etcd of the next host."""
     made = scenario(tmp_path, hosts(3), ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes()
         one = rig["master1"]
         one.stop_kubelet()
@@ -178,7 +178,7 @@ def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_p
     text = patched(
         patient(render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))), "API_PORT=6443", "API_PORT=16443"
     )
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes()
         for name in ("master1", "master2"):
             rig[name].write_text("/root/api", late, 0o755)
@@ -194,7 +194,7 @@ def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_p
 
 def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes()
         rig["master1"].write_text(
             "/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
@@ -217,7 +217,7 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
     """Other clients of that address reach the other machine, and the members reach each other."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     extra = [HostSpec(name, addresses=(f"192.168.100.{n}/24",)) for name, n in (("stranger", 50), ("caller", 60))]
-    with Rig(made, "3.5", extra=extra) as rig:
+    with SimulatedChange(made, "3.5", extra=extra) as rig:
         rig.everybody_crashes()
         stranger, caller, taken = rig["stranger"], rig["caller"], made.members[0].old
         stranger.add_address(f"{taken}/24")
@@ -233,7 +233,7 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
 def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
     """Hosts that are routed by BGP have this layout. `off` removes only what `on` has added."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         three, own = rig["master3"], made.members[2].old
         three.remove_address(f"{own}/24")
         three.run_or_fail(["ip", "address", "add", f"{own}/32", "dev", "lo"])
@@ -252,7 +252,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
     """The host has its own address on lo and has already received its new address."""
     shape = SHAPES[name]
     made = scenario(tmp_path, shape.members, ca_pem())
-    with Rig(made, "3.5", bits=shape.bits) as rig:
+    with SimulatedChange(made, "3.5", bits=shape.bits) as rig:
         one, own = rig["master1"], made.members[0].old
         rig.everybody_crashes()
         one.run_or_fail(["ip", "address", "add", own, "dev", "lo"])
@@ -270,7 +270,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
 def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
     made = scenario(tmp_path, shape.members, ca_pem())
-    with Rig(made, "3.5", bits=shape.bits) as rig:
+    with SimulatedChange(made, "3.5", bits=shape.bits) as rig:
         names = [m.name for m in made.members]
         install(rig, *names)
         assert_refused(rig, "master1", "no-member-moved")
@@ -293,7 +293,7 @@ def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: st
 
 def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
-    with Rig(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+    with SimulatedChange(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
         install(rig, "worker")
         rig["master3"].down()
         rig.add_new("master3")
@@ -308,7 +308,7 @@ def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> Non
 
 def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(1, new=SAME_SUBNET), ca_pem())
-    with Rig(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+    with SimulatedChange(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
         install(rig, "worker", "master1")
         rig.everybody_crashes()
         taken = made.members[0].old
@@ -328,7 +328,7 @@ def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path
 def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -> None:
     """Both addresses of master3 respond, as they do in a rolling change, but from two machines."""
     made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
-    with Rig(made, "3.5", extra=[HostSpec("stranger", addresses=("192.168.100.50/24",))]) as rig:
+    with SimulatedChange(made, "3.5", extra=[HostSpec("stranger", addresses=("192.168.100.50/24",))]) as rig:
         names = [m.name for m in made.members]
         install(rig, *names)
         rig["master3"].kill_etcd()
@@ -343,7 +343,7 @@ def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -
 def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_path: Path) -> None:
     """MAC addresses cannot show whether the two addresses of master3 belong to one machine."""
     made = scenario(tmp_path, hosts(3), ca_pem())
-    with Rig(made, "3.5", **across(hosts(3))) as rig:  # type: ignore[arg-type]
+    with SimulatedChange(made, "3.5", **across(hosts(3))) as rig:  # type: ignore[arg-type]
         install(rig, "master1")
         rig["master3"].down()
         rig.add_new("master3")
@@ -357,7 +357,7 @@ def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_
 def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
     """Unnumbered BGP installs such routes."""
     made = scenario(tmp_path, hosts(3), ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         one, peer = rig["master1"], made.members[1]
         rig.everybody_crashes()
         rig["master2"].run_or_fail(["ip", "address", "add", "fe80::1/64", "dev", "eth0", "nodad"])
@@ -371,7 +371,7 @@ def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
     """Kill `on` and `off` after each command. The next `on` or `off` must reach its usual state."""
     made = scenario(tmp_path, hosts(3), ca_pem())
     text = render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes()
         one = rig["master1"]
         install(rig, "master1")
@@ -409,7 +409,7 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
         texts[m.name]["etcd.yaml"] = texts[m.name]["etcd.yaml"].replace(both, one)
     made = scenario(tmp_path, members, ca_pem())
     made.facts = texts  # with them the cluster is founded
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         rig.everybody_crashes()
         for name in (m.name for m in members):
             rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
@@ -420,7 +420,7 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
 
 def test_an_unmet_precondition_is_reported_and_nothing_is_changed(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         one = rig["master1"]
         one.write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
         assert codes(script(rig, "master1", "up", expect=2)) == ["unknown-verb"]

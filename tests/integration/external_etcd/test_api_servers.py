@@ -8,7 +8,7 @@ import pytest
 
 from etcd_renumber.manifests.apiserver import servers_of
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.external import external
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -29,7 +29,7 @@ echo "$checksums" >SHA256SUMS
 """
 
 
-def called(rig: Rig, host: str) -> list[str]:
+def called(rig: SimulatedChange, host: str) -> list[str]:
     """Return --etcd-servers of the kube-apiserver that runs on this host."""
     (pid,) = rig[host].processes("kube-apiserver")
     words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
@@ -38,7 +38,7 @@ def called(rig: Rig, host: str) -> list[str]:
 
 @pytest.mark.slow
 def test_the_whole_plan_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
         before = rig["master1"].read_text(MANIFEST)
         with rig.writer() as writer:
             rig.follow_the_order(until="etcd1 move")
@@ -59,7 +59,7 @@ def test_the_whole_plan_loses_no_write_and_ends_on_the_new_addresses(tmp_path: P
 
 @pytest.mark.slow
 def test_a_move_without_widen_exits_with_status_5_and_can_be_undone(tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
         rig["etcd1"].run_or_fail(["bash", "-c", SHORTEN_THE_WAIT])
         ran = rig.apply("etcd1", "move", expect=5)
@@ -80,7 +80,7 @@ EACH = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="each")
 
 @pytest.mark.parametrize("points", [pytest.param(FEW, id="few"), EACH])
 def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, points: tuple[int, ...]) -> None:
-    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 widen")
         before = rig["master1"].read_text(MANIFEST)
         for after in points:
@@ -103,7 +103,7 @@ def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, point
 
 @pytest.mark.slow
 def test_switch_can_be_undone_and_is_refused_while_another_api_server_is_down(tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master1 switch")
         ran = rig.start_killed("master2", "apply", "switch", before="systemctl start").wait(300)
         assert ran.exit == 137
@@ -122,7 +122,7 @@ def test_switch_can_be_undone_and_is_refused_while_another_api_server_is_down(tm
 
 
 def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         rig.apply("master1", "preflight")
         ran = rig.apply("master1", "switch", expect=3)
         assert "[member-unreachable]" in ran.err and "192.168.110.10" in ran.err

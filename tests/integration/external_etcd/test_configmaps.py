@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.external import external
 
 KUBECTL, STORE = "/usr/local/sbin/kubectl", "/root/kubeadm-config.json"
@@ -44,22 +44,22 @@ imageRepository: 192.168.100.10:5000
 NEW = TEXT.replace("https://192.168.100.10:", "https://192.168.110.10:")
 
 
-def text(rig: Rig) -> str:
+def text(rig: SimulatedChange) -> str:
     """Return the ClusterConfiguration from the API."""
     found: str = json.loads(rig["master1"].read_text(STORE))["data"]["ClusterConfiguration"]
     return found
 
 
-def put(rig: Rig, value: str, version: int) -> None:
+def put(rig: SimulatedChange, value: str, version: int) -> None:
     meta = {"name": "kubeadm-config", "namespace": "kube-system", "resourceVersion": str(version)}
     made = {"apiVersion": "v1", "data": {"ClusterConfiguration": value}, "kind": "ConfigMap", "metadata": meta}
     rig["master1"].write_text(STORE, json.dumps(made, indent=4) + "\n", 0o600)
 
 
 @contextmanager
-def switched(tmp: Path, objects: str) -> Iterator[Rig]:
+def switched(tmp: Path, objects: str) -> Iterator[SimulatedChange]:
     """Provide one member and two API servers, on which every step before `cluster` is done."""
-    with Rig(external(tmp, ca_pem(), count=1, objects=objects), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp, ca_pem(), count=1, objects=objects), "3.5", wide=True) as rig:
         rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
         put(rig, TEXT, 7)
         rig.follow_the_order(until="master1 cluster")
@@ -102,7 +102,7 @@ def test_a_later_edit_by_somebody_else_is_kept(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("kubectl", [True, False], ids=["with kubectl", "without"])
 def test_without_the_phase_the_configmap_is_listed_as_a_reference(kubectl: bool, tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
         if kubectl:
             rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
             put(rig, TEXT, 7)
@@ -114,7 +114,7 @@ def test_without_the_phase_the_configmap_is_listed_as_a_reference(kubectl: bool,
 
 
 def test_preflight_requires_admin_credentials_to_update_the_configmap(tmp_path: Path) -> None:
-    with Rig(external(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide=True) as rig:
         rig["master1"].write_text(KUBECTL, "#!/usr/bin/env bash\nexit 1\n", 0o755)
         assert "[kubectl-failed]" in rig.apply("master1", "preflight", expect=3).err
         rig.apply("master2", "preflight")

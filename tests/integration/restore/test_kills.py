@@ -10,21 +10,21 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.restored_cluster import assert_restored
 
 NAMES = [m.name for m in hosts(3)]
 LEAST = {"quiesce": 7, "restore": 40, "reopen": 6}
 
 
-def reboot(rig: Rig, host: str) -> None:
+def reboot(rig: SimulatedChange, host: str) -> None:
     rig[host].down()
     rig[host].up()
     if rig[host].path("/etc/kubernetes/manifests/etcd.yaml").exists():  # until then `quiesce` refuses, with exit 3
         rig[host].wait_for(lambda: rig[host].etcd_pid(), 60, "etcd runs")
 
 
-def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int = 0) -> None:
+def killed(rig: SimulatedChange, host: str, verb: str, phase: str, reboots: bool, least: int = 0) -> None:
     words = rig.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
     then = partial(reboot, rig, host) if reboots else lambda: None
     times, ran = killed_at_every_command(rig, host, *words, then=then)
@@ -38,7 +38,7 @@ def killed(rig: Rig, host: str, verb: str, phase: str, reboots: bool, least: int
 @pytest.mark.slow
 @pytest.mark.parametrize(("version", "reboots"), [("3.5", True), ("3.7", False), ("3.3", True)])
 def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path, version: str, reboots: bool) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem(), version, method="restore"), version, wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem(), version, method="restore"), version, wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
         rig.follow_the_order(until="master1 quiesce")
         for member in rig.made.members:
@@ -62,7 +62,7 @@ def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path, versio
 
 @pytest.mark.slow
 def test_writes_after_a_rollback_survive_the_next_restore(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
         with rig.writer() as first:
             first.wait_for(60)

@@ -10,7 +10,7 @@ import pytest
 
 from harness.etcd import etcd_folder
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.external import external
 from tests.support.restored_cluster import DATA, assert_restored
 
@@ -18,12 +18,12 @@ MANIFESTS = "/etc/kubernetes/manifests"
 NAMES = [m.name for m in hosts(3)]
 
 
-def sum_of(rig: Rig, host: str, file: str) -> str:
+def sum_of(rig: SimulatedChange, host: str, file: str) -> str:
     return rig[host].run_or_fail(["sha256sum", file]).split()[0]
 
 
 def test_a_file_other_than_the_best_one_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         before, cluster, file = rig.ids("master1"), rig.cluster_id("master1"), f"{rig.made.state}/snapshot.db"
         rig.follow_the_order(until="master1 quiesce")
         own = "/root/own.db"
@@ -53,7 +53,7 @@ def test_a_file_other_than_the_best_one_is_refused_and_no_data_is_touched(tmp_pa
 
 def test_the_snapshot_of_an_attempt_that_was_rolled_back_is_refused_after_new_writes(tmp_path: Path) -> None:
     """Its unpacked data is still on the host, and its checksum is still in the shell history."""
-    with Rig(scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore"), "3.5", wide=True) as rig:
         one = rig["master1"]
         rig.follow_the_order(until="master1 restore")
         _, first, database = rig.snapshots["master1"]
@@ -75,7 +75,7 @@ def test_the_snapshot_of_an_attempt_that_was_rolled_back_is_refused_after_new_wr
 @pytest.mark.slow
 def test_external_etcd_can_be_rolled_back_only_until_reopen(tmp_path: Path) -> None:
     """No API server runs on these hosts, so only the journal shows that clients may have written."""
-    with Rig(external(tmp_path, ca_pem(), masters=0, method="restore"), "3.5", wide=True) as rig:
+    with SimulatedChange(external(tmp_path, ca_pem(), masters=0, method="restore"), "3.5", wide=True) as rig:
         assert rig["etcd1"].etcdctl("put", "before", "kept").exit == 0
         rig.follow_the_order(until="etcd3 restore")
         assert "[restore-incomplete]" in rig.apply("etcd1", "reopen", expect=3).text
@@ -92,7 +92,7 @@ def test_a_host_that_lost_its_data_is_restored_from_another(tmp_path: Path) -> N
     """Two of three hosts have lost their data. There is no quorum, and the operator must accept that."""
     strict = scenario(tmp_path / "strict", hosts(3), ca_pem(), "3.6", method="restore")
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.6", method="restore", accept_loss=True, tools="/opt/etcd")
-    with Rig(made, "3.6", wide=True) as rig:
+    with SimulatedChange(made, "3.6", wide=True) as rig:
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")
         with rig.writer() as writer:
             writer.wait_for(60)
@@ -127,7 +127,7 @@ def test_a_host_that_lost_its_data_is_restored_from_another(tmp_path: Path) -> N
 def test_after_a_total_crash_the_highest_revision_is_restored(tmp_path: Path) -> None:
     """No etcd can start on its new address. Each gets the old one for a moment, so that it replays its log."""
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.4", method="restore", accept_loss=True)
-    with Rig(made, "3.4", wide=True) as rig:
+    with SimulatedChange(made, "3.4", wide=True) as rig:
         rig.follow_the_order(until="master1 quiesce")
         with rig.writer(16, 160) as writer:
             writer.wait_for(200)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.scenario import Host, hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.networks import V6, Shape
 from tests.support.restored_cluster import DATA, assert_restored
 
@@ -15,7 +15,7 @@ OWNER = "1234:1234"
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 
 
-def mounted(rig: Rig) -> None:
+def mounted(rig: SimulatedChange) -> None:
     """Make the data directory a mount point that belongs to another user. It cannot be renamed or removed then."""
     for member in rig.made.members:
         host = rig[member.name]
@@ -46,7 +46,7 @@ SHAPES = {
 def test_every_write_acknowledged_before_the_last_etcd_stops_is_kept(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
     made = scenario(tmp_path, shape.members, ca_pem(), shape.version, method="restore")
-    with Rig(made, shape.version, bits=shape.bits, wide=name != "3.5") as rig:
+    with SimulatedChange(made, shape.version, bits=shape.bits, wide=name != "3.5") as rig:
         for prepare in shape.before:
             prepare(rig)
         before, cluster = rig.ids("master1"), rig.cluster_id("master1")

@@ -22,7 +22,7 @@ def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
         member.name: manifests(member, members, (f"--wal-dir={place}",), "3.5")
         for member, place in zip(members, places, strict=True)
     }
-    with simulated_change.Rig(
+    with simulated_change.SimulatedChange(
         rendered(tmp_path, members, facts, simulated_change.ca_pem(), method="restore"), "3.5", wide=True
     ) as lab:
         before, cluster = lab.ids("master1"), lab.cluster_id("master1")

@@ -11,7 +11,7 @@ import pytest
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.scenario import Host, hosts, scenario
-from harness.simulated_change import BROKEN, Rig, ca_pem
+from harness.simulated_change import BROKEN, SimulatedChange, ca_pem
 
 BEFORE, LATER = "Update these before the old address is removed:", "Update these when convenient:"
 UNCHECKED = "NOT CHECKED. Search these yourself:"
@@ -86,7 +86,7 @@ ENDED = '{"at":"x","event":"end","verb":"apply","phase":"%s","step":"","result":
 CHANGES = "/var/lib/etcd-renumber/test"
 
 
-def check(rig: Rig, host: str, *words: str, folder: str = "/root/change", expect: int = 0) -> CommandResult:
+def check(rig: SimulatedChange, host: str, *words: str, folder: str = "/root/change", expect: int = 0) -> CommandResult:
     ran = rig.lab[host].run(["bash", f"{folder}/check.sh", *words], timeout=120)
     assert ran.exit == expect and not BROKEN.search(ran.text), ran.text
     return ran
@@ -110,21 +110,21 @@ def row(out: str, name: str) -> list[str]:
     return next(line for line in out.splitlines() if line.startswith(f"  {name:16} ")).split()[1:]
 
 
-def next_step(rig: Rig, host: str, what: str) -> str:
+def next_step(rig: SimulatedChange, host: str, what: str) -> str:
     """Return how the last line of a status begins if this step is the next one."""
     number = next(line.line for line in rig.change.order if (line.host, line.phase or line.action) == (host, what))
     return f"Next on {host}: step {number}: "
 
 
 @pytest.fixture(scope="module")
-def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rig]:
+def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SimulatedChange]:
     made = scenario(tmp_path_factory.mktemp("check"), hosts(3), ca_pem())
     elsewhere = HostSpec("elsewhere", addresses=("192.168.100.50/24",))
-    with Rig(made, "3.5", wide=True, extra=[elsewhere]) as running:
+    with SimulatedChange(made, "3.5", wide=True, extra=[elsewhere]) as running:
         yield running
 
 
-def test_the_status_before_a_change_is_complete(rig: Rig) -> None:
+def test_the_status_before_a_change_is_complete(rig: SimulatedChange) -> None:
     out = check(rig, "master2").out
     names = ["master1", "master2", "master3"]
     assert [row(out, name)[:2] for name in names] == [["old", "yes"]] * 3
@@ -142,7 +142,7 @@ def test_the_status_before_a_change_is_complete(rig: Rig) -> None:
     )
 
 
-def test_a_reference_is_listed_by_responsibility_without_the_rest_of_its_line(rig: Rig) -> None:
+def test_a_reference_is_listed_by_responsibility_without_the_rest_of_its_line(rig: SimulatedChange) -> None:
     host = rig.lab["master1"]
     for file, text, *_ in PLACES:
         host.write_text(file, text)
@@ -160,7 +160,7 @@ def test_a_reference_is_listed_by_responsibility_without_the_rest_of_its_line(ri
     assert re.findall(r"plan (\S+) .*\[unfinished-change\]", check(rig, "master1").out) == ["CHG-0-abc"]
 
 
-def test_a_failed_search_of_objects_is_reported(rig: Rig) -> None:
+def test_a_failed_search_of_objects_is_reported(rig: SimulatedChange) -> None:
     failing = KUBECTL + """[[ " $* " != *' -A '* ]] || { echo 'conversion webhook failed' >&2; exit 1; }\n"""
     rig["master1"].write_text("/usr/local/sbin/kubectl", failing, 0o755)
     found = listed(check(rig, "master1", "addresses").out)
@@ -168,7 +168,7 @@ def test_a_failed_search_of_objects_is_reported(rig: Rig) -> None:
     assert "PersistentVolume nfs: 192.168.100.12" in found
 
 
-def test_a_subnet_that_also_contains_the_new_address_is_not_listed(rig: Rig, tmp_path: Path) -> None:
+def test_a_subnet_that_also_contains_the_new_address_is_not_listed(rig: SimulatedChange, tmp_path: Path) -> None:
     near = [Host(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.100.2{n}") for n in range(3)]
     rig["master3"].copy_in(scenario(tmp_path, near, ca_pem()).host_folder("master3"), "/root/near")
     rig["master3"].write_text("/etc/http-proxy.conf", "NO_PROXY=192.168.100.0/24\n")
@@ -176,7 +176,7 @@ def test_a_subnet_that_also_contains_the_new_address_is_not_listed(rig: Rig, tmp
     assert "http-proxy.conf" not in check(rig, "master3", "addresses", folder="/root/near").out
 
 
-def test_wider_and_narrower_ranges_are_listed_if_a_host_leaves_them(rig: Rig) -> None:
+def test_wider_and_narrower_ranges_are_listed_if_a_host_leaves_them(rig: SimulatedChange) -> None:
     left = ["192.168.96.0/21", "192.168.100.8/29"]
     others = ["192.168.96.0/20", "192.168.100.16/28", "192.168.100.0/29", "0.0.0.0/0"]
     rig["master3"].write_text("/etc/ranges.conf", f"allow {','.join(others + left)}\n")
@@ -184,13 +184,13 @@ def test_wider_and_narrower_ranges_are_listed_if_a_host_leaves_them(rig: Rig) ->
     assert [line.split()[-1] for line in said if "/etc/ranges.conf" in line] == left
 
 
-def test_a_phase_names_another_unfinished_plan_before_it_refuses(rig: Rig) -> None:
+def test_a_phase_names_another_unfinished_plan_before_it_refuses(rig: SimulatedChange) -> None:
     rig["master3"].write_text(f"{CHANGES}/CHG-0-abc/backup/x", "")
     said = rig.apply("master3", "move", expect=3).out.splitlines()
     assert "CHG-0-abc" in said[1] and said[1].endswith("[unfinished-change]")
 
 
-def test_the_status_during_and_after_a_change_shows_what_has_moved(rig: Rig) -> None:
+def test_the_status_during_and_after_a_change_shows_what_has_moved(rig: SimulatedChange) -> None:
     host, new = rig.lab["master2"], "192.168.110.11"
     rig.add_new("master2")
     journal = f"{rig.made.state}/journal.jsonl"
@@ -226,7 +226,7 @@ def test_the_status_during_and_after_a_change_shows_what_has_moved(rig: Rig) -> 
     assert check(rig, "master2").out.endswith("Nothing is left to do on master2.\n")
 
 
-def test_a_lost_quorum_is_reported(rig: Rig) -> None:
+def test_a_lost_quorum_is_reported(rig: SimulatedChange) -> None:
     for name in ("master1", "master3"):
         rig.lab[name].down()
     out = check(rig, "master2").out
@@ -234,7 +234,7 @@ def test_a_lost_quorum_is_reported(rig: Rig) -> None:
     assert row(out, "master1")[1] == "no"
 
 
-def test_on_the_wrong_machine_it_only_names_its_own_host(rig: Rig, tmp_path: Path) -> None:
+def test_on_the_wrong_machine_it_only_names_its_own_host(rig: SimulatedChange, tmp_path: Path) -> None:
     rig.lab["elsewhere"].copy_in(rig.folder / "hosts" / "master1", "/root/change")
     rig.lab["master2"].copy_in(rig.folder / "hosts" / "master1", "/root/other")
     for name, folder, found in (
@@ -245,7 +245,9 @@ def test_on_the_wrong_machine_it_only_names_its_own_host(rig: Rig, tmp_path: Pat
         assert ran.out == "" and f"{found} [wrong-host]" in ran.err
 
 
-def test_ipv6_is_found_in_any_spelling_and_in_files_named_by_api_server_flags(rig: Rig, tmp_path: Path) -> None:
+def test_ipv6_is_found_in_any_spelling_and_in_files_named_by_api_server_flags(
+    rig: SimulatedChange, tmp_path: Path
+) -> None:
     six = [Host(f"master{n}", f"fd00::{n}a", f"fd00:1::{n}a") for n in (1, 2, 3)]
     host = rig.lab["elsewhere"]
     host.copy_in(scenario(tmp_path, six, ca_pem()).host_folder("master1"), "/root/six")

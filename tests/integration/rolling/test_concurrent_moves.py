@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.patience import apply_patiently
 
 
@@ -15,7 +15,7 @@ from tests.support.patience import apply_patiently
 def test_simultaneous_moves_keep_quorum_and_a_failed_one_can_be_repeated(
     tmp_path: Path,
 ) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         with rig.writer() as writer:
             both = [rig.start(name, "apply", "move") for name in ("master1", "master2")]

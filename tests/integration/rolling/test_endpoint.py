@@ -10,7 +10,7 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.expected import Expected
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
@@ -18,13 +18,13 @@ FILES = ("/etc/kubernetes/kubelet.conf", "/etc/kubernetes/admin.conf", "/etc/kub
 OWN = "/etc/kubernetes/scheduler.conf"
 
 
-def calling(tmp: Path, **mapping: object) -> Rig:
-    return Rig(
+def calling(tmp: Path, **mapping: object) -> SimulatedChange:
+    return SimulatedChange(
         scenario(tmp, hosts(3), ca_pem(), endpoint="master1", **mapping), "3.5", wide=True, endpoint=f"{OLD}:6443"
     )
 
 
-def servers(rig: Rig, host: str) -> set[str]:
+def servers(rig: SimulatedChange, host: str) -> set[str]:
     """Return the servers in the kubeconfigs that use the endpoint."""
     texts = [rig[host].read_text(file) for file in FILES]
     return {line.strip() for text in texts for line in text.splitlines() if "server:" in line}
@@ -79,7 +79,7 @@ def test_bridge_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
 
 def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
-    with Rig(made, "3.5", endpoint=f"{OLD}:6443") as rig:
+    with SimulatedChange(made, "3.5", endpoint=f"{OLD}:6443") as rig:
         said = rig.apply("master2", "preflight", expect=4).text
         assert all(value in said for value in ("[foreign-kubeconfig]", FILES[0], "endpoint: NAME")), said
 

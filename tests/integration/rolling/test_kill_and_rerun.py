@@ -9,7 +9,7 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.patience import apply_patiently
 
 KEPT = ("etc/kubernetes", "var/lib/kubelet")
@@ -24,13 +24,13 @@ LEAST = {
 }
 
 
-def files(rig: Rig, host: str) -> dict[str, bytes]:
+def files(rig: SimulatedChange, host: str) -> dict[str, bytes]:
     """Return every file of kubelet and the control plane, including staged files."""
     root = rig[host].path("/")
     return {str(p.relative_to(root)): p.read_bytes() for top in KEPT for p in (root / top).rglob("*") if p.is_file()}
 
 
-def killed(rig: Rig, verb: str, phase: str) -> None:
+def killed(rig: SimulatedChange, verb: str, phase: str) -> None:
     times, _ = killed_at_every_command(rig, "master1", verb, phase)
     least = (
         0 if len(rig.made.members) == 1 and phase == "finish" else LEAST[f"{verb} {phase}"]
@@ -44,7 +44,7 @@ def killed(rig: Rig, verb: str, phase: str) -> None:
 def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
     tmp_path: Path, version: str, count: int
 ) -> None:
-    with Rig(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
         rig.follow_the_order(until="master1 prepare")
         before = files(rig, "master1")
         killed(rig, "apply", "prepare")
@@ -69,7 +69,7 @@ def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
 @pytest.mark.parametrize("way_on", ["apply", "undo"])
 def test_no_unused_staged_file_is_left_behind(tmp_path: Path, way_on: str) -> None:
     """The kill comes when all files are staged and none is installed. A staged kubeconfig contains a private key."""
-    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
         assert rig.killed("master1", "move", before="systemctl stop kubelet").exit == 137
@@ -81,7 +81,7 @@ def test_no_unused_staged_file_is_left_behind(tmp_path: Path, way_on: str) -> No
 
 def test_undo_restores_all_files_after_a_partial_install_and_a_reboot(tmp_path: Path) -> None:
     """kubelet has started the old etcd again, while the kubeconfigs and the API server's manifest are new."""
-    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
         assert rig.killed("master1", "move", before="mv /etc/kubernetes/manifests/.etcd.yaml").exit == 137
@@ -93,7 +93,7 @@ def test_undo_restores_all_files_after_a_partial_install_and_a_reboot(tmp_path: 
 
 @pytest.mark.slow
 def test_a_member_stays_on_its_old_address_if_another_fails_during_its_move(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.prepare_all()
         for recorded in ("old", "new"):
             running = rig.start("master1", "apply", "move")
@@ -119,7 +119,7 @@ def test_a_move_whose_etcd_never_starts_can_be_undone_in_a_cluster_of_two(tmp_pa
 
     The undo starts it on the old address first, and then reverts the update.
     """
-    with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
         rig.prepare_all()
         assert rig.killed("master1", "move", before="systemctl start kubelet").exit == 137
         assert rig["master1"].etcd_pid() == 0

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 DATA = "/var/lib/etcd"
 FOLDERS = ("etc/kubernetes", "var/lib/kubelet")
@@ -50,19 +50,19 @@ def named(case: Case) -> str:
 
 
 @contextmanager
-def just_before(case: Case, tmp: Path) -> Iterator[Rig]:
+def just_before(case: Case, tmp: Path) -> Iterator[SimulatedChange]:
     """Provide a cluster on which every step before this phase is done.
 
     Both addresses are in one subnet, so that a host whose address is replaced still reaches the others.
     """
     bits = 16 if case.addresses == "replace" else 24
     method = {"method": case.method} | ({"addresses": "replace"} if case.addresses == "replace" else {})
-    with Rig(scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide=True, bits=bits) as rig:
+    with SimulatedChange(scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide=True, bits=bits) as rig:
         rig.follow_the_order(until=case.line)
         yield rig
 
 
-def world(rig: Rig, case: Case) -> dict[str, object]:
+def world(rig: SimulatedChange, case: Case) -> dict[str, object]:
     """Return the files of kubelet and the control plane, the member list, and the arguments of etcd if it runs."""
     host = rig[case.host]
     root = host.path("/")
@@ -81,7 +81,7 @@ def world(rig: Rig, case: Case) -> dict[str, object]:
     }
 
 
-def goes_back(rig: Rig, case: Case, after: int, before: dict[str, object]) -> bool:
+def goes_back(rig: SimulatedChange, case: Case, after: int, before: dict[str, object]) -> bool:
     """Kill the phase once and undo it. Return False if the phase ends before the kill point."""
     if case.is_second_half:
         rig.follow_the_order(start=case.line, until=f"{case.host} move")

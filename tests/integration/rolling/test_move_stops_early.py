@@ -8,13 +8,13 @@ import pytest
 
 from harness.command_audit import strange
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 DROP_IN = "/etc/systemd/system/kubelet.service.d/99-later.conf"
 
 
 def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         rig.prepare_all()
         one = rig["master1"]
         one.write_text(DROP_IN, '[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--max-pods=77"\n')
@@ -27,7 +27,7 @@ def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: 
 
 @pytest.mark.slow
 def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master2 move")
         one, three = rig["master1"], rig["master3"]
         rig.add_old("master1")
@@ -40,7 +40,7 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order(until="master2 move")
         one = rig["master1"]
         rig.add_old("master1")
@@ -57,7 +57,7 @@ def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: P
 @pytest.mark.slow
 def test_a_rollback_after_finish_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
     """Without a router, the other hosts can no longer reach an old address. RUNBOOK.md mentions this."""
-    with Rig(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:
         rig.follow_the_order()
         rig.add_old("master2")
         rig.undo("master2", "move", expect=3)

@@ -10,7 +10,7 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.kills import killed_at_every_command
 from harness.scenario import Host, hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.subnets import add_route_to_new_network
 
 MEMBERS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
@@ -18,7 +18,7 @@ PORTS = (2379, 2380, 6443)
 CERTIFICATES = ("etcd/server.crt", "etcd/peer.crt", "apiserver.crt")
 
 
-def shown(rig: Rig, host: str) -> dict[int, str]:
+def shown(rig: SimulatedChange, host: str) -> dict[int, str]:
     """Return the SANs of the certificate on each port, as openssl on the host reads them."""
     peer = "/etc/kubernetes/pki/etcd/peer"
     found = {}
@@ -29,26 +29,26 @@ def shown(rig: Rig, host: str) -> dict[int, str]:
     return found
 
 
-def next_step(rig: Rig) -> int:
+def next_step(rig: SimulatedChange) -> int:
     return int(re.findall(r"Next on master1: step (\d+):", rig.status("master1"))[0])
 
 
-def narrowing(tmp: Path, members: list[Host]) -> Rig:
-    return Rig(scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide=True)
+def narrowing(tmp: Path, members: list[Host]) -> SimulatedChange:
+    return SimulatedChange(scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide=True)
 
 
-def certificates(rig: Rig, host: str) -> list[bytes]:
+def certificates(rig: SimulatedChange, host: str) -> list[bytes]:
     return [rig[host].path(f"/etc/kubernetes/pki/{c}").read_bytes() for c in CERTIFICATES]
 
 
-def keys(rig: Rig, host: str) -> list[bytes]:
+def keys(rig: SimulatedChange, host: str) -> list[bytes]:
     return [rig[host].path(f"/etc/kubernetes/pki/{c}").with_suffix(".key").read_bytes() for c in CERTIFICATES]
 
 
 @pytest.mark.slow
 def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: Path) -> None:
     made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
-    with Rig(made, "3.5", wide=True) as rig:
+    with SimulatedChange(made, "3.5", wide=True) as rig:
         add_route_to_new_network(rig)
         own = [line for line in made.change.order if line.host == "master1"]
         steps = {line.phase: [other.line for other in own if other.phase == line.phase] for line in own}
@@ -97,7 +97,7 @@ def test_a_rollback_begins_with_undo_narrow(tmp_path: Path) -> None:
 @pytest.mark.parametrize("method", ["rolling", "bridge"])
 def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str) -> None:
     made = scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
-    with Rig(made, "3.5", wide=method == "rolling") as rig:
+    with SimulatedChange(made, "3.5", wide=method == "rolling") as rig:
         if method == "bridge":
             rig.everybody_crashes()
         rig.follow_the_order(until="master1 narrow")
@@ -114,7 +114,7 @@ def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str)
 
 @pytest.mark.slow
 def test_a_restore_also_ends_with_narrow(tmp_path: Path) -> None:
-    with Rig(
+    with SimulatedChange(
         scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),
         "3.5",
         wide=True,

@@ -11,13 +11,15 @@ import pytest
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.simulated import pki
 from harness.scenario import Host, hosts, manifests, rendered, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 ETCD = "/etc/kubernetes/manifests/etcd.yaml"
 CA = "/etc/kubernetes/pki/etcd/ca.crt"
 
 
-def refuses(rig: Rig, host: str, phase: str, status: int, code: str, value: str = "", *, verb: str = "apply") -> None:
+def refuses(
+    rig: SimulatedChange, host: str, phase: str, status: int, code: str, value: str = "", *, verb: str = "apply"
+) -> None:
     """Check the exit status and the problem's code and value. Only commands for temporary routes may have run."""
     ran = rig.apply(host, phase, expect=status) if verb == "apply" else rig.undo(host, phase, expect=status)
     said = ran.text.partition("runbook.sh: ")[2]
@@ -27,7 +29,7 @@ def refuses(rig: Rig, host: str, phase: str, status: int, code: str, value: str 
 
 
 @contextmanager
-def other_text(rig: Rig, host: str, path: str, text: str) -> Iterator[None]:
+def other_text(rig: SimulatedChange, host: str, path: str, text: str) -> Iterator[None]:
     """Give the file other contents for the duration of the block."""
     before, mode = rig[host].read_text(path), rig[host].path(path).stat().st_mode & 0o777
     rig[host].write_text(path, text, mode)
@@ -37,7 +39,7 @@ def other_text(rig: Rig, host: str, path: str, text: str) -> Iterator[None]:
 
 def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem(), "3.5")
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         one, two = rig["master1"], rig["master2"]
         two.copy_in(made.host_folder("master1"), "/root/wrong")
         ran = two.run(["bash", "/root/wrong/runbook.sh", "apply", "preflight"])
@@ -78,7 +80,7 @@ def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) 
 
 
 def test_a_cluster_or_network_that_is_not_ready_is_refused(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
         one, three = rig["master1"], rig["master3"]
         refuses(rig, "master1", "move", 3, "not-prepared")
         refuses(rig, "master1", "release", 3, "address-still-present", "192.168.100.10")
@@ -123,7 +125,7 @@ def test_a_cluster_or_network_that_is_not_ready_is_refused(tmp_path: Path) -> No
         the_silent_trap(rig)
 
 
-def the_silent_trap(rig: Rig) -> None:
+def the_silent_trap(rig: SimulatedChange) -> None:
     """A member that restarts on its new address without `member update` looks healthy, but no peer can reach it."""
     two = rig["master2"]
     two.write_text(ETCD, (rig.made.host_folder("master2") / "manifests" / "etcd.yaml").read_text(), 0o600)
@@ -136,7 +138,7 @@ def the_silent_trap(rig: Rig) -> None:
 def test_an_alarm_fails_the_health_check(tmp_path: Path, version: str) -> None:
     members = hosts(1)
     facts = {m.name: with_quota(m, members) for m in members}
-    with Rig(rendered(tmp_path, members, facts, ca_pem()), version) as rig:
+    with SimulatedChange(rendered(tmp_path, members, facts, ca_pem()), version) as rig:
         value = "x" * 100_000
         for n in range(60):
             if rig["master1"].etcdctl("put", f"k{n}", value).exit != 0:
@@ -156,7 +158,7 @@ exec {real} "$@"
 
 def test_a_failed_command_always_exits_with_status_1_and_the_phase_can_resume(tmp_path: Path) -> None:
     """etcdctl and systemctl can exit with status 3 or 4, which have another meaning in a runbook."""
-    with Rig(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         rig.prepare_all()
         one, ctl = rig["master1"], f"{rig.made.state}/etcdctl"
         pid = one.etcd_pid()

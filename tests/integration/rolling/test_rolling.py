@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from harness.simulated_change import Rig, ca_pem
 )
 def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
     made = scenario(tmp_path, hosts(3), ca_pem())
-    with Rig(made, version) as rig:
+    with SimulatedChange(made, version) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         rig["master1"].write_text("/etc/hosts.allow", "ALL: 192.168.100.11\n")
         with rig.writer() as writer:

@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
 from harness.scenario import Host, hosts, manifests, rendered, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.subnets import SAME_SUBNET, add_route_to_new_network
 
 ROUTER = HostSpec(
@@ -28,12 +28,12 @@ class Shape:
     members: list[Host]
     mapping: Mapping[str, object] = field(default_factory=dict)
     bits: int = 24
-    before: Callable[[Rig], None] = lambda rig: None
+    before: Callable[[SimulatedChange], None] = lambda rig: None
     routed: bool = False
     wide: bool = True
 
 
-def promote(rig: Rig) -> None:
+def promote(rig: SimulatedChange) -> None:
     for member in rig.made.members:
         for device in ("all", "eth0"):
             rig[member.name].sysctl(f"net.ipv4.conf.{device}.promote_secondaries", "1")
@@ -62,7 +62,7 @@ MORE = {
 
 def carried_out(tmp: Path, shape: Shape) -> None:
     made = scenario(tmp, shape.members, ca_pem(), **shape.mapping)
-    with Rig(made, shape.version, bits=shape.bits, wide=shape.wide, **network(shape)) as rig:  # type: ignore[arg-type]
+    with SimulatedChange(made, shape.version, bits=shape.bits, wide=shape.wide, **network(shape)) as rig:  # type: ignore[arg-type]
         shape.before(rig)
         first = made.members[0].name
         before, cluster = rig.members(first), rig.cluster_id(first)
@@ -102,7 +102,7 @@ def test_a_change_completes_in_further_topologies(name: str, tmp_path: Path) -> 
 
 
 def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, hosts(1), ca_pem(), old_stays=["master1"]), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem(), old_stays=["master1"]), "3.5", wide=True) as rig:
         host, file = rig["master1"], "/var/lib/kubelet/kubeadm-flags.env"
         flags = host.read_text(file)
         for address, exit_code in (("0.0.0.0", 3), ("192.168.100.10", 0)):
@@ -125,5 +125,5 @@ def test_probes_may_name_their_port_as_from_kubernetes_1_34_on(tmp_path: Path) -
     files["kube-scheduler.yaml"] = text.replace(
         "    image:", "    ports: [{name: probe-port, containerPort: 10259}]\n    image:"
     )
-    with Rig(rendered(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
+    with SimulatedChange(rendered(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
         assert "127.0.0.1:10259" in rig["master1"].run_or_fail(["ss", "-Hltn"])

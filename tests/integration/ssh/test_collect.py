@@ -11,7 +11,7 @@ import pytest
 from etcd_renumber.inputs.collect import collect_script_text, flags_of_etcd, unpack_archive
 from etcd_renumber.model.host_facts import parse_host_facts
 from harness.scenario import hosts, rendered, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support import unit_shapes
 from tests.support.readme_change import follow_readme
 from tests.support.ssh import AS_ROOT, JUMP, at_desk, serve, ssh_config
@@ -28,7 +28,7 @@ esac
 
 @pytest.mark.slow
 def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra=[JUMP], wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra=[JUMP], wide=True) as rig:
         (keys := tmp_path / "keys").mkdir()
         for host in hosts(3):
             serve(rig[host.name], keys)
@@ -48,7 +48,7 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
 def test_the_files_of_a_stopped_etcd_service_are_collected(shape: str, tmp_path: Path) -> None:
     facts = unit_shapes.facts(unit_shapes.SHAPES[shape], hosts(1)[0], hosts(1))
     made = rendered(tmp_path, hosts(1), {"master1": facts}, ca_pem())
-    with Rig(made, "3.5") as rig:
+    with SimulatedChange(made, "3.5") as rig:
         host = rig["master1"]
         host.stop_unit()
         assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=collect_script_text()).exit == 0

@@ -11,7 +11,7 @@ import pytest
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.reports.change_report import render_change_report
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.ssh import ADMIN, AS_ROOT, HOOK, HOOK_TEXT, OUT, Jump, jump, people
 from tests.support.stub import error_code, step_states
 
@@ -45,7 +45,7 @@ def report(j: Jump) -> tuple[str, list[Problem]]:
     return render_change_report(j.rig.made.folder)
 
 
-def assert_complete(j: Jump, rig: Rig) -> None:
+def assert_complete(j: Jump, rig: SimulatedChange) -> None:
     """Check that only new addresses are in use, that all steps are done, and that repeating them changes nothing."""
     for member in rig.made.members:
         assert {n: m[1:] for n, m in rig.members(member.name).items()} == rig.urls("new")

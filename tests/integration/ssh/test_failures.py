@@ -11,7 +11,7 @@ import pytest
 
 from etcd_renumber.rehearsal.lab.process import start, wait_for_exit
 from harness.scenario import hosts, scenario
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.ssh import ADMIN, AS_ROOT, Jump, jump, key, people
 from tests.support.stub import ENTER, error_code, only_step, step_number
 
@@ -167,7 +167,7 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
 @pytest.mark.slow
 def test_a_change_runs_through_a_custom_transport(tmp_path: Path) -> None:
     made = scenario(tmp_path, hosts(2), ca_pem())
-    with Rig(made, "3.5", wide=True) as rig:
+    with SimulatedChange(made, "3.5", wide=True) as rig:
         pids = " ".join(str(rig[m.name].namespaces.pid) for m in made.members)
         env = {**os.environ, "ETCD_RENUMBER_SSH": f"bash {ENTER}", "BED": pids}
         running = start(["bash", str(made.folder / "run.sh"), "apply", "--yes"], env=env)

@@ -9,7 +9,7 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import Scenario, hosts, rendered
-from harness.simulated_change import Rig, ca_pem
+from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.rehearsing import rehearse
 from tests.support.unit_shapes import SHAPES, Shape, facts
 
@@ -22,7 +22,7 @@ def scenario(tmp: Path, shape: Shape, count: int = 3, **mapping: object) -> Scen
     return rendered(tmp, masters, {h.name: facts(shape, h, masters) for h in masters}, ca_pem(), **mapping)
 
 
-def bytes_of(rig: Rig, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
+def bytes_of(rig: SimulatedChange, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
     """Return the contents and the mode of each file of the service."""
     paths = {path: rig[host].path(path) for path in shape.where.values()}
     return {name: (path.read_bytes(), path.stat().st_mode) for name, path in paths.items()}
@@ -31,7 +31,7 @@ def bytes_of(rig: Rig, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
 @SLOW
 @pytest.mark.parametrize("name", ["Kubespray", "kubeasz", "Debian"])
 def test_rolling_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
-    with Rig(scenario(tmp_path, SHAPES[name]), VERSIONS[name]) as rig:
+    with SimulatedChange(scenario(tmp_path, SHAPES[name]), VERSIONS[name]) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         with rig.writer() as writer:
             rig.follow_the_order()
@@ -51,7 +51,7 @@ def test_rolling_completes_for_each_service_layout(name: str, tmp_path: Path) ->
 def test_bridge_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
     """Every address has changed, and systemd keeps restarting etcd on an address that is gone."""
     made = scenario(tmp_path, SHAPES[name], method="bridge")
-    with Rig(made, VERSIONS[name], wide=True) as rig:
+    with SimulatedChange(made, VERSIONS[name], wide=True) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         rig.everybody_crashes()
         rig.follow_the_order()
@@ -66,7 +66,7 @@ def test_bridge_completes_for_each_service_layout(name: str, tmp_path: Path) -> 
 @pytest.mark.parametrize("name", ["Debian", *(pytest.param(n, marks=SLOW) for n in ("Kubespray", "kubeasz"))])
 def test_undo_move_restores_every_byte(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
-    with Rig(scenario(tmp_path, shape), VERSIONS[name], wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, shape), VERSIONS[name], wide=True) as rig:
         before = bytes_of(rig, shape, "master1")
         rig.prepare_all()
         rig.apply("master1", "move")
@@ -86,7 +86,7 @@ def test_a_unit_and_its_environment_file_are_changed_and_restored_together(tmp_p
     for h in masters:
         metrics = f"bin/etcd --listen-metrics-urls=http://{h.old}:2381\n"
         given[h.name]["etcd.service"] = given[h.name]["etcd.service"].replace("bin/etcd\n", metrics)
-    with Rig(rendered(tmp_path, masters, given, ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(rendered(tmp_path, masters, given, ca_pem()), "3.5", wide=True) as rig:
         before = bytes_of(rig, shape, "master1")
         rig.prepare_all()
         second = "mv /etc/systemd/system/.etcd.service.etcd-renumber"
@@ -102,7 +102,7 @@ def test_a_unit_and_its_environment_file_are_changed_and_restored_together(tmp_p
 
 def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path) -> None:
     """The same etcd runs from another file, so rewriting the reviewed file would have no effect."""
-    with Rig(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
         unit, host = "/etc/systemd/system/etcd.service", rig["master1"]
         host.run_or_fail(["cp", "/etc/etcd.env", "/etc/other.env"])
         host.run_or_fail(["sed", "-i", "s#=/etc/etcd.env#=/etc/other.env#", unit])
@@ -122,7 +122,7 @@ BEFORE = (
 @pytest.mark.parametrize("before", [*(pytest.param(b, marks=SLOW) for b in BEFORE[:3]), BEFORE[3]])
 def test_a_move_killed_during_the_rewrite_resumes(before: str, tmp_path: Path) -> None:
     shape = SHAPES["kubeasz"]  # the unit itself changes
-    with Rig(scenario(tmp_path, shape), "3.4", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, shape), "3.4", wide=True) as rig:
         rig.prepare_all()
         ran = rig.killed("master1", "move", before=before)
         assert ran.exit == 137, ran.text
@@ -137,7 +137,7 @@ def test_a_move_killed_during_the_rewrite_resumes(before: str, tmp_path: Path) -
 def test_a_move_whose_etcd_cannot_start_fails_and_can_be_undone(tmp_path: Path) -> None:
     """Another program has the client port. Debian's unit does not restart etcd then, and reports that it has failed."""
     tls = "/etc/etcd/pki/server"
-    with Rig(scenario(tmp_path, SHAPES["Debian"]), "3.4", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SHAPES["Debian"]), "3.4", wide=True) as rig:
         rig.prepare_all()
         listener = ["-accept", "192.168.110.10:2379", "-cert", f"{tls}.pem", "-key", f"{tls}-key.pem", "-quiet"]
         rig["master1"].start(["openssl", "s_server", *listener])
@@ -157,7 +157,7 @@ PAIRS = {
 @pytest.mark.parametrize("name", ["kubeasz", pytest.param("Kubespray", marks=SLOW)])
 def test_narrow_removes_the_old_address_without_a_restart(name: str, tmp_path: Path) -> None:
     cert, key = PAIRS[name]
-    with Rig(scenario(tmp_path, SHAPES[name], 1, certificates="narrow"), VERSIONS[name], wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SHAPES[name], 1, certificates="narrow"), VERSIONS[name], wide=True) as rig:
         rig.follow_the_order(until="master1 narrow")
         host = rig["master1"]
         pid, secret = host.etcd_pid(), host.path(key).read_bytes()
@@ -175,7 +175,7 @@ def test_narrow_removes_the_old_address_without_a_restart(name: str, tmp_path: P
 
 def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_path: Path) -> None:
     """A foreign drop-in that has the old address in a comment is not among them."""
-    with Rig(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
         drop_in = "/etc/systemd/system/etcd.service.d/own.conf"
         rig["master1"].write_text(drop_in, "# 192.168.100.10\n")
         said = rig.apply("master1", "preflight").text
@@ -186,7 +186,7 @@ def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_pa
 @pytest.mark.parametrize("name", ["Kubespray", *(pytest.param(n, marks=SLOW) for n in ("kubeasz", "Debian"))])
 def test_a_bridge_can_be_rolled_back(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
-    with Rig(scenario(tmp_path, shape, 1, method="bridge"), VERSIONS[name], wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, shape, 1, method="bridge"), VERSIONS[name], wide=True) as rig:
         before = bytes_of(rig, shape, "master1")
         rig.everybody_crashes()
         rig.follow_the_order(until="master1 release")

@@ -8,7 +8,7 @@ from etcd_renumber.importers.results import Row
 from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
 from tests.support.expected import Expected
 
-ARTICLE = """成员名称 旧IP 新IP
+CHINESE_TABLE = """成员名称 旧IP 新IP
 master1 192.168.100.10 192.168.110.10
 master2 192.168.100.11 192.168.110.11
 master3 192.168.100.12 192.168.110.12
@@ -37,7 +37,7 @@ ETCD2 = "".join(
 QUOTED = "\ufeffName;Alt;Neu\n" + "\n".join('"' + '";"'.join(r) + '"' for r in FULL)
 
 SHAPES = [
-    ("the article's table with its Chinese header", ARTICLE, FULL),
+    ("a table with a Chinese header", CHINESE_TABLE, FULL),
     ("a CSV with commas", "name,old,new\n" + "\n".join(",".join(r) for r in FULL), FULL),
     ("a CSV with semicolons, quotes and a byte order mark", QUOTED, FULL),
     ("tabs and CRLF, no header", "\r\n".join("\t".join(r) for r in FULL), FULL),
@@ -94,10 +94,10 @@ def test_a_table_is_refused_with_its_line(name: str, text: str, expected: Expect
 
 
 def test_skipped_lines_are_reported() -> None:
-    assert read_table("The hosts in Frankfurt:\n\n" + ARTICLE).skipped == ((1, "The hosts in Frankfurt:"),)
+    assert read_table("The hosts in Frankfurt:\n\n" + CHINESE_TABLE).skipped == ((1, "The hosts in Frankfurt:"),)
 
 
-@pytest.mark.parametrize("text", [ARTICLE, "# name old new\n" + ARTICLE.partition("\n")[2], TABLE])
+@pytest.mark.parametrize("text", [CHINESE_TABLE, "# name old new\n" + CHINESE_TABLE.partition("\n")[2], TABLE])
 def test_a_parsed_header_is_not_reported_as_skipped(text: str) -> None:
     assert read_table(text).skipped == ()
 
