@@ -150,7 +150,7 @@ def etcd_of(text: str, place: str) -> tuple[Etcd | None, list[Problem]]:
     problems += [
         Problem(f"the etcd flag --{flag} is missing", place, flag, MISSING_FLAG_HINT, code="etcd-flag-missing")
         for flag in REQUIRED_FLAGS
-        if flag not in flags
+        if is_flag_missing(flag, flags)
     ]
     paths = tuple(host_paths(text).items()) if not problems else ()
     return etcd_of_flags(
@@ -183,6 +183,11 @@ def _find_runtime_values(container: Mapping[str, Any]) -> Iterator[tuple[str, st
                 yield entry["name"], "$( )", "env"
             elif "valueFrom" in entry:
                 yield entry["name"], "valueFrom", "env"
+
+
+def is_flag_missing(flag: str, flags: dict[str, str]) -> bool:
+    """Return whether a required flag is not set. etcd treats an empty path of a CA as not set."""
+    return flag not in flags or (flag.endswith("ca-file") and not flags[flag])
 
 
 def etcd_of_flags(

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from etcd_renumber.manifests.etcd import REQUIRED_FLAGS, etcd_of_flags, flags_of_variables, parse_flags
+from etcd_renumber.manifests.etcd import REQUIRED_FLAGS, etcd_of_flags, flags_of_variables, is_flag_missing, parse_flags
 from etcd_renumber.manifests.systemd_syntax import (
     SystemdSetting,
     effective_settings,
@@ -198,7 +198,7 @@ def etcd_of_unit(files: Mapping[str, str], folder: str) -> tuple[Etcd | None, li
     flags.pop(NOT_A_FLAG, None)
     for flag in REQUIRED_FLAGS:
         variable = f"ETCD_{flag.upper().replace('-', '_')}"
-        if flag not in flags:
+        if is_flag_missing(flag, flags):
             hint = "set it in the environment file or the unit file on the host, then collect the facts again"
             problems.append(
                 Problem(f"neither {variable} nor --{flag} is set", place, flag, hint, code="etcd-flag-missing")

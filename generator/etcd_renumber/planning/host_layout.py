@@ -23,7 +23,7 @@ DEFAULT_API_PORT = 6443
 def layout_of(etcd: Etcd, api: Mapping[str, str], ip_version: int) -> HostLayout:
     """Return the layout of a member's host. `api` are the flags of its kube-apiserver, if it has one."""
     if api:
-        ca = PurePosixPath(api.get("client-ca-file", "/etc/kubernetes/pki/ca.crt"))
+        ca = PurePosixPath(api.get("client-ca-file") or "/etc/kubernetes/pki/ca.crt")
         pki_dir = ca.parent
     else:
         ca = PurePosixPath(etcd.trusted_ca_file)
@@ -99,7 +99,4 @@ def _key_of_ca(ca: PurePosixPath) -> str:
 
     kubeadm has ca.key for ca.crt. cfssl, Kubespray, KubeKey and kubeasz have ca-key.pem for ca.pem.
     """
-    # A change.json is read without validation, so its etcd may have no CA.
-    if not ca.name:
-        raise ValueError("the manifest of etcd names no CA")
     return str(ca.with_name(f"{ca.stem}-key.pem") if ca.suffix == ".pem" else ca.with_suffix(".key"))

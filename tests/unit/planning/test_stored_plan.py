@@ -1,12 +1,25 @@
-"""Reading a change.json that somebody has edited."""
+"""Reading a change.json in which the path of a CA is empty."""
+
+import re
 
 import pytest
 
+from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import from_json
 
 
-def test_a_plan_whose_etcd_has_no_ca_is_not_accepted(planned):
-    edited = planned.change.json.replace("--peer-trusted-ca-file=", "--unknown-flag=")
-    assert edited != planned.change.json
-    with pytest.raises(ValueError, match="CA"):
-        from_json(edited)
+def with_empty_flag(change, flag):
+    edited, count = re.subn(rf"(--{flag}=)[\w./-]+", r"\1", change.json)
+    assert count
+    return edited
+
+
+@pytest.mark.parametrize("flag", ["trusted-ca-file", "peer-trusted-ca-file"])
+def test_an_etcd_without_a_ca_is_refused(planned, flag):
+    with pytest.raises(Refused):
+        from_json(with_empty_flag(planned.change, flag))
+
+
+def test_an_empty_client_ca_of_the_api_server_counts_as_not_set(planned):
+    change = from_json(with_empty_flag(planned.change, "client-ca-file"))
+    assert change.member_plans["master1"].layout == planned.change.member_plans["master1"].layout
