@@ -15,6 +15,7 @@ from etcd_renumber.rehearsal.lab.network import create_bridge
 HERE = Path(__file__).parent
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 CGROUP_PREFIX = "etcd-renumber-"
+FREEZE_ATTEMPTS = 20
 # node.sh connects every node to this bridge.
 BRIDGE = "wire"
 
@@ -48,15 +49,27 @@ class Lab:
             done = "frozen 1"
             thaw = "0"
         try:
-            control.write_text(freeze)
-            deadline = time.monotonic() + 30
-            while done not in status.read_text():
-                if time.monotonic() > deadline:
-                    raise TimeoutError("Timed out after 30 s waiting for the nodes to freeze")
-                time.sleep(0.05)
+            # A process that waits for an already frozen one never freezes. Only a new attempt gets past that.
+            for _ in range(FREEZE_ATTEMPTS):
+                control.write_text(freeze)
+                if _wait_for_text(status, done):
+                    break
+                control.write_text(thaw)
+                time.sleep(0.5)
+            else:
+                raise TimeoutError(f"The nodes did not freeze in {FREEZE_ATTEMPTS} attempts")
             yield
         finally:
             control.write_text(thaw)
+
+
+def _wait_for_text(file: Path, text: str) -> bool:
+    """Return whether the file contains the text within two seconds."""
+    for _ in range(40):
+        if text in file.read_text():
+            return True
+        time.sleep(0.05)
+    return False
 
 
 def create() -> Lab:
