@@ -17,6 +17,7 @@ from harness.scenario import Scenario, hosts, scenario
 
 # These modules define fixtures, which tests use without importing them.
 pytest_plugins = [
+    "tests.support.fleet",
     "tests.support.kubeadm_objects",
     "tests.support.lab_cluster",
     "tests.support.paper",

@@ -19,14 +19,8 @@ from etcd_renumber.artifacts.bundle import read_archive
 from etcd_renumber.cli import many_clusters
 from harness.fleet import copy_example
 from harness.scenario import hosts, scenario
-from tests.support.command_line import codes, run
-
-NAMES = ("c1", "c2", "c10")
-FOLDERS = [f"out/{name}" for name in NAMES]
-
-
-def tool(*words: object, expect: int = 0) -> str:
-    return run("etcd-renumber", *words, expect=expect)
+from tests.support.command_line import codes
+from tests.support.fleet import FOLDERS, NAMES, edit, fetched, tool
 
 
 def tree(folder: str) -> dict[Path, tuple[int, bytes]]:
@@ -34,11 +28,6 @@ def tree(folder: str) -> dict[Path, tuple[int, bytes]]:
         p.relative_to(folder): (p.stat().st_mode, p.read_bytes() if p.is_file() else b"")
         for p in Path(folder).rglob("*")
     }
-
-
-def edit(path: str, old: str, new: str) -> None:
-    assert old in Path(path).read_text()
-    Path(path).write_text(Path(path).read_text().replace(old, new))
 
 
 @pytest.fixture(autouse=True)
@@ -122,20 +111,6 @@ def test_the_ssh_target_changes_for_a_host_known_only_by_its_old_address(
 ) -> None:
     made = scenario(tmp_path, hosts(1), ssh={"master1": ssh})
     assert f" 192.168.110.10 {targets}'\n" in (made.folder / "run.sh").read_text()
-
-
-def fetched(name: str) -> Path:
-    digest = yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"][name]["digest"]
-    (folder := Path("fleet/fetched", name, digest)).mkdir(parents=True)
-    return folder
-
-
-@pytest.fixture
-def fleet() -> None:
-    edit("c1/mapping.yaml", "members:", "address_command: hook {{x}}\nmembers:")
-    tool("render", *NAMES)
-    tool("export", "ansible", *FOLDERS)
-    (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
 
 
 def test_an_export_does_not_overwrite_a_started_plan_or_a_change_folder(fleet: None) -> None:

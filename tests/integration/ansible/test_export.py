@@ -10,18 +10,7 @@ import yaml
 from harness.fleet import copy_example
 from tests.support.browser import look
 from tests.support.command_line import run
-
-NAMES = ("c1", "c2", "c10")
-FOLDERS = [f"out/{name}" for name in NAMES]
-
-
-def tool(*words: object, expect: int = 0) -> str:
-    return run("etcd-renumber", *words, expect=expect)
-
-
-def edit(path: str, old: str, new: str) -> None:
-    assert old in Path(path).read_text()
-    Path(path).write_text(Path(path).read_text().replace(old, new))
+from tests.support.fleet import NAMES, tool
 
 
 @pytest.fixture(autouse=True)
@@ -29,20 +18,6 @@ def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name in NAMES:
         copy_example(tmp_path / name, int(name[1:]))
-
-
-def fetched(name: str) -> Path:
-    digest = yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"][name]["digest"]
-    (folder := Path("fleet/fetched", name, digest)).mkdir(parents=True)
-    return folder
-
-
-@pytest.fixture
-def fleet() -> None:
-    edit("c1/mapping.yaml", "members:", "address_command: hook {{x}}\nmembers:")
-    tool("render", *NAMES)
-    tool("export", "ansible", *FOLDERS)
-    (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
 
 
 def test_the_report_can_be_sorted_in_a_light_and_a_dark_browser(fleet: None, tmp_path: Path) -> None:

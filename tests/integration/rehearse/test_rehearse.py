@@ -100,7 +100,7 @@ def test_a_runbook_that_lacks_a_step_fails_and_the_report_names_the_place(tmp_pa
     assert (last.line, last.host, last.exit, last.expected) == (2, "master1", 5, 0)
     assert "2, prepare on master1" in run.faults[0]
     assert run.faults[0] in said and run.faults[0] in (folder / "rehearsal" / "REPORT.md").read_text()
-    assert run.lines[-1].what == "prepare", "nothing is carried out after it"
+    assert run.lines[-1].what == "prepare", "nothing runs after it"
     assert check_rehearsal(run, folder).code == "rehearsal-failed"
 
 

@@ -8,13 +8,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable
 from dataclasses import replace
-from ipaddress import ip_address, ip_interface, ip_network
+from ipaddress import ip_address, ip_interface
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
@@ -22,7 +21,7 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import USER
 from etcd_renumber.rehearsal.lab.addresses import first_free, strip_prefix
 from etcd_renumber.rehearsal.lab.namespaces import PYTHON_ENVIRONMENT
-from etcd_renumber.rehearsal.subnets import prefix_length_of
+from etcd_renumber.rehearsal.subnets import subnet_of
 
 REASON = "a move of the whole cluster edits configuration files whose text is not in the change folder"
 
@@ -30,16 +29,14 @@ REASON = "a move of the whole cluster edits configuration files whose text is no
 def with_moving_vip(spec: ClusterSpec) -> ClusterSpec:
     """Return the cluster behind a VIP that moves to the new subnet of its first node."""
     taken = spec.node_addresses | {ip_address(spec.vip), *(ip_interface(gateway).ip for gateway in spec.gateways)}
-    return replace(
-        spec, endpoint="vip", new_vip=strip_prefix(first_free(_subnet_of(spec.nodes[0].new), taken, start=5))
-    )
+    return replace(spec, endpoint="vip", new_vip=strip_prefix(first_free(subnet_of(spec.nodes[0].new), taken, start=5)))
 
 
 def lab_mapping(change: Change, spec: ClusterSpec) -> dict[str, Any]:
     """Return mapping.yaml for the lab. It automates every step that can be automated."""
     mapping = change.cluster.mapping
     gateways = dict(zip(spec.subnets, map(strip_prefix, spec.gateways), strict=True))
-    pairs = dict.fromkeys((_subnet_of(node.old), _subnet_of(node.new)) for node in spec.machines)
+    pairs = dict.fromkeys((subnet_of(node.old), subnet_of(node.new)) for node in spec.machines)
     keep_old = {node.name for node in change.cluster.nodes.values() if node.old_stays}
     optional = {
         "workers": _mapping_entries_of(spec.workers, keep_old),
@@ -105,7 +102,3 @@ def _mapping_entries_of(nodes: Iterable[NodeSpec], keep_old: set[str]) -> list[d
         | ({"old_stays": True} if node.name in keep_old else {})
         for node in nodes
     ]
-
-
-def _subnet_of(address: Address) -> str:
-    return str(ip_network(f"{address}/{prefix_length_of(address)}", strict=False))

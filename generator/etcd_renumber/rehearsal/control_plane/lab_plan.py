@@ -25,7 +25,7 @@ from etcd_renumber.rehearsal.control_plane.flags import (
 from etcd_renumber.rehearsal.kubeadm.releases import kubernetes, versions
 from etcd_renumber.rehearsal.kubeadm.spec import ETCD_VERSIONS, ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.lab.addresses import last_free
-from etcd_renumber.rehearsal.subnets import prefix_length_of
+from etcd_renumber.rehearsal.subnets import subnet_of
 
 # The lab runs at most this many of the mapping's workers, because each needs its own kubelet and containerd.
 MAX_WORKERS = 2
@@ -207,7 +207,7 @@ def _flags_used(change: Change, component: str) -> list[tuple[str, str]]:
 def workers(change: Change) -> tuple[NodeSpec, ...]:
     """Return the first two workers. One without addresses gets a free address in the first member's old subnet."""
     hosts = (*members(change), *nodes(change))
-    subnet = str(ip_network(f"{hosts[0].old}/{prefix_length_of(hosts[0].old)}", strict=False))
+    subnet = subnet_of(hosts[0].old)
     taken = {a for node in hosts for a in (node.old, node.new)}
     lab_workers: list[NodeSpec] = []
     for worker in change.cluster.mapping.workers[:MAX_WORKERS]:
@@ -250,7 +250,7 @@ def pod_network(given: str, hosts: Iterable[NodeSpec], services: str) -> str:
 
     flannel needs a /24 for each node, and a network that overlaps neither the hosts' subnets nor the Services.
     """
-    taken = [ip_network(f"{a}/{prefix_length_of(a)}", strict=False) for host in hosts for a in (host.old, host.new)]
+    taken = [ip_network(subnet_of(a)) for host in hosts for a in (host.old, host.new)]
     taken.append(ip_network(services or ClusterSpec.services))
     for candidate in map(ip_network, filter(None, (given, *POD_NETWORKS))):
         if candidate.prefixlen <= 20 and not any(candidate.overlaps(other) for other in taken):

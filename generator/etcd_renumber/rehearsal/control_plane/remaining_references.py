@@ -6,6 +6,7 @@ import json
 import re
 from typing import Any
 
+from etcd_renumber.rehearsal.driver import address_of_socket
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 
 SEARCHED_PATHS = "/etc/kubernetes /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet"
@@ -62,13 +63,11 @@ def connections(established: str, listening: str, old_addresses: list[str]) -> l
         local, peer = row.split()[2:4]
         process = re.search(r'\("([^"]+)"', row)
         is_server = local.rpartition(":")[2] in server_ports
-        if process and (_address_of(local) in old_addresses or (_address_of(peer) in old_addresses and not is_server)):
+        if process and (
+            address_of_socket(local) in old_addresses or (address_of_socket(peer) in old_addresses and not is_server)
+        ):
             references.append(f"connection of {process[1]}, {local} to {peer}")
     return references
-
-
-def _address_of(end: str) -> str:
-    return end.rpartition(":")[0].strip("[]").removeprefix("::ffff:")
 
 
 def _find_in_objects(cluster: LabCluster, old_addresses: list[str]) -> list[str]:
