@@ -19,8 +19,8 @@ from bench import (
 )
 
 TABLES = {
-    "whole-cluster": whole_cluster.beside_kubeadm,
-    "workers": whole_cluster.workers,
+    "whole-cluster": whole_cluster.kubeadm_table,
+    "workers": whole_cluster.workers_table,
     "recover": recover.table,
     "change": change.table,
     "pod-network": pod_network.table,

@@ -11,8 +11,8 @@ from pathlib import Path
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
-from harness.lab_change import LabChange, sums
-from harness.versions import NOW, OLD
+from harness.lab_change import LabChange, file_checksums
+from harness.versions import CURRENT_VERSION, OLD_VERSION
 
 # Seconds between the writes of each writer. With 0.02, the load alone can fill two cores.
 PAUSE = float(os.environ.get("PAUSE", "0.1"))
@@ -20,43 +20,45 @@ PAUSE = float(os.environ.get("PAUSE", "0.1"))
 BOOT = 30
 
 
-def killed_and_reconnected(real: LabChange, load: ApiLoad) -> dict[str, str]:
+def crash_and_reconnect(lab_change: LabChange, load: ApiLoad) -> dict[str, str]:
     """Boot each control plane node on its new address, then run `reconnect.sh on` host by host, the worker last."""
-    hosts = [real[node.name] for node in real.cluster.spec.machines]
+    hosts = [lab_change[node.name] for node in lab_change.cluster.spec.machines]
     for host in hosts:
-        host.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
-    real.reboot_on_new_addresses(crash=True)
+        host.write_text("/root/reconnect.sh", (lab_change.folder / "reconnect.sh").read_text())
+    lab_change.reboot_on_new_addresses(crash=True)
     time.sleep(BOOT)
-    before = sums(real.cluster)
-    began, known = time.monotonic(), len(load.acked)
+    before = file_checksums(lab_change.cluster)
+    began, acked_before = time.monotonic(), len(load.acked)
     for host in hosts:
         host.run_or_fail(["bash", "/root/reconnect.sh", "on"])
     load.wait_for(100)
-    changed = {(host, line.split(maxsplit=1)[1]) for host, line in before ^ sums(real.cluster)}
-    return {"first write": f"{load.acked[known][1] - began:.1f} s", "files changed": str(len(changed))}
+    changed = {(host, line.split(maxsplit=1)[1]) for host, line in before ^ file_checksums(lab_change.cluster)}
+    return {"first write": f"{load.acked[acked_before][1] - began:.1f} s", "files changed": str(len(changed))}
 
 
-def measured(version: str, method: str) -> dict[str, str]:
+def measure(version: str, method: str) -> dict[str, str]:
     """Return one row, by column header. The times and failures of the steps count from the first `preflight`."""
     row = {"Kubernetes": version}
     spec = ClusterSpec(version, workers=(worker(1),) if method == "bridge" else ())
     with tempfile.TemporaryDirectory() as tmp, running_cluster(spec) as cluster:
-        real = LabChange(cluster, Path(tmp), method=method)
+        lab_change = LabChange(cluster, Path(tmp), method=method)
         with ApiLoad(cluster, pause=PAUSE) as load:
             load.wait_for(200)
             if method == "bridge":
-                row |= killed_and_reconnected(real, load)
+                row |= crash_and_reconnect(lab_change, load)
             cluster.wait_healthy(60)
             began = time.monotonic()
-            real.follow_the_order(start="master1 preflight")
-        row["all lines"] = f"{sum(ran.seconds for *_, ran in real.told):.1f} s"
+            lab_change.run_plan(start="master1 preflight")
+        row["all lines"] = f"{sum(result.seconds for *_, result in lab_change.history):.1f} s"
         for phase in ("move", "release"):
-            row[f"each `{phase}`"] = _range([ran.seconds for said, _, ran in real.told if f"apply {phase}" in said])
+            row[f"each `{phase}`"] = _range(
+                [result.seconds for step, _, result in lab_change.history if f"apply {phase}" in step]
+            )
         for title, kind in (("its etcd down", "etcd"), ("its API down", "ready")):
             row[title] = _range([sum(load.downtimes(kind, node.name, began)) for node in spec.nodes])
         return row | {
             "largest gap": f"{load.largest_gap(began):.2f} s",
-            "time-outs": str(sum(at > began for at, _ in load.timeouts)),
+            "time-outs": str(sum(timed_out_at > began for timed_out_at, _ in load.timeouts)),
             "acknowledged": f"{len(load.acked):,}",
             "lost": str(len(load.lost())),
         }
@@ -65,7 +67,7 @@ def measured(version: str, method: str) -> dict[str, str]:
 def table() -> Iterator[str]:
     """Yield a Markdown table for each method, with a row for each version."""
     for method in ("rolling", "bridge"):
-        rows = [measured(version, method) for version in (NOW, OLD)]
+        rows = [measure(version, method) for version in (CURRENT_VERSION, OLD_VERSION)]
         yield f"{method}\n\n| {' | '.join(rows[0])} |\n|{'---|' * len(rows[0])}"
         yield from (f"| {' | '.join(row.values())} |" for row in rows)
         yield ""

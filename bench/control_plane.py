@@ -19,33 +19,33 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench.change import PAUSE
-from bench.other_ways import remove_and_join, snapshot_and_restore
+from bench.manual_procedures import remove_and_join, snapshot_and_restore
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import LabChange
-from harness.versions import NOW, OLD
+from harness.versions import CURRENT_VERSION, OLD_VERSION
 
-PATIENCE = 300  # seconds until the API has to take writes again
+RECOVERY_SECONDS = 300  # seconds until the API has to take writes again
 
 
 @dataclass(frozen=True)
-class Figures:
+class Measurement:
     """One procedure's total seconds, longest gap between writes, failed requests, timeouts and lost writes."""
 
-    whole: float
+    seconds: float
     gap: float
     failed: int
     timeouts: int
     lost: int
 
 
-def runbook(real: LabChange) -> None:
+def runbook(lab_change: LabChange) -> None:
     """Run the steps of RUNBOOK.md from the first `move`, with `verify move` before each old address is removed."""
-    real.follow_the_order(start=f"{real.planned_members[0].name} move")
+    lab_change.run_plan(start=f"{lab_change.planned_members[0].name} move")
 
 
-WAYS: dict[str, Callable[[LabChange], None]] = {
+PROCEDURES: dict[str, Callable[[LabChange], None]] = {
     "snapshot and restore": snapshot_and_restore,
     "remove and join": remove_and_join,
     "runbook": runbook,
@@ -54,28 +54,28 @@ WAYS: dict[str, Callable[[LabChange], None]] = {
 
 def all_are_ready(load: ApiLoad) -> bool:
     """Check every API server. While one accepts writes, another may not have read its roles and forbids everything."""
-    return "no" not in {who: what for kind, _, who, what in list(load.changes) if kind == "ready"}.values()
+    return "no" not in {host: state for kind, _, host, state in list(load.changes) if kind == "ready"}.values()
 
 
-def measured(version: str, way: str) -> Figures:
+def measure(version: str, procedure: str) -> Measurement:
     """Measure one procedure on a new cluster."""
     with tempfile.TemporaryDirectory() as tmp, running_cluster(ClusterSpec(version=version)) as cluster:
-        real = LabChange(cluster, Path(tmp))
-        for member in real.planned_members:
-            real.apply(member.name, "prepare")
-        for member in real.planned_members:
-            real.add_new(member.name)
+        lab_change = LabChange(cluster, Path(tmp))
+        for member in lab_change.planned_members:
+            lab_change.apply(member.name, "prepare")
+        for member in lab_change.planned_members:
+            lab_change.add_new(member.name)
         with ApiLoad(cluster, pause=PAUSE) as load:
             load.wait_for(100)
             time.sleep(3)
             began = time.monotonic()
-            WAYS[way](real)
-            load.wait_for(50, PATIENCE)
+            PROCEDURES[procedure](lab_change)
+            load.wait_for(50, RECOVERY_SECONDS)
             end = time.monotonic()
-            cluster["master1"].wait_for(lambda: all_are_ready(load), PATIENCE, "every API is ready")
+            cluster["master1"].wait_for(lambda: all_are_ready(load), RECOVERY_SECONDS, "every API is ready")
             time.sleep(3)
         lost = len(load.lost())
-        return Figures(end - began, load.largest_gap(began), len(load.failed), len(load.timeouts), lost)
+        return Measurement(end - began, load.largest_gap(began), len(load.failed), len(load.timeouts), lost)
 
 
 def table() -> Iterator[str]:
@@ -84,7 +84,10 @@ def table() -> Iterator[str]:
         "| Kubernetes | way | without API writes | in all | failed requests | of them time-outs | lost |",
         "|---|---|---|---|---|---|---|",
     )
-    for version in (NOW, OLD):
-        for way in WAYS:
-            f = measured(version, way)
-            yield f"| {version} | {way} | {f.gap:.2f} s | {f.whole:.0f} s | {f.failed} | {f.timeouts} | {f.lost} |"
+    for version in (CURRENT_VERSION, OLD_VERSION):
+        for procedure in PROCEDURES:
+            result = measure(version, procedure)
+            yield (
+                f"| {version} | {procedure} | {result.gap:.2f} s | {result.seconds:.0f} s | "
+                f"{result.failed} | {result.timeouts} | {result.lost} |"
+            )

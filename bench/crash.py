@@ -11,7 +11,7 @@ from harness.paths import ROOT
 
 # The size of the database in MiB, and the etcd version.
 CASES = ((20, "3.4"), (20, "3.5"), (200, "3.5"))
-WAYS = ("copy one database", "restore", "reconnect")
+PROCEDURES = ("copy one database", "restore", "reconnect")
 
 
 def table() -> Iterator[str]:
@@ -19,13 +19,13 @@ def table() -> Iterator[str]:
     yield "| data | etcd | way | acknowledged | lost | first new write after | commands | files changed |"
     yield "|---|---|---|---|---|---|---|---|"
     for size, version in CASES:
-        for way in WAYS:
-            yield f"| {size} MiB | {version} | {way} | {' | '.join(measured(way, version, size))} |"
+        for procedure in PROCEDURES:
+            yield f"| {size} MiB | {version} | {procedure} | {' | '.join(measure(procedure, version, size))} |"
 
 
-def measured(way: str, version: str, mebibytes: int) -> list[str]:
-    """Return the results of crash_alone.py."""
-    words = [sys.executable, "-m", "bench.crash_alone", way, version, str(mebibytes)]
-    ran = subprocess.run(words, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
-    acked, lost, back, commands, files = json.loads(ran.stdout.splitlines()[-1])
-    return [str(acked), str(lost), f"{back} s", str(commands), str(files)]
+def measure(procedure: str, version: str, mebibytes: int) -> list[str]:
+    """Return the results of crash_recovery.py."""
+    command = [sys.executable, "-m", "bench.crash_recovery", procedure, version, str(mebibytes)]
+    result = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
+    acked, lost, recovery_seconds, commands, files = json.loads(result.stdout.splitlines()[-1])
+    return [str(acked), str(lost), f"{recovery_seconds} s", str(commands), str(files)]

@@ -6,27 +6,27 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 METHODS = ("rolling", "bridge", "restore")
 
 
-def measured(method: str) -> dict[str, list[float]]:
+def measure(method: str) -> dict[str, list[float]]:
     """Return the seconds of each phase on each of three hosts, in the order of the plan.
 
     `bridge` runs after a crash, and `restore` runs with quorum.
     """
-    took: dict[str, list[float]] = {}
+    durations: dict[str, list[float]] = {}
     with tempfile.TemporaryDirectory() as tmp:
-        made = scenario(Path(tmp), hosts(3), ca_pem(), "3.5", method=method)
-        with SimulatedChange(made, "3.5") as rig:
+        scenario = make_scenario(Path(tmp), hosts(3), ca_pem(), "3.5", method=method)
+        with SimulatedChange(scenario, "3.5") as simulation:
             if method == "bridge":
-                rig.everybody_crashes()
-            rig.follow_the_order()
-            for phase, seconds in rig.took:
-                took.setdefault(phase, []).append(seconds)
-    return took
+                simulation.crash_all()
+            simulation.run_plan()
+            for phase, seconds in simulation.durations:
+                durations.setdefault(phase, []).append(seconds)
+    return durations
 
 
 def table() -> Iterator[str]:
@@ -34,5 +34,5 @@ def table() -> Iterator[str]:
     yield "| method | phase | seconds a host |"
     yield "|---|---|---|"
     for method in METHODS:
-        for phase, seconds in measured(method).items():
+        for phase, seconds in measure(method).items():
             yield f"| {method} | {phase} | {min(seconds):.1f} to {max(seconds):.1f} |"

@@ -11,10 +11,10 @@ from bench.change import PAUSE
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
-from harness.lab_change import COMPLETE, collect_and_render, on_workstation, operator_at_work
+from harness.lab_change import COMPLETE, collect_and_render, on_workstation, performing_manual_steps
 
-# How long the probes go on after the last line if a path is still down.
-AFTERWARDS = 30
+# How long the probes go on after the last step if a path is still down.
+EXTRA_PROBE_SECONDS = 30
 
 
 def measure() -> dict[str, str]:
@@ -23,10 +23,10 @@ def measure() -> dict[str, str]:
         folder = collect_and_render(cluster, Path(directory))
         with Probes(cluster) as probes, ApiLoad(cluster, pause=PAUSE) as load:
             began = time.monotonic()
-            with operator_at_work(cluster, folder):
+            with performing_manual_steps(cluster, folder):
                 on_workstation(cluster, folder, "bash", "run.sh", "apply", "--yes", "--wait", "120")
             seconds = time.monotonic() - began
-            broken = probes.wait_until_working(AFTERWARDS)
+            broken = probes.wait_until_working(EXTRA_PROBE_SECONDS)
         traffic = probes.traffic()
         pods = traffic.by_kind()["pod"]
         return {

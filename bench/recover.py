@@ -41,10 +41,10 @@ def seconds_until_services_answer(cluster: LabCluster, cut_power: Callable[[], o
         if broken := probes.wait_until_working(300):
             raise RuntimeError(f"these paths do not work: {broken}")
         routes = [route for route in probes.routes() if route.kind in ("service", "api")]
-        return max(working_again(probes, route, began) for route in routes) - began
+        return max(recovery_time_of(probes, route, began) for route in routes) - began
 
 
-def working_again(probes: Probes, route: Route, began: float) -> float:
+def recovery_time_of(probes: Probes, route: Route, began: float) -> float:
     """Return the time of the first success after the last failure or silence."""
     working_since = previous = began
     has_failed = True

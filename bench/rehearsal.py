@@ -10,19 +10,19 @@ from pathlib import Path
 from etcd_renumber.rehearsal.options import Options
 from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes
 from harness.etcd import etcd_folder
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 
 CASES = (("rolling", False), ("bridge", True), ("restore", False))
 VERSIONS = ("3.4", "3.5")
 
 
-def measured(method: str, crash: bool, version: str) -> tuple[float, float, int]:
+def measure(method: str, crash: bool, version: str) -> tuple[float, float, int]:
     """Return the total seconds, the seconds of the steps alone, and the number of acknowledged writes.
 
     Raises AssertionError if the rehearsal does not pass.
     """
     with tempfile.TemporaryDirectory() as tmp:
-        folder = scenario(Path(tmp), hosts(3), version=version, method=method).folder
+        folder = make_scenario(Path(tmp), hosts(3), version=version, method=method).folder
         began = time.monotonic()
         run = rehearse_on_fakes(folder, Options(str(etcd_folder(version)), crash=crash), lambda progress: None)
         seconds = time.monotonic() - began
@@ -36,5 +36,6 @@ def table() -> Iterator[str]:
     yield "|---|---|---|---|---|---|"
     for method, crash in CASES:
         for version in VERSIONS:
-            seconds, order, acked = measured(method, crash, version)
-            yield f"| {method}{', --crash' if crash else ''} | {version} | {seconds:.0f} | {order:.0f} | {acked:,} | 0 |"
+            seconds, step_seconds, acked = measure(method, crash, version)
+            title = f"{method}, --crash" if crash else method
+            yield f"| {title} | {version} | {seconds:.0f} | {step_seconds:.0f} | {acked:,} | 0 |"

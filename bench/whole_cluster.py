@@ -26,7 +26,7 @@ from harness.lab_move import SINGLE, WHOLE, collect
 RUNS = int(os.environ.get("RUNS", "3"))
 
 # Prepares a change, and returns the function that makes it. Only that function is timed.
-Way = Callable[[LabCluster, Path], Callable[[], object]]
+Procedure = Callable[[LabCluster, Path], Callable[[], object]]
 
 
 @dataclass(frozen=True)
@@ -74,15 +74,17 @@ def drain_reset_and_join(cluster: LabCluster, directory: Path) -> Callable[[], o
     return change
 
 
-def _retry(cluster: LabCluster, host: str, *words: str) -> None:
+def _retry(cluster: LabCluster, host: str, *arguments: str) -> None:
     """Run kubectl until it succeeds. The load balancer may still use an API server that has stopped."""
-    cluster[host].wait_for(lambda: cluster.kubectl(*words, host=host).exit == 0, 180, f"kubectl {words[0]} succeeds")
+    cluster[host].wait_for(
+        lambda: cluster.kubectl(*arguments, host=host).exit == 0, 180, f"kubectl {arguments[0]} succeeds"
+    )
 
 
-def measure(spec: ClusterSpec, way: Way, with_probes: bool) -> Run:
+def measure(spec: ClusterSpec, procedure: Procedure, with_probes: bool) -> Run:
     """Make one change on a cluster of its own."""
     with tempfile.TemporaryDirectory() as directory, running_cluster(spec) as cluster:
-        change = way(cluster, Path(directory))
+        change = procedure(cluster, Path(directory))
         with Probes(cluster) if with_probes else nullcontext() as probes, ApiLoad(cluster, pause=PAUSE) as load:
             began = time.monotonic()
             change()
@@ -95,37 +97,37 @@ def row(title: str, runs: list[Run]) -> str:
     traffic = [run.traffic for run in runs if run.traffic]
     failed = restarted = "not measured"
     if traffic:
-        worst = max(traffic, key=lambda one: one.failed)
+        worst = max(traffic, key=lambda measured: measured.failed)
         failed = f"{worst.failed:,} of {worst.attempts:,}"
-        restarted = str(max(len(one.restarted or ()) for one in traffic))
+        restarted = str(max(len(measured.restarted or ()) for measured in traffic))
     seconds = statistics.median(run.seconds for run in runs)
     gap, lost = max(run.gap for run in runs), max(run.lost for run in runs)
     return f"| {title} | {seconds:.0f} s | {failed} | {restarted} | {gap:.2f} s | {lost} |"
 
 
-def _table(cases: dict[str, tuple[ClusterSpec, Way]], with_probes: bool) -> Iterator[str]:
+def _table(cases: dict[str, tuple[ClusterSpec, Procedure]], with_probes: bool) -> Iterator[str]:
     """Yield the table. The cases take turns, so that a period of high load affects all of them."""
     yield "| | time | failed connections | restarted pods | largest API gap | lost writes |\n|---|---|---|---|---|---|"
     runs: dict[str, list[Run]] = {title: [] for title in cases}
     for _ in range(RUNS):
-        for title, (spec, way) in cases.items():
-            runs[title].append(measure(spec, way, with_probes))
+        for title, (spec, procedure) in cases.items():
+            runs[title].append(measure(spec, procedure, with_probes))
     yield from (row(title, results) for title, results in runs.items())
 
 
-def beside_kubeadm() -> Iterator[str]:
+def kubeadm_table() -> Iterator[str]:
     """Yield the comparison for three control plane nodes and two workers."""
-    cases: dict[str, tuple[ClusterSpec, Way]] = {
+    cases: dict[str, tuple[ClusterSpec, Procedure]] = {
         "`run.sh apply`": (WHOLE, runbook),
         "drain, reset and join": (replace(WHOLE, new_vip=""), drain_reset_and_join),
     }
     return _table(cases, with_probes=True)
 
 
-def workers() -> Iterator[str]:
+def workers_table() -> Iterator[str]:
     """Yield the times for one control plane node with 2 and with 20 workers. Probes would take both processors."""
     sizes = {count: tuple(worker(n + 1, moves=True) for n in range(count)) for count in (2, 20)}
-    cases: dict[str, tuple[ClusterSpec, Way]] = {
+    cases: dict[str, tuple[ClusterSpec, Procedure]] = {
         f"{count} workers": (replace(SINGLE, workers=nodes), runbook) for count, nodes in sizes.items()
     }
     return _table(cases, with_probes=False)

@@ -11,26 +11,29 @@ from etcd_renumber.rehearsal.lab.host_spec import Flags
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
-class Watch:
-    """The watcher. `seen` are the hosts that were in this state. A test has put those in `excused` there on purpose."""
+class BootstrapWatcher:
+    """Records the hosts that were in this state in `unsafe_hosts`.
+
+    A test adds a host to `exempt_hosts` before it puts the host into this state on purpose.
+    """
 
     def __init__(self, hosts: list[LabHost]) -> None:
-        self.hosts, self.seen, self.excused = hosts, list[str](), set[str]()
-        self.looks = 0
+        self.hosts, self.unsafe_hosts, self.exempt_hosts = hosts, list[str](), set[str]()
+        self.rounds = 0
         self.ended = threading.Event()
-        self.thread = threading.Thread(target=self._look, daemon=True)
+        self.thread = threading.Thread(target=self._watch, daemon=True)
         self.thread.start()
 
     def stop(self) -> None:
         self.ended.set()
         self.thread.join()
 
-    def _look(self) -> None:
+    def _watch(self) -> None:
         while not self.ended.wait(0.02):
             for host in self.hosts:
-                if host.name not in self.excused and host.spec.etcd and self._is_dangerous(host, host.spec.etcd):
-                    self.seen.append(host.name)
-            self.looks += 1
+                if host.name not in self.exempt_hosts and host.spec.etcd and self._is_dangerous(host, host.spec.etcd):
+                    self.unsafe_hosts.append(host.name)
+            self.rounds += 1
 
     def _is_dangerous(self, host: LabHost, flags: Flags) -> bool:
         """Return whether the host has an etcd manifest but no data.
@@ -40,8 +43,8 @@ class Watch:
         """
         root, data = f"/proc/{host.namespaces.pid}/root", flags.data_dir
         wal = flags.get("wal-dir", f"{data}/member/wal")
-        is_there = os.path.exists(f"{root}{data}/member/snap/db") and has_wal(f"{root}{wal}")
-        return not is_there and os.path.exists(f"{root}{MANIFEST}")
+        has_data = os.path.exists(f"{root}{data}/member/snap/db") and has_wal(f"{root}{wal}")
+        return not has_data and os.path.exists(f"{root}{MANIFEST}")
 
 
 def has_wal(folder: str) -> bool:

@@ -24,14 +24,14 @@ from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, moving_masters, worker
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.lab_change import on_workstation
-from harness.versions import NOW
+from harness.versions import CURRENT_VERSION
 
 OLD_SUBNET, NEW_SUBNET, NEW_GATEWAY = "192.168.100.0/24", "192.168.110.0/24", "192.168.110.1"
 WORKERS = (worker(1, moves=True), worker(2, moves=True))
 # A machine in the new subnet, which joins after the move.
 NEWCOMER = NodeSpec("newcomer", ip_address("192.168.110.99"), ip_address("192.168.110.99"))
-WHOLE = ClusterSpec(NOW, endpoint="vip", workers=WORKERS, new_vip="192.168.110.5", joining=(NEWCOMER,))
-SINGLE = ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none", workers=WORKERS, joining=(NEWCOMER,))
+WHOLE = ClusterSpec(CURRENT_VERSION, endpoint="vip", workers=WORKERS, new_vip="192.168.110.5", joining=(NEWCOMER,))
+SINGLE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none", workers=WORKERS, joining=(NEWCOMER,))
 # What a node reads at boot. Certificates keep the old addresses, and so do kubeadm's records of the installation.
 BOOT_FILES = (
     "/etc/hosts /etc/netplan /etc/haproxy /etc/keepalived /etc/default /etc/kubernetes/*.conf "
@@ -54,36 +54,36 @@ class Move:
     def change(self) -> Change:
         return open_change_folder(self.folder)
 
-    def lines(self, phase: str) -> list[PlanStep]:
-        return [line for line in self.change.order if line.phase == phase]
+    def steps_of(self, phase: str) -> list[PlanStep]:
+        return [step for step in self.change.order if step.phase == phase]
 
-    def run_sh(self, *words: object, expect: int = 0) -> CommandResult:
-        ran = self.cluster.workstation.run(
-            ["bash", self.folder / "run.sh", *words, "--yes", "--wait", "120"], timeout=1800
+    def run_sh(self, *arguments: object, expect: int = 0) -> CommandResult:
+        result = self.cluster.workstation.run(
+            ["bash", self.folder / "run.sh", *arguments, "--yes", "--wait", "120"], timeout=1800
         )
-        print(ran.text)
-        assert ran.exit == expect, f"run.sh {words}: exit {ran.exit}\n{ran.text[-6000:]}"
-        assert "Broken pipe" not in ran.text
-        return ran
+        print(result.text)
+        assert result.exit == expect, f"run.sh {arguments}: exit {result.exit}\n{result.text[-6000:]}"
+        assert "Broken pipe" not in result.text
+        return result
 
-    def kill_at_every_command(self, line: PlanStep) -> int:
+    def kill_at_every_command(self, step: PlanStep) -> int:
         """Run this step on its host again and again, and kill it one command later each time. Return how often."""
-        machine = self.cluster[line.host]
+        machine = self.cluster[step.host]
         machine.write_text(KILL_SCRIPT_ON_HOST, KILL_SCRIPT.read_text())
-        runbook = ["bash", f"{self.change.state_directory}/folder/runbook.sh", "apply", line.phase]
+        runbook = ["bash", f"{self.change.state_directory}/folder/runbook.sh", "apply", step.phase]
         # A run skips what earlier runs have done, so the count starts again whenever its first command differs.
         first_commands: Counter[str] = Counter()
         allowed = 1
         for kills in range(200):
-            ran = machine.run(runbook, {"BASH_ENV": KILL_SCRIPT_ON_HOST, "KILL_AFTER": str(allowed)}, timeout=400)
-            assert ran.exit in (0, 137), ran.text
-            if ran.exit == 0:
+            result = machine.run(runbook, {"BASH_ENV": KILL_SCRIPT_ON_HOST, "KILL_AFTER": str(allowed)}, timeout=400)
+            assert result.exit in (0, 137), result.text
+            if result.exit == 0:
                 return kills
             # A pod that is deleted again has another name.
-            first = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(printed_commands(ran)[:1]))
-            first_commands[first] += 1
-            allowed = first_commands[first]
-        raise AssertionError(f"{line} does not end")
+            first_command = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(printed_commands(result)[:1]))
+            first_commands[first_command] += 1
+            allowed = first_commands[first_command]
+        raise AssertionError(f"{step} does not end")
 
     def report(self) -> None:
         on_workstation(self.cluster, self.folder, "etcd-renumber", "report", ".")
@@ -124,7 +124,7 @@ def addresses_of(spec: ClusterSpec) -> Callable[[dict[str, Any]], None]:
 
 
 @contextmanager
-def unnoticed(cluster: LabCluster) -> Iterator[tuple[Probes, ApiLoad]]:
+def without_disruption(cluster: LabCluster) -> Iterator[tuple[Probes, ApiLoad]]:
     """Require that no pod or Service connection fails in this block, no pod restarts, and no write is lost.
 
     With a single control plane node, the Service `kubernetes` fails while its API server restarts.
@@ -159,14 +159,14 @@ def assert_cluster_is_on(cluster: LabCluster, side: str) -> None:
     spec = cluster.spec
     nodes = (*spec.nodes, *spec.workers)
     other = "old" if side == "new" else "new"
-    left = [str(getattr(node, other)) for node in nodes if node.old != node.new]
+    unused_addresses = [str(getattr(node, other)) for node in nodes if node.old != node.new]
     if spec.new_vip:
-        left.append(spec.vip if side == "new" else spec.new_vip)
+        unused_addresses.append(spec.vip if side == "new" else spec.new_vip)
 
-    assert files_with(cluster, left) == []
+    assert files_with(cluster, unused_addresses) == []
     for node in nodes:
         addresses = cluster[node.name].run_or_fail(["ip", "-o", "address"]).replace("/", " ").split()
-        assert set(addresses) & set(left) == set(), node.name
+        assert set(addresses) & set(unused_addresses) == set(), node.name
     reported = {item["metadata"]["name"]: item["status"]["addresses"][0] for item in cluster.get("nodes")["items"]}
     assert {name: entry["address"] for name, entry in reported.items()} == {
         n.name: str(getattr(n, side)) for n in nodes

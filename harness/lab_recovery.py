@@ -75,10 +75,10 @@ def start_recover(cluster: LabCluster, directory: Path, nodes: Iterable[NodeSpec
 def recover(
     cluster: LabCluster, directory: Path, nodes: Iterable[NodeSpec], *options: str, expect: int = 0
 ) -> CommandResult:
-    ran = start_recover(cluster, directory, nodes, *options).wait(900)
-    print(ran.text, f"recover: {ran.seconds:.0f} s", sep="\n")
-    assert ran.exit == expect, f"recover: exit {ran.exit}\n{ran.text[-6000:]}"
-    return ran
+    result = start_recover(cluster, directory, nodes, *options).wait(900)
+    print(result.text, f"recover: {result.seconds:.0f} s", sep="\n")
+    assert result.exit == expect, f"recover: exit {result.exit}\n{result.text[-6000:]}"
+    return result
 
 
 def change_folders(directory: Path) -> list[Path]:
@@ -123,6 +123,6 @@ def install_tool(machine: Machine) -> None:
 
 
 def as_admin(machine: Machine, command: str) -> CommandResult:
-    ran = machine.run(["runuser", "--login", "admin", "--command", command], timeout=600)
-    print(ran.text)
-    return ran
+    result = machine.run(["runuser", "--login", "admin", "--command", command], timeout=600)
+    print(result.text)
+    return result

@@ -20,13 +20,11 @@ from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from etcd_renumber.rehearsal.simulated import pki
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from harness import command_coverage
-from harness.bootstrap_watch import Watch
-from harness.command_audit import strange
+from harness.bootstrap_watch import BootstrapWatcher
+from harness.command_audit import check_runbook_result
 from harness.etcd import etcd_folder
+from harness.plan_steps import steps_between
 from harness.scenario import Scenario, bracketed
-
-# A `$(...)` that fails with such an error is empty, which often means "none". No exit status shows the error.
-BROKEN = re.compile(r"unbound variable|syntax error|bad substitution|ambiguous redirect|division by 0")
 
 
 class SimulatedChange(ChangeDriver):
@@ -34,8 +32,8 @@ class SimulatedChange(ChangeDriver):
 
     `bits` is the prefix length of every address.
 
-    With `wide`, the certificates contain both addresses from the start, as after an earlier attempt. This saves about
-    15 seconds of openssl when three hosts are prepared.
+    With `wide_certificates`, the certificates contain both addresses from the start, as after an earlier attempt.
+    This saves about 15 seconds of openssl when three hosts are prepared.
 
     `endpoint` is the HOST:PORT of the API in admin.conf and kubelet.conf on every host. Without it, each host uses its
     own address.
@@ -45,54 +43,62 @@ class SimulatedChange(ChangeDriver):
 
     def __init__(
         self,
-        made: Scenario,
+        scenario: Scenario,
         version: str,
         *,
         bits: int = 24,
-        legs: Mapping[str, Sequence[Nic]] | None = None,
-        extra: Sequence[HostSpec] = (),
+        nics: Mapping[str, Sequence[Nic]] | None = None,
+        extra_hosts: Sequence[HostSpec] = (),
         device: str = "eth0",
         gateway: str = "",
-        of: str = pki.DEFAULT_CA_SET,
-        wide: bool = False,
+        ca_set: str = pki.DEFAULT_CA_SET,
+        wide_certificates: bool = False,
         endpoint: str = "",
     ) -> None:
-        self.made, self.version, self.gateway = made, version, gateway
-        specs, apis = [], made.change.cluster.mapping.apiservers
-        for m in made.members:
-            first, *also = (legs or {}).get(m.name) or [Nic("wire", (f"{m.old}/{bits}",))]
-            where = {"addresses": first.addresses, "network": first.network, "gateway": first.gateway}
-            where |= {"endpoint": endpoint, "kubelet_server": endpoint, "standalone": apis is not None}
-            sans = (m.new,) if wide else ()
-            pods = {file: text for file, text in made.facts[m.name].items() if not is_unit_file(file)}
-            unit = {file: text for file, text in made.facts[m.name].items() if is_unit_file(file)}
-            specs.append(HostSpec(m.name, pods, extra_nics=tuple(also), sans=sans, unit_files=unit, **where))  # type: ignore[arg-type]
-        self.took: list[tuple[str, float]] = []
-        bed = SimulatedCluster([*specs, *apiserver_specs_of(made.change), *extra], etcd_folder(version), ca_set=of)
-        there, bits_of = [a.name for a in apis or ()], lambda address: bits
-        super().__init__(made.change, made.folder, bed, bits_of, device, self.put_default_route, there)
+        self.scenario, self.version, self.gateway = scenario, version, gateway
+        specs, apiservers = [], scenario.change.cluster.mapping.apiservers
+        for m in scenario.members:
+            first, *extra_nics = (nics or {}).get(m.name) or [Nic("wire", (f"{m.old}/{bits}",))]
+            settings = {"addresses": first.addresses, "network": first.network, "gateway": first.gateway}
+            settings |= {"endpoint": endpoint, "kubelet_server": endpoint, "standalone": apiservers is not None}
+            sans = (m.new,) if wide_certificates else ()
+            pods = {file: text for file, text in scenario.facts[m.name].items() if not is_unit_file(file)}
+            unit = {file: text for file, text in scenario.facts[m.name].items() if is_unit_file(file)}
+            specs.append(HostSpec(m.name, pods, extra_nics=tuple(extra_nics), sans=sans, unit_files=unit, **settings))  # type: ignore[arg-type]
+        self.durations: list[tuple[str, float]] = []
+        lab = SimulatedCluster(
+            [*specs, *apiserver_specs_of(scenario.change), *extra_hosts], etcd_folder(version), ca_set=ca_set
+        )
+        non_members, prefix_length_of = [a.name for a in apiservers or ()], lambda address: bits
+        super().__init__(
+            scenario.change, scenario.folder, lab, prefix_length_of, device, self.add_default_route, non_members
+        )
 
     def __enter__(self) -> SimulatedChange:
         self._stack = ExitStack()
         self._stack.enter_context(self.lab)
         self.copy_folders()
-        command_coverage.listen(self)
+        command_coverage.install_listener(self)
         for name in self.non_members:
             subnets.add_routes(self[name], self.change)
         self.lab.wait_healthy()
         self.wait_for_apis()
-        self.watch = Watch(self.lab.members)
-        self._stack.callback(self.watch.stop)
-        self.lab.members[0].wait_for(lambda: self.watch.looks > 0, 30, "the watch has had its first look")
+        self.bootstrap_watcher = BootstrapWatcher(self.lab.members)
+        self._stack.callback(self.bootstrap_watcher.stop)
+        self.lab.members[0].wait_for(
+            lambda: self.bootstrap_watcher.rounds > 0, 30, "the watcher has checked every host"
+        )
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        command_coverage.collect(self)
+        command_coverage.read_host_logs(self)
         self._stack.close()
         if error is None:
-            assert self.watch.looks > 0 and self.watch.seen == [], "an etcd manifest beside an empty data folder"
+            assert self.bootstrap_watcher.rounds > 0 and self.bootstrap_watcher.unsafe_hosts == [], (
+                "an etcd manifest beside an empty data folder"
+            )
 
     def wait_for_apis(self) -> None:
         """Wait until the API ports are open, so that a test's first query does not come too early."""
@@ -102,72 +108,67 @@ class SimulatedChange(ChangeDriver):
 
     # --- the runbook ---
 
-    def start(self, host: str, *words: str, env: Mapping[str, str] | None = None) -> RunningCommand:
+    def start(self, host: str, *arguments: str, env: Mapping[str, str] | None = None) -> RunningCommand:
         """Start a runbook. Record which of its lines change the host, unless it is to be killed."""
-        return super().start(host, *words, env={**command_coverage.ON_A_HOST, **(env or {})})
+        return super().start(host, *arguments, env={**command_coverage.HOST_ENVIRONMENT, **(env or {})})
 
-    def apply(self, host: str, phase: str, *words: str, expect: int = 0) -> CommandResult:
-        """Apply a phase and require its exit status. A failure shows the output. `took` records the seconds."""
+    def apply(self, host: str, phase: str, *arguments: str, expect: int = 0) -> CommandResult:
+        """Apply a phase and require its exit status. A failure shows the output. `durations` records the seconds."""
         began = time.monotonic()
-        ran = self._expect(host, expect, "apply", phase, *words)
-        self.took.append((phase, time.monotonic() - began))
-        return ran
+        result = self._run_checked(host, expect, "apply", phase, *arguments)
+        self.durations.append((phase, time.monotonic() - began))
+        return result
 
-    def undo(self, host: str, phase: str, *words: str, expect: int = 0) -> CommandResult:
-        return self._expect(host, expect, "undo", phase, *words)
+    def undo(self, host: str, phase: str, *arguments: str, expect: int = 0) -> CommandResult:
+        return self._run_checked(host, expect, "undo", phase, *arguments)
 
-    def verify(self, host: str, *words: str, expect: int = 0) -> CommandResult:
-        return self._expect(host, expect, "verify", *words)
+    def verify(self, host: str, *arguments: str, expect: int = 0) -> CommandResult:
+        return self._run_checked(host, expect, "verify", *arguments)
 
     def status(self, host: str) -> str:
-        return self._expect(host, 0, "status").text
+        return self._run_checked(host, 0, "status").text
 
-    def _expect(self, host: str, expect: int, *words: str) -> CommandResult:
-        ran = self.runbook(host, *words)
-        assert ran.exit == expect, f"{host}: {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
-        assert not BROKEN.search(ran.text), ran.text
-        assert strange(self.made.change, host, words, ran) == [], "not on the page"
-        return ran
+    def _run_checked(self, host: str, expect: int, *arguments: str) -> CommandResult:
+        result = self.runbook(host, *arguments)
+        check_runbook_result(self.scenario.change, host, arguments, result, expect)
+        return result
 
-    def killed(self, host: str, phase: str, after: int = 10000, verb: str = "apply", before: str = "") -> CommandResult:
+    def run_and_kill(
+        self, host: str, phase: str, after: int = 10000, verb: str = "apply", before: str = ""
+    ) -> CommandResult:
         """Run `apply PHASE` and kill it after that many commands or before the named one, unless it ends first."""
-        words = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
-        return self.start_killed(host, *words, after=after, before=before).wait(300)
+        arguments = self.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
+        return self.start_killed(host, *arguments, after=after, before=before).wait(300)
 
-    # --- the order of RUNBOOK.md ---
+    # --- the plan ---
 
-    def follow_the_order(self, until: str = "", start: str = "") -> None:
+    def run_plan(self, until: str = "", start: str = "") -> None:
         """Run the steps of the plan, including the operator's, from `start` to just before `until`.
 
-        Both have the form "HOST WHAT".
+        Both have the form "HOST PHASE" or "HOST ACTION".
         """
-        doing = not start
-        for line in self.made.change.order:
-            what = line.phase or line.action
-            doing = doing or f"{line.host} {what}" == start
-            if f"{line.host} {what}" == until:
-                return
-            if doing and line.kind == "phase":
-                self.carry_out(line)
-            elif doing:
-                self.do_address_step(line.host, what)
+        for step in steps_between(self.scenario.change, start, until):
+            if step.kind == "phase":
+                self.run_step(step)
+            else:
+                self.do_address_step(step.host, step.phase or step.action)
 
-    def carry_out(self, line: PlanStep, *words: str) -> CommandResult:
+    def run_step(self, step: PlanStep, *arguments: str) -> CommandResult:
         """Run one step. In a restore, use the output of the earlier steps and copy the snapshot to every host."""
-        host = line.host
-        ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host), *words)
-        self.after_phase(host, line.phase, ran)
-        return ran
+        host = step.host
+        result = self.apply(host, step.phase, *self.prepare_phase(step.phase, host), *arguments)
+        self.after_phase(host, step.phase, result)
+        return result
 
-    def everything_again_changes_nothing(self) -> None:
+    def assert_idempotent(self) -> None:
         """Apply every phase again after the change. No command may run, and every check must pass."""
-        for line in self.made.change.order:
-            if line.kind == "phase":
-                host = line.host
-                ran = self.apply(host, line.phase, *self.prepare_phase(line.phase, host))
-                assert printed_commands(ran) == [], ran.text
-                assert f"apply {line.phase} on {host}: done, 0 commands run" in ran.text
-                self.verify(host, line.phase)
+        for step in self.scenario.change.order:
+            if step.kind == "phase":
+                host = step.host
+                result = self.apply(host, step.phase, *self.prepare_phase(step.phase, host))
+                assert printed_commands(result) == [], result.text
+                assert f"apply {step.phase} on {host}: done, 0 commands run" in result.text
+                self.verify(host, step.phase)
 
     def do_address_step(self, host: str, action: str) -> None:
         """Change an address as a network administrator would. `verify` must pass before an old address is removed."""
@@ -177,12 +178,12 @@ class SimulatedChange(ChangeDriver):
             self.verify(host, "leave")
         super().do_address_step(host, action)
 
-    def everybody_crashes(self, keeps: str = "") -> None:
-        """Send SIGKILL to every etcd, and change the address of every host except `keeps`."""
-        for m in self.made.members:
+    def crash_all(self, except_host: str = "") -> None:
+        """Send SIGKILL to every etcd, and change the address of every host except `except_host`."""
+        for m in self.scenario.members:
             self.lab[m.name].kill_etcd()
-        for m in self.made.members:
-            if not m.stays and m.name != keeps:
+        for m in self.scenario.members:
+            if not m.stays and m.name != except_host:
                 self.remove_old(m.name)
                 self.add_new(m.name)
 
@@ -194,17 +195,17 @@ class SimulatedChange(ChangeDriver):
 
     def prepare_all(self) -> None:
         """Run `preflight` and `prepare` on every host, and add every new address."""
-        first = next(m.name for m in self.made.members if not m.stays)
-        what = "move" if self.made.change.cluster.mapping.addresses == "both" else "leave"
-        self.follow_the_order(until=f"{first} {what}")
+        first = next(m.name for m in self.scenario.members if not m.stays)
+        phase = "move" if self.scenario.change.cluster.mapping.addresses == "both" else "leave"
+        self.run_plan(until=f"{first} {phase}")
 
-    def put_default_route(self, host: LabHost) -> None:
+    def add_default_route(self, host: LabHost) -> None:
         """Add the default route for the new address, if the hosts reach each other through a router."""
         if self.non_members:
             subnets.add_routes(host, self.change)
         if self.gateway and self.has_address(host.name, self.member(host.name).new):
-            way = ["via", self.gateway, "dev", self.device]
-            host.run_or_fail(["ip", "route", "replace", "default", *way, "metric", "50"])
+            next_hop = ["via", self.gateway, "dev", self.device]
+            host.run_or_fail(["ip", "route", "replace", "default", *next_hop, "metric", "50"])
 
     # --- the state of the cluster ---
 
@@ -222,10 +223,10 @@ class SimulatedChange(ChangeDriver):
 
     def leader(self) -> str:
         """Return the name of the leader."""
-        for m in self.made.members:
+        for m in self.scenario.members:
             text = self.lab[m.name].etcdctl("endpoint", "status", "-w", "fields").out
-            own, lead = re.findall(r'"MemberID" : (\d+)', text), re.findall(r'"Leader" : (\d+)', text)
-            if own and own == lead:
+            member_id, leader_id = re.findall(r'"MemberID" : (\d+)', text), re.findall(r'"Leader" : (\d+)', text)
+            if member_id and member_id == leader_id:
                 return m.name
         return ""
 
@@ -233,14 +234,14 @@ class SimulatedChange(ChangeDriver):
         """Make this member the leader."""
         leader = self.leader()
         if leader != name:
-            moved = self.lab[leader].etcdctl("move-leader", self.members(leader)[name][0])
-            assert moved.exit == 0, moved.text
+            result = self.lab[leader].etcdctl("move-leader", self.members(leader)[name][0])
+            assert result.exit == 0, result.text
 
-    def urls(self, which: str) -> dict[str, tuple[str, str]]:
+    def urls(self, side: str) -> dict[str, tuple[str, str]]:
         """Return the peer URL and client URL of each member by name, for the `old` or the `new` addresses."""
         return {
-            m.name: tuple(f"https://{bracketed(getattr(m, which))}:{p}" for p in (2380, 2379))
-            for m in self.made.members
+            m.name: tuple(f"https://{bracketed(getattr(m, side))}:{p}" for p in (2380, 2379))
+            for m in self.scenario.members
         }  # type: ignore[misc]
 
 

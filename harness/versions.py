@@ -2,4 +2,4 @@
 
 import os
 
-NOW, OLD = os.environ.get("VERSIONS", "1.34.3 1.24.3").split()
+CURRENT_VERSION, OLD_VERSION = os.environ.get("VERSIONS", "1.34.3 1.24.3").split()

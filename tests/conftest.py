@@ -13,15 +13,15 @@ import pytest
 from harness import command_coverage
 from harness.etcd import MINORS, etcd_folder
 from harness.paths import ROOT
-from harness.scenario import Scenario, hosts, scenario
+from harness.scenario import Scenario, hosts, make_scenario
 
 # These modules define fixtures, which tests use without importing them.
 pytest_plugins = [
     "tests.support.fleet",
     "tests.support.kubeadm_objects",
     "tests.support.lab_cluster",
-    "tests.support.paper",
-    "tests.support.stub",
+    "tests.support.fake_evidence",
+    "tests.support.fake_runbooks",
 ]
 
 Report = TypeVar("Report", pytest.CollectReport, pytest.TestReport)
@@ -34,7 +34,7 @@ if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
 
 
 @pytest.fixture(scope="session")
-def etcds() -> Callable[[str], Path]:
+def etcd_folder_of() -> Callable[[str], Path]:
     return etcd_folder
 
 
@@ -44,14 +44,14 @@ def etcd35() -> Path:
 
 
 @pytest.fixture(params=MINORS)
-def every_etcd(request: pytest.FixtureRequest) -> Path:
+def each_etcd(request: pytest.FixtureRequest) -> Path:
     return etcd_folder(request.param)
 
 
 @pytest.fixture(scope="module")
-def planned(tmp_path_factory: pytest.TempPathFactory) -> Scenario:
+def three_members(tmp_path_factory: pytest.TempPathFactory) -> Scenario:
     """A rendered change of three control plane nodes."""
-    return scenario(tmp_path_factory.mktemp("three"), hosts(3), version="3.5")
+    return make_scenario(tmp_path_factory.mktemp("three"), hosts(3), version="3.5")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -89,19 +89,21 @@ def fail_if_skipped_in_ci(report: Report) -> Report:
 def pytest_sessionfinish(session: pytest.Session) -> None:
     """Pass the runbook commands that an xdist worker has seen to the main process."""
     if hasattr(session.config, "workeroutput"):
-        session.config.workeroutput["runbook_commands"] = sorted(command_coverage.seen)
+        session.config.workeroutput["runbook_commands"] = sorted(command_coverage.covered_lines)
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node: Any) -> None:
-    command_coverage.seen.update(getattr(node, "workeroutput", {}).get("runbook_commands", ()))
+    command_coverage.covered_lines.update(getattr(node, "workeroutput", {}).get("runbook_commands", ()))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """With --cov, also report the runbook commands that no test ran."""
     config = terminalreporter.config
     if config.pluginmanager.hasplugin("_cov"):
-        summary = command_coverage.write(ROOT / ".cache" / "runbook-commands", append=config.getoption("cov_append"))
+        summary = command_coverage.write_report(
+            ROOT / ".cache" / "runbook-commands", append=config.getoption("cov_append")
+        )
         # An empty --cov-report= turns the reports off.
         if "" not in config.getoption("cov_report"):
             terminalreporter.line(summary)

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# What the tests need of this machine beside make. Exit 2: something is missing, and one message names all of it.
-# Usage: prerequisites.sh environment|bed|lab|all [PYTHON]
-#   environment  what `make demo` and `make test` cannot do without
-#   bed          that, and what a change on real etcd in namespaces needs; installs nothing
-#   lab          that, and what `make cluster` needs
-#   all          that, and what `make test-all`, `make chaos` and `make real` need
-# As root, where there is apt-get, the packages are installed and none of their services is started.
+# Checks that this machine has what the tests need, apart from make. If something is missing, it
+# prints one message that lists everything, and exits with status 2.
+# Usage: prerequisites.sh environment|simulated|lab|all [PYTHON]
+#   environment  the requirements of `make demo` and `make test`
+#   simulated    also those of a change on real etcd in namespaces; installs nothing
+#   lab          also those of `make cluster`
+#   all          also those of `make test-all`, `make chaos` and `make real`
+# As root with apt-get, it installs the missing packages and starts none of their services.
 set -o errexit -o nounset -o pipefail
 
-PATH+=:/usr/local/sbin:/usr/sbin:/sbin # an ordinary user's has none of these
+PATH+=:/usr/local/sbin:/usr/sbin:/sbin # a non-root user's PATH has none of these
 POLICY=/usr/sbin/policy-rc.d
 FORBID='#!/bin/sh
 # etcd-renumber, while it installs packages
@@ -16,8 +17,8 @@ exit 101'
 CERTIFICATES=(/etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem /etc/ssl/cert.pem)
 VERSION='import sys; print(sys.version.split()[0]); sys.exit(sys.version_info < (3, 10))'
 
-# A command, and Debian's package with it.
-BED_TOOLS="
+# Each line has a command and the Debian package that contains it.
+SIMULATED_TOOLS="
 openssl openssl
 hostname hostname
 unshare util-linux
@@ -42,8 +43,8 @@ ssh openssh-client
 ssh-keygen openssh-client
 chromium chromium
 "
-# Used by tests that run only as root, and in CI: sshd on the hosts of a bed, and the image of the lab's nodes.
-ROOTS_TOOLS="
+# Used by tests that run only as root, and in CI: sshd on the simulated hosts, and the image of the lab's nodes.
+ROOT_TOOLS="
 sshd openssh-server
 sudo sudo
 socat socat
@@ -53,64 +54,65 @@ LAB_TOOLS="
 debootstrap debootstrap
 ssh openssh-client
 "
-# Package and service: one that is new here is not started at the next boot either.
+# Each line has a package and its service. If this script installs the package, it disables the service.
 SERVICES="
 openssh-server ssh
 "
 
 missing=() packages=() too_old=''
 
-needs() {
+add_missing() {
   missing+=("$1 ($2)")
   [[ " ${packages[*]-} " == *" $2 "* ]] || packages+=("$2")
 }
 
-look_for_python() {
+check_python() {
   local python=$1 version
   if ! command -v "$python" >/dev/null; then
-    needs "$python" python3
-    needs "$python -m venv" python3-venv
+    add_missing "$python" python3
+    add_missing "$python -m venv" python3-venv
   elif ! version=$("$python" -c "$VERSION" 2>/dev/null); then
     too_old="$python 3.10 or newer (this one is ${version:-not usable}; another: make PYTHON=...)"
   elif ! "$python" -c 'import ensurepip, venv' 2>/dev/null; then
-    needs "$python -m venv" python3-venv
+    add_missing "$python -m venv" python3-venv
   fi
 }
 
-look_for_certificates() {
+check_certificates() {
   local file
   for file in "${SSL_CERT_FILE-}" "${CERTIFICATES[@]}"; do
     [[ ! -s $file ]] || return 0
   done
-  needs "certificates of public CAs" ca-certificates
+  add_missing "certificates of public CAs" ca-certificates
 }
 
-look_for_tools() {
+check_tools() {
   local tool package
   while read -r tool package; do
-    [[ -z $tool ]] || command -v "$tool" >/dev/null || needs "$tool" "$package"
+    [[ -z $tool ]] || command -v "$tool" >/dev/null || add_missing "$tool" "$package"
   done <<<"$1"
 }
 
-look() {
+find_missing() {
   missing=() packages=() too_old=''
-  look_for_python "$2"
-  look_for_certificates
+  check_python "$2"
+  check_certificates
   if [[ $1 != environment ]]; then
-    look_for_tools "$BED_TOOLS"
+    check_tools "$SIMULATED_TOOLS"
   fi
   if [[ $1 == lab ]]; then
-    look_for_tools "$LAB_TOOLS"
+    check_tools "$LAB_TOOLS"
   fi
   if [[ $1 == all ]]; then
-    look_for_tools "$TOOLS"
+    check_tools "$TOOLS"
     if ((EUID == 0)) || [[ -n ${CI-} ]]; then
-      look_for_tools "$ROOTS_TOOLS"
+      check_tools "$ROOT_TOOLS"
     fi
   fi
 }
 
-# invoke-rc.d asks this program, as in an image of a container: 101 is "do not". An existing one is somebody's own.
+# invoke-rc.d runs this program, as in a container image, and starts no service if it exits with status 101.
+# An existing program belongs to the administrator and is not replaced.
 forbid_starts() {
   if [[ ! -e $POLICY && ! -L $POLICY || $(<"$POLICY") == "$FORBID" ]]; then
     trap 'rm -f "$POLICY"' EXIT
@@ -145,11 +147,11 @@ explain() {
 }
 
 main() {
-  local what=$1 python=${2:-python3}
-  look "$what" "$python"
-  if ((${#packages[@]} && EUID == 0)) && [[ $what != bed && -z $too_old ]] && command -v apt-get >/dev/null; then
+  local level=$1 python=${2:-python3}
+  find_missing "$level" "$python"
+  if ((${#packages[@]} && EUID == 0)) && [[ $level != simulated && -z $too_old ]] && command -v apt-get >/dev/null; then
     install_packages || echo "apt-get could not install them" >&2
-    look "$what" "$python"
+    find_missing "$level" "$python"
   fi
   if [[ ${#packages[@]} != 0 || -n $too_old ]]; then
     explain >&2

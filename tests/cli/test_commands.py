@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.model.checksums import sha256
-from harness.paths import ROOT
-from tests.support.command_line import EXAMPLE, cli, codes
+from harness.paths import EXAMPLE, ROOT
+from tests.support.command_line import cli, codes
 
 ARTICLE = "成员名称 旧IP 新IP\nmaster1 192.168.100.10 192.168.110.10\nmaster2 192.168.100.11 192.168.110.11\n"
 
@@ -144,21 +144,21 @@ def test_the_committed_output_is_what_the_example_renders(tmp_path: Path) -> Non
 
 
 def test_init_reads_a_table_with_chinese_headers(tmp_path: Path) -> None:
-    code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
+    code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=ARTICLE)
     assert code == 0
     assert "master1  192.168.100.10 -> 192.168.110.10" in out
     assert "旧IP" in out and "skipped" not in out
     assert "next: etcd-renumber collect 'my cluster'" in out
     text = (tmp_path / "my cluster/mapping.yaml").read_text()
     assert "cluster: my-cluster\n" in text and "new: 192.168.110.11}" in text
-    code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, given=ARTICLE)
+    code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=ARTICLE)
     assert code == 2 and "at my cluster/mapping.yaml" in err
     assert (tmp_path / "my cluster/mapping.yaml").read_text() == text
 
 
 def test_init_from_a_member_list_leaves_new_addresses_empty_and_plan_refuses_them(tmp_path: Path) -> None:
     line = "e2ef974167ea1d35, started, master1, https://192.168.100.10:2380, https://192.168.100.10:2379\n"
-    assert cli("init", "c", "--cluster", "prod", "--from", "-", cwd=tmp_path, given=line)[0] == 0
+    assert cli("init", "c", "--cluster", "prod", "--from", "-", cwd=tmp_path, stdin=line)[0] == 0
     text = (tmp_path / "c/mapping.yaml").read_text()
     assert "new: }  # TODO: new address" in text and "cluster: prod" in text
     code, _, err = cli("plan", "c/mapping.yaml", cwd=tmp_path)
@@ -172,7 +172,7 @@ def test_init_without_a_table_gives_a_mapping_to_fill_in(tmp_path: Path) -> None
 
 
 def test_init_names_every_line_it_cannot_read_and_writes_nothing(tmp_path: Path) -> None:
-    code, out, err = cli("init", "c", "--from", "-", cwd=tmp_path, given="a 192.168.1.300 1.1.1.1\n1.2.3.4 1.2.3.5\n")
+    code, out, err = cli("init", "c", "--from", "-", cwd=tmp_path, stdin="a 192.168.1.300 1.1.1.1\n1.2.3.4 1.2.3.5\n")
     assert (code, out) == (2, "") and err.count("error: ") == 2 and err.count("hint: ") == 1
     assert cli("init", "c", "--from", "none.csv", cwd=tmp_path)[0] == 2
     (tmp_path / "b").write_bytes(b"\xff\xfe")

@@ -15,8 +15,8 @@ import pytest
 
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.run import to_json
-from harness.paths import ROOT
-from tests.support.command_line import EXAMPLE, cli, codes
+from harness.paths import EXAMPLE, ROOT
+from tests.support.command_line import cli, codes
 from tests.support.rehearsal_records import FAILED
 
 TABLE = "hostname,old ip,new ip\nm1,10.0.0.1,10.0.1.1\nm2,10.0.0.2,10.0.1.2\n"
@@ -67,12 +67,12 @@ def test_a_folder_is_accepted_in_place_of_its_mapping(tmp_path: Path) -> None:
 
 
 def test_reconnect_needs_no_change_id(tmp_path: Path) -> None:
-    assert cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[0] == 0
+    assert cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[0] == 0
     assert cli("reconnect", "prod", cwd=tmp_path)[0] == 0
 
 
 def test_a_second_init_changes_nothing_and_prints_the_next_step(tmp_path: Path) -> None:
-    first = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
+    first = cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[1]
     before = (tmp_path / "prod/mapping.yaml").read_bytes()
     code, again, _ = cli("init", "prod", cwd=tmp_path)
     assert code == 0 and (tmp_path / "prod/mapping.yaml").read_bytes() == before
@@ -80,9 +80,9 @@ def test_a_second_init_changes_nothing_and_prints_the_next_step(tmp_path: Path) 
 
 
 def test_a_parsed_header_is_not_reported_as_skipped(tmp_path: Path) -> None:
-    out = cli("init", "prod", "--from", "-", cwd=tmp_path, given=TABLE)[1]
+    out = cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[1]
     assert not re.search(r"note: line \d", out) and "old ip" in out and "skipped" not in out
-    assert cli("init", "again", "--from", "-", cwd=tmp_path, given=out)[0] == 0, "what init prints can be given to it"
+    assert cli("init", "again", "--from", "-", cwd=tmp_path, stdin=out)[0] == 0, "what init prints can be given to it"
 
 
 @pytest.mark.parametrize("command", COMMANDS)

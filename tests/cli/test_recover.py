@@ -21,8 +21,8 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import survey
 from etcd_renumber.recovery.folders import Recovery
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
+from harness.paths import EXAMPLE
 from tests.support import moved_cluster
-from tests.support.checked_example import EXAMPLE
 from tests.support.cluster_facts import NODES, VIP, moved
 from tests.support.moved_cluster import WITH_VIP, MovedCluster, recovered
 
@@ -145,7 +145,7 @@ def test_nothing_runs_without_consent(world: World) -> None:
 @pytest.mark.usefixtures("terminal")
 def test_the_user_chooses_an_address_and_names_a_worker(world: World) -> None:
     far = {"worker1": "10.9.9.9"}
-    down = MovedCluster(present=far, more={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
+    down = MovedCluster(present=far, extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
     final = recovered(present=far)
     world.states = [
         down,
@@ -157,7 +157,7 @@ def test_the_user_chooses_an_address_and_names_a_worker(world: World) -> None:
 
 
 def test_several_addresses_need_the_option_without_a_terminal(world: World) -> None:
-    world.states = [MovedCluster(("master1",), more={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})]
+    world.states = [MovedCluster(("master1",), extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})]
     assert world.recover("--yes") == {"several-addresses"}
     assert world.recover("--render-only", "--address=10.0.0.5") == 0
     assert "10.0.0.5" in (world.folders[0] / "hosts/master1/manifests/etcd.yaml").read_text()
@@ -216,13 +216,13 @@ def test_a_failed_final_check_is_not_a_recovery(world: World) -> None:
     ],
 )
 def test_other_causes_are_named_and_nothing_is_written(world: World, node: str, line: str, code: str) -> None:
-    world.states = [MovedCluster(more={node: (line,)})]
+    world.states = [MovedCluster(extra_facts={node: (line,)})]
     assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == {code}
     assert list(world.directory.iterdir()) == []
 
 
 def test_a_host_name_override_keeps_the_nodes_name(world: World) -> None:
-    world.states = [recovered(more={"master1": ("host-name | copy7", "hostname-override | master1")})]
+    world.states = [recovered(extra_facts={"master1": ("host-name | copy7", "hostname-override | master1")})]
     assert world.recover(MASTER) == 0
 
 
@@ -274,7 +274,7 @@ def test_a_wrong_host_does_not_select_this_machines_cluster(world: World) -> Non
 
 def test_the_vip_follows_the_chosen_addresses_unless_an_option_overrides_it(world: World) -> None:
     second = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE)}
-    world.states, world.statuses = [replace(WITH_VIP, more=second)], [3, 3]
+    world.states, world.statuses = [replace(WITH_VIP, extra_facts=second)], [3, 3]
     words = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE)]
     assert world.recover(*words) == 1
     assert f"new: {moved(VIP)}" in mapping_text(world)
@@ -308,7 +308,7 @@ def test_a_routed_vip_that_works_stays(world: World) -> None:
 
 def test_a_public_endpoint_is_not_the_new_vip(world: World) -> None:
     public = {"master1": ("server | /etc/kubernetes/public.conf | https://203.0.113.7:6443",)}
-    world.states = [replace(WITH_VIP, more=public)]
+    world.states = [replace(WITH_VIP, extra_facts=public)]
     assert world.recover(MASTER, "--render-only") == 0
     assert f"new: {moved(VIP)}" in mapping_text(world)
 
@@ -338,14 +338,14 @@ def test_members_that_are_not_named_like_their_nodes_count_once(world: World) ->
 
 def test_a_kubelet_is_not_moved_into_etcds_network(world: World) -> None:
     lines = ("configured-node-ip | 10.0.0.5", "address | 10.0.0.9/24 | eth1 | stays")
-    world.states = [recovered(("master1",), more={"master1": lines})]
+    world.states = [recovered(("master1",), extra_facts={"master1": lines})]
     assert world.recover(MASTER) == {"kubelet-in-other-network"}
 
 
 def test_an_expired_worker_does_not_block_the_other_one(world: World) -> None:
     expired = {"worker2": ("expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT",)}
     later = [workers_cut_off("worker1", "worker2"), workers_cut_off("worker2")]
-    world.states = [MovedCluster(), *(replace(state, more=expired) for state in later)]
+    world.states = [MovedCluster(), *(replace(state, extra_facts=expired) for state in later)]
     assert world.recover("--yes") == 1
     assert world.runs == [(["master1"], "repair"), (["master1", "worker1"], "repair")]
     assert "[kubelet-certificate-expired]" in world.output and "[node-not-recovered]" not in world.output

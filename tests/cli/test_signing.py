@@ -10,53 +10,53 @@ from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
 from etcd_renumber.model.problem import Problem, Refused, Severity
-from harness.scenario import Scenario, hosts, scenario
+from harness.scenario import Scenario, hosts, make_scenario
 from tests.support.command_line import codes
 
 
 @pytest.fixture
-def made(tmp_path: Path) -> Scenario:
-    return scenario(tmp_path, hosts(1))
+def scenario(tmp_path: Path) -> Scenario:
+    return make_scenario(tmp_path, hosts(1))
 
 
 @pytest.mark.parametrize("severity", ["note", "warning"])
 def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
-    made: Scenario, monkeypatch: pytest.MonkeyPatch, severity: Severity
+    scenario: Scenario, monkeypatch: pytest.MonkeyPatch, severity: Severity
 ) -> None:
     found = [
         Problem("not compared", severity=severity, code="other-release"),
         Problem("unrelated", severity="note", code="bootstrap-member"),
     ]
     monkeypatch.setattr("etcd_renumber.artifacts.signatures.review", lambda folder: found)
-    ran = CliRunner().invoke(app, ["sign", str(made.folder), "--key", str(made.folder / "missing")])
+    ran = CliRunner().invoke(app, ["sign", str(scenario.folder), "--key", str(scenario.folder / "missing")])
     assert codes(ran.stderr, "warning") == ["other-release"]
     assert isinstance(ran.exception, Refused) and ran.exception.problems[0].code == "public-key-unreadable"
 
 
-def signed(made: Scenario, keys: Path, whose: str, name: str) -> None:
+def signed(scenario: Scenario, keys: Path, whose: str, name: str) -> None:
     """Sign the folder with ssh-keygen, because `sign` would refuse fake runbooks."""
     words = ["-Y", "sign", "-f", str(keys / whose), "-n", "etcd-renumber"]
-    sums = (made.folder / "SHA256SUMS").read_bytes()
+    sums = (scenario.folder / "SHA256SUMS").read_bytes()
     ran = subprocess.run(["ssh-keygen", *words], input=sums, capture_output=True, check=True)
-    (made.folder / "signatures").mkdir(exist_ok=True)
-    (made.folder / "signatures" / f"{name}.sig").write_bytes(ran.stdout)
+    (scenario.folder / "signatures").mkdir(exist_ok=True)
+    (scenario.folder / "signatures" / f"{name}.sig").write_bytes(ran.stdout)
 
 
 # --- etcd-renumber verify: it runs no code from the folder ---
 
 
 def test_verify_needs_a_list_of_signers_or_checksums_only(
-    made: Scenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    scenario: Scenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("etcd_renumber.artifacts.signatures.ALLOWED_SIGNERS", tmp_path / "missing")
-    refused = CliRunner().invoke(app, ["verify", str(made.folder)]).exception
+    refused = CliRunner().invoke(app, ["verify", str(scenario.folder)]).exception
     assert isinstance(refused, Refused)
     assert [(p.code, "--checksums-only" in p.hint) for p in refused.problems] == [("allowed-signers-unreadable", True)]
-    words = ["verify", str(made.folder), "--checksums-only"]
+    words = ["verify", str(scenario.folder), "--checksums-only"]
     ran = CliRunner().invoke(app, words)
     assert (ran.exit_code, ran.stderr) == (0, "") and "signed" not in ran.stdout
     for option in ("--needed=1", "--allowed-signers=x"):
         assert CliRunner().invoke(app, [*words, option]).exit_code == 2
-    (made.folder / "run.sh").write_text("edited")
+    (scenario.folder / "run.sh").write_text("edited")
     ran = CliRunner().invoke(app, words)
-    assert (ran.exit_code, ran.stdout) == (1, "") and str(made.folder / "run.sh") in ran.stderr
+    assert (ran.exit_code, ran.stdout) == (1, "") and str(scenario.folder / "run.sh") in ran.stderr

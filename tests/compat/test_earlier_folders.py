@@ -13,7 +13,7 @@ from etcd_renumber.artifacts.files import read_checksums
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.rehearsal.change_reader import open_change_folder
-from tests.support.recorded import VERSIONS, command, recorded_files, unpack
+from tests.support.release_archives import VERSIONS, recorded_files, run_command, unpack
 
 METHODS = ("rolling", "bridge", "restore")
 CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
@@ -47,18 +47,18 @@ def test_every_release_whose_code_is_kept_has_test_data() -> None:
 @every_folder
 def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
-    problems = json.loads(command(0, "review", folder, "--json").stdout)["problems"]
+    problems = json.loads(run_command(0, "review", folder, "--json").stdout)["problems"]
     codes = {problem["code"] for problem in problems}
     assert "earlier-release" in codes and "other-release" not in codes
     assert ("not-rehearsed" in codes) == (case != "finished")
-    assert command(0, "verify", folder, "--checksums-only").codes == []
+    assert run_command(0, "verify", folder, "--checksums-only").codes == []
 
 
 @every_folder
 def test_earlier_input_is_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
     source = unpack(version, case, tmp_path)
     then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
-    now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
+    now = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
     for before, after in zip(then["members"], now["members"], strict=True):
         assert before["facts"].items() <= after["facts"].items()
         assert {file: one["new_sha256"] for file, one in before["manifests"].items()} == {
@@ -70,7 +70,7 @@ def test_earlier_input_is_planned_with_the_same_manifests(version: str, case: st
 def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     text = (folder / "change.json").read_bytes()
-    command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
+    run_command(0, "export", "ansible", folder, "-o", tmp_path / "fleet")
     assert sha256(text)[:12] in (tmp_path / "fleet/inventory.yml").read_text()
     assert [step.phase for step in open_change_folder(folder).order] == [
         step["phase"] for step in json.loads(text)["order"]
@@ -85,9 +85,9 @@ def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: s
 def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: str, tmp_path: Path) -> None:
     folder = change_folder(version, "rolling", tmp_path)
     replace_in(folder / file, old, new)
-    assert "checksum-mismatch" in command(1, "verify", folder, "--checksums-only").codes
+    assert "checksum-mismatch" in run_command(1, "verify", folder, "--checksums-only").codes
     update_checksums(folder)
-    assert set(command(2, "sign", folder, "--key", tmp_path / "unused").codes) == {"differs-from-plan"}
+    assert set(run_command(2, "sign", folder, "--key", tmp_path / "unused").codes) == {"differs-from-plan"}
     assert not (folder / "signatures").exists()
 
 
@@ -99,7 +99,7 @@ def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tm
         sums.write(f"{sha256((folder / 'json.py').read_bytes())}  json.py\n")
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
-        assert "differs-from-plan" in command(1, "review", ".").codes
+        assert "differs-from-plan" in run_command(1, "review", ".").codes
 
 
 @every_release
@@ -107,16 +107,16 @@ def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path:
     folder = change_folder(version, "finished", tmp_path)
     replace_in(folder / "change.json", '"ca_fingerprint"', '"renamed"')
     update_checksums(folder)
-    assert "change-json-unusable" in command(1, "review", folder).codes
+    assert "change-json-unusable" in run_command(1, "review", folder).codes
 
 
 @every_release
 def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
-    command(0, "bundle", folder)
+    run_command(0, "bundle", folder)
     archive = folder.with_suffix(".tar.gz")
     assert sha256(archive.read_bytes()) == recorded_files(version)["bundle.sha256"][0].decode().strip()
-    assert "earlier-release" in command(0, "review", archive).codes
+    assert "earlier-release" in run_command(0, "review", archive).codes
 
 
 @every_release
@@ -125,7 +125,7 @@ def test_report_accepts_earlier_evidence(version: str, case: str, tmp_path: Path
     folder = change_folder(version, case, tmp_path)
     for report in folder.glob("evidence/REPORT.*"):
         report.unlink()
-    assert command(0, "report", folder).codes == []
+    assert run_command(0, "report", folder).codes == []
     assert {path.name for path in folder.glob("evidence/REPORT.*")} == {"REPORT.md", "REPORT.html"}
 
 
@@ -133,7 +133,7 @@ def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> N
     folder = change_folder("0.3.0", "finished", tmp_path)
     (journal,) = folder.glob("evidence/*/master1/journal.jsonl")
     replace_in(journal, "systemctl stop kubelet", "systemctl stop sshd")
-    assert set(command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
+    assert set(run_command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
 
 
 @every_release
@@ -145,18 +145,18 @@ def test_an_earlier_rehearsal_is_read(version: str, tmp_path: Path) -> None:
 
 def test_report_reads_an_earlier_ansible_export(tmp_path: Path) -> None:
     fleet, folder = unpack("0.3.0", "fleet", tmp_path), change_folder("0.3.0", "finished", tmp_path)
-    command(1, "report", fleet)
+    run_command(1, "report", fleet)
     (evidence,) = (path for path in (folder / "evidence").iterdir() if path.is_dir())
     shutil.make_archive(str(fleet / "fetched/test" / evidence.name / "evidence"), "gztar", evidence)
-    command(0, "report", fleet)
+    run_command(0, "report", fleet)
     assert (fleet / "REPORT.html").is_file() and (fleet / "reports/test/evidence/REPORT.md").is_file()
-    command(0, "export", "ansible", folder, "-o", fleet)
+    run_command(0, "export", "ansible", folder, "-o", fleet)
 
 
 @every_release
 def test_render_replaces_an_earlier_folder_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
     source = unpack(version, "rolling", tmp_path)
-    assert command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]
+    assert run_command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]
     shutil.rmtree(source / "out/test/evidence")
-    command(0, "render", source, "-o", source / "out")
-    command(0, "verify", source / "out/test", "--checksums-only")
+    run_command(0, "render", source, "-o", source / "out")
+    run_command(0, "verify", source / "out/test", "--checksums-only")

@@ -21,9 +21,9 @@ from etcd_renumber import __version__
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load, load_mapping
 from harness.paths import ROOT
+from tests.support import import_samples
 from tests.support import installer_files as installers
-from tests.support import pasted
-from tests.support.recorded import command, unpack
+from tests.support.release_archives import run_command, unpack
 
 # ------------------------------------------------------------------------------------------------------ command line
 
@@ -48,7 +48,7 @@ OPTIONS = {
 def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The example as `init` writes it, in an empty working directory."""
     monkeypatch.chdir(tmp_path)
-    command(0, "init", "try", "--example")
+    run_command(0, "init", "try", "--example")
     return Path("try")
 
 
@@ -58,7 +58,7 @@ def test_a_command_has_its_arguments_and_options(name: str) -> None:
     for word in name.split():
         found = found.commands[word]
     assert set(OPTIONS[name].split()) <= {word for given in found.params for word in given.opts}
-    assert command(0, *name.split(), "-h").stdout == command(0, *name.split(), "--help").stdout != ""
+    assert run_command(0, *name.split(), "-h").stdout == run_command(0, *name.split(), "--help").stdout != ""
 
 
 def test_python_m_runs_the_program_and_exits_with_2_for_bad_input(tmp_path: Path) -> None:
@@ -69,7 +69,7 @@ def test_python_m_runs_the_program_and_exits_with_2_for_bad_input(tmp_path: Path
 
 
 def test_the_version_is_printed() -> None:
-    assert command(0, "--version").stdout.split() == ["etcd-renumber", __version__]
+    assert run_command(0, "--version").stdout.split() == ["etcd-renumber", __version__]
 
 
 def test_an_interrupted_rehearsal_exits_with_130(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +78,7 @@ def test_an_interrupted_rehearsal_exits_with_130(tmp_path: Path, monkeypatch: py
 
     monkeypatch.setattr("etcd_renumber.cli.rehearse.rehearse_with_etcd_only", interrupt)
     monkeypatch.setattr("signal.signal", lambda number, handler: None)
-    assert command(130, "rehearse", tmp_path).codes == ["rehearsal-interrupted"]
+    assert run_command(130, "rehearse", tmp_path).codes == ["rehearsal-interrupted"]
 
 
 def test_the_package_keeps_its_names_and_its_python_version() -> None:
@@ -90,10 +90,10 @@ def test_the_package_keeps_its_names_and_its_python_version() -> None:
 
 def test_commands_write_to_their_default_places(example: Path) -> None:
     assert (example / "mapping.yaml").is_file() and (example / "facts").is_dir()
-    command(0, "render", example / "mapping.yaml")
-    command(0, "reconnect", example)
-    command(0, "bundle", "out/three-masters")
-    command(0, "export", "ansible", "out/three-masters")
+    run_command(0, "render", example / "mapping.yaml")
+    run_command(0, "reconnect", example)
+    run_command(0, "bundle", "out/three-masters")
+    run_command(0, "export", "ansible", "out/three-masters")
     for path in ("out/three-masters/change.json", "reconnect.sh", "out/three-masters.tar.gz", "fleet/inventory.yml"):
         assert Path(path).is_file()
 
@@ -102,7 +102,7 @@ def test_commands_write_to_their_default_places(example: Path) -> None:
 
 
 def document(status: int, *words: object) -> Any:
-    result = command(status, *words, "--json")
+    result = run_command(status, *words, "--json")
     assert result.stderr == ""
     found = json.loads(result.stdout)
     assert found["format"] == 1
@@ -128,23 +128,23 @@ def test_json_of_several_arguments(example: Path) -> None:
 
 # ------------------------------------------------------------------------------------------------------- init --from
 
-BOTH, OLD = pasted.BOTH, pasted.OLD
+BOTH, OLD = import_samples.MOVES, import_samples.OLD
 RECORDS = [{"name": name, "old": old, "new": new} for name, old, new in BOTH]
-NODES = json.loads(pasted.NODES_JSON)
+NODES = json.loads(import_samples.NODES_JSON)
 TABLES = {
-    **{f"titles and {sign!r}": (pasted.table(sign.join(["new", "old", "name"]), "won", sign), BOTH) for sign in ",;\t |"},
-    **{f"no titles and {sign!r}": (pasted.table("", "now", sign), BOTH) for sign in ",;\t |"},
+    **{f"titles and {sign!r}": (import_samples.table(sign.join(["new", "old", "name"]), "won", sign), BOTH) for sign in ",;\t |"},
+    **{f"no titles and {sign!r}": (import_samples.table("", "now", sign), BOTH) for sign in ",;\t |"},
     "arrows": ("cp1: 10.2.0.1 -> 10.3.0.1\ncp2: 10.2.0.2 -> 10.3.0.2", BOTH),
     "old= new=": ("cp1 old=10.2.0.1 new=10.3.0.1\ncp2 new=10.3.0.2 old=10.2.0.2", BOTH),
-    "etcdctl member list": (pasted.SIMPLE, OLD),
-    "nodes, wide": (pasted.NODES, OLD),
-    "nodes, JSON": (pasted.NODES_JSON, OLD[:1]),
+    "etcdctl member list": (import_samples.SIMPLE, OLD),
+    "nodes, wide": (import_samples.NODES, OLD),
+    "nodes, JSON": (import_samples.NODES_JSON, OLD[:1]),
     "nodes, YAML": (yaml.safe_dump(NODES), OLD[:1]),
-    "inventory, INI": (pasted.INI, OLD),
-    "inventory, YAML": (pasted.YAML, OLD),
-    "inventory, --list": (pasted.LISTED, OLD),
+    "inventory, INI": (import_samples.INI, OLD),
+    "inventory, YAML": (import_samples.YAML, OLD),
+    "inventory, --list": (import_samples.INVENTORY_JSON, OLD),
     # Release 0.3.0 gave the host's name, which is not the name of KubeKey's member.
-    "KubeKey": (pasted.KUBEKEY, [(f"etcd-{name}", old, new) for name, old, new in OLD]),
+    "KubeKey": (import_samples.KUBEKEY, [(f"etcd-{name}", old, new) for name, old, new in OLD]),
     "kubeasz": (installers.KUBEASZ, installers.ETCD),
     "KubeOne": (installers.KUBEONE, OLD),
     "k0sctl": (installers.K0SCTL, OLD),
@@ -152,14 +152,14 @@ TABLES = {
     "ClusterStatus": (installers.STATUS, OLD),
     "JSON": (json.dumps(RECORDS), BOTH),
     "JSON Lines": ("\n".join(map(json.dumps, RECORDS)), BOTH),
-    "/etc/hosts": (pasted.HOSTS, OLD),
-    "--initial-cluster": (pasted.INITIAL, OLD),
+    "/etc/hosts": (import_samples.HOSTS, OLD),
+    "--initial-cluster": (import_samples.INITIAL_CLUSTER, OLD),
 }  # fmt: skip
 
 
 def members_from(content: bytes, folder: Path, *options: str) -> list[tuple[str, str, str | None]]:
     """Return the members that `init --from -` writes into the mapping."""
-    command(0, "init", folder, "--cluster", "a", "--from", "-", *options, stdin=content)
+    run_command(0, "init", folder, "--cluster", "a", "--from", "-", *options, stdin=content)
     members = yaml.safe_load((folder / "mapping.yaml").read_text(encoding="utf-8"))["members"]
     return [(member["name"], member["old"], member.get("new")) for member in members]
 
@@ -175,19 +175,19 @@ def test_init_reads_each_table_format(form: str, tmp_path: Path) -> None:
     [("utf-8-sig", "新IP,旧IP,主机名"), ("utf-16", "新IP,旧IP,主机名"), ("gbk", "新IP,旧IP,主机名"), ("cp1252", "Neu,Alt,Gerät")],
 )  # fmt: skip
 def test_init_reads_an_encoding(encoding: str, titles: str, tmp_path: Path) -> None:
-    assert members_from(pasted.table(titles, "won").encode(encoding), tmp_path) == BOTH
+    assert members_from(import_samples.table(titles, "won").encode(encoding), tmp_path) == BOTH
 
 
 def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -> None:
     table = "name,old,new\nno,10.0.0.1,10.0.1.1\n1e3,10.0.0.2,10.0.1.2\n01,10.0.0.3,10.0.1.3\n"
     assert [name for name, _, _ in members_from(table.encode(), tmp_path / "a")] == ["no", "1e3", "01"]
     broken = table.replace("\n01,", "\nmaster\n01,").encode()
-    assert "table-name-numeric" in command(2, "init", tmp_path / "b", "--from", "-", stdin=broken).codes
+    assert "table-name-numeric" in run_command(2, "init", tmp_path / "b", "--from", "-", stdin=broken).codes
 
 
 @pytest.mark.parametrize("columns", ["new,old,name", "name=c,old=b,new=a"])
 def test_init_selects_columns_by_order_and_by_header(columns: str, tmp_path: Path) -> None:
-    assert members_from(pasted.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH
+    assert members_from(import_samples.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH
 
 
 # ------------------------------------------------------------------------------------------------------ mapping.yaml
@@ -259,7 +259,7 @@ def test_the_defaults_of_the_mapping(tmp_path: Path) -> None:
 @pytest.mark.parametrize("typo", ["old_stays:true", "w2"])
 def test_an_unknown_key_without_a_value_is_refused(typo: str, tmp_path: Path) -> None:
     path = mapping(tmp_path, members=[MEMBER | {typo: None}])
-    assert command(2, "reconnect", path, "-o", tmp_path / "reconnect.sh").codes == ["unknown-key"]
+    assert run_command(2, "reconnect", path, "-o", tmp_path / "reconnect.sh").codes == ["unknown-key"]
 
 
 # ------------------------------------------------------------------------------------------------------------- facts
@@ -313,6 +313,6 @@ def test_the_facts_have_their_files(tmp_path: Path) -> None:
 
 def test_collect_prints_a_bash_script() -> None:
     """tests/scripts/collect/test_files.py runs the script and unpacks its archive."""
-    script = command(0, "collect", "--script").stdout
+    script = run_command(0, "collect", "--script").stdout
     ran = subprocess.run(["bash", "-n"], input=script, text=True, check=False)
     assert script.startswith("#!/usr/bin/env bash\n") and ran.returncode == 0

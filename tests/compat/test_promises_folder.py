@@ -23,9 +23,9 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.rehearsal.drills import parse_drills
 from etcd_renumber.reports.run_report import render_rehearsal_pages
 from harness.paths import ROOT
-from harness.scenario import Scenario, hosts, scenario
+from harness.scenario import Scenario, hosts, make_scenario
 from tests.support.lib_call import call
-from tests.support.recorded import command, recorded_files, unpack
+from tests.support.release_archives import recorded_files, run_command, unpack
 from tests.support.topologies import files_of
 
 WORKERS, API_SERVERS = "rolling with workers and options", "external API servers"
@@ -82,9 +82,13 @@ def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json() -> None:
     assert {"REPORT.md", "REPORT.html", "COMMANDS.md"} <= render_rehearsal_pages(run.from_json(text)).keys()
 
 
-def test_rehearse_takes_both_kinds_of_failure(planned: Scenario) -> None:
-    none = parse_drills([], planned.change)
-    assert parse_drills(["master1:move:2"], planned.change) != none != parse_drills(["master3:down"], planned.change)
+def test_rehearse_takes_both_kinds_of_failure(three_members: Scenario) -> None:
+    none = parse_drills([], three_members.change)
+    assert (
+        parse_drills(["master1:move:2"], three_members.change)
+        != none
+        != parse_drills(["master3:down"], three_members.change)
+    )
 
 
 def key_paths(data: Any, above: str = "") -> set[str]:
@@ -100,14 +104,16 @@ def key_paths(data: Any, above: str = "") -> set[str]:
 def test_change_json_has_every_key_that_it_had(case: str, tmp_path: Path) -> None:
     source = unpack("0.3.0", case, tmp_path)
     then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
-    now = json.loads(command(0, "plan", source, "--json").stdout)["change"]
+    now = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
     assert now["format"] == 1
     assert key_paths(then) - key_paths(now) == set()
 
 
-def test_the_digest_names_the_state_directory(planned: Scenario) -> None:
-    digest = sha256((planned.folder / "change.json").read_bytes())[:12]
-    ran = bash("-c", """trap 'echo "$STATE"' EXIT; cd "$0"; source runbook.sh phases""", planned.host_folder("master1"))
+def test_the_digest_names_the_state_directory(three_members: Scenario) -> None:
+    digest = sha256((three_members.folder / "change.json").read_bytes())[:12]
+    ran = bash(
+        "-c", """trap 'echo "$STATE"' EXIT; cd "$0"; source runbook.sh phases""", three_members.host_folder("master1")
+    )
     assert ran.stdout.splitlines()[-1] == f"/var/lib/etcd-renumber/test/CHG-1-{digest}"
 
 
@@ -133,7 +139,7 @@ def test_a_host_has_its_steps(topology: str, host: str, kept: str) -> None:
 
 
 def test_bridge_keeps_the_other_names_of_its_phases(tmp_path: Path) -> None:
-    host = scenario(tmp_path, hosts(3), method="bridge").host_folder("master1")
+    host = make_scenario(tmp_path, hosts(3), method="bridge").host_folder("master1")
     code = """trap 'for name in readdress settle unbridge; do select_phase $name; echo $PHASE; done' EXIT"""
     ran = bash("-c", f'{code}; cd "$0"; source runbook.sh phases', host)
     assert ran.stdout.split()[-3:] == ["reconnect", "move", "release"]
@@ -166,9 +172,9 @@ def test_a_script_has_its_verbs_options_and_statuses(topology: str, script: str,
     assert bash(path, "no-such-verb", "and", "more").returncode == 2
 
 
-def test_phases_lists_the_phases_of_change_json(planned: Scenario) -> None:
-    phases = bash(planned.host_folder("master1") / "runbook.sh", "phases").stdout.split()
-    assert phases == list(dict.fromkeys(s.phase for s in planned.change.order if s.host == "master1" and s.phase))
+def test_phases_lists_the_phases_of_change_json(three_members: Scenario) -> None:
+    phases = bash(three_members.host_folder("master1") / "runbook.sh", "phases").stdout.split()
+    assert phases == list(dict.fromkeys(s.phase for s in three_members.change.order if s.host == "master1" and s.phase))
 
 
 @pytest.mark.parametrize(
@@ -271,13 +277,13 @@ PLAYBOOK_NAMES = {
 }
 
 
-def test_the_export_keeps_its_files_groups_and_variables(planned: Scenario, tmp_path: Path) -> None:
+def test_the_export_keeps_its_files_groups_and_variables(three_members: Scenario, tmp_path: Path) -> None:
     own = [tmp_path / "group_vars/clusters.yml", tmp_path / "host_vars/test.yml"]
-    command(0, "export", "ansible", planned.folder, "-o", tmp_path)
+    run_command(0, "export", "ansible", three_members.folder, "-o", tmp_path)
     for path in own:
         path.parent.mkdir()
         path.write_text("jump_host: mine\n")
-    command(0, "export", "ansible", planned.folder, "-o", tmp_path)
+    run_command(0, "export", "ansible", three_members.folder, "-o", tmp_path)
     assert [path.read_text() for path in own] == ["jump_host: mine\n"] * 2
     assert all((tmp_path / name).is_file() for name in ("changes/test.tar.gz", "changes/test.yml", "SHA256SUMS"))
 

@@ -11,11 +11,11 @@ from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import LabChange
-from harness.versions import NOW, OLD
-from tests.support import real_state as state
-from tests.support.lab_cluster import named
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support import cluster_checks as state
+from tests.support.lab_cluster import spec_id
 
-SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
+SHAPES = [ClusterSpec(CURRENT_VERSION), ClusterSpec(OLD_VERSION)]
 KILLED = {
     "bridge": ("reconnect", "prepare", "move", "release", "finish"),
     "restore": ("prepare", "quiesce", "restore", "reopen"),
@@ -33,7 +33,7 @@ def everything_is_killed(real: LabChange, method: str, start: str = "", until: s
         if f"{host} {what}" == until:
             break
         if doing and line.phase in KILLED[method]:
-            found[f"{host} {what}"] = real.killed_at_every_command(host, "apply", line.phase)
+            found[f"{host} {what}"] = real.kill_at_every_command(host, "apply", line.phase)
         elif doing and line.kind == "phase":
             real.apply(host, line.phase)
         elif doing:
@@ -41,45 +41,45 @@ def everything_is_killed(real: LabChange, method: str, start: str = "", until: s
     return found
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id, scope="function")
 def test_bridge_resumes_after_each_kill_and_a_move_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
     real = LabChange(cluster, tmp_path, method="bridge")
     with ApiLoad(cluster) as load:
         load.wait_for(200)
         real.reboot_on_new_addresses(crash=True)
         met = everything_is_killed(real, "bridge", until="master1 release")
-        assert real.killed_at_every_command("master1", "undo", "move") > 1
-        state.leases_are_renewed(cluster, A_MINUTE)
-        assert real.killed_at_every_command("master1", "apply", "move") > 1
+        assert real.kill_at_every_command("master1", "undo", "move") > 1
+        state.assert_leases_are_renewed(cluster, A_MINUTE)
+        assert real.kill_at_every_command("master1", "apply", "move") > 1
         met |= everything_is_killed(real, "bridge", start="master1 release")
         load.wait_for(100)
     print(load.summary(), met, sep="\n")
     assert load.lost() == []
     assert all(count > 0 for what, count in met.items() if not what.endswith(MAY_ONLY_LOOK)), met
-    state.leases_are_renewed(cluster, A_MINUTE)
-    state.the_change_is_whole(cluster, real)
+    state.assert_leases_are_renewed(cluster, A_MINUTE)
+    state.assert_change_is_complete(cluster, real)
     accept(cluster)
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named, scope="function")
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id, scope="function")
 def test_restore_resumes_after_each_kill_and_can_be_undone(cluster: LabCluster, tmp_path: Path) -> None:
     real = LabChange(cluster, tmp_path, method="restore")
-    state.a_deployment_gets_its_pods(cluster)
+    state.create_deployment(cluster)
     with ApiLoad(cluster) as load:
         load.wait_for(200)
-        real.follow_the_order(until="master1 quiesce")
+        real.run_plan(until="master1 quiesce")
         load.send("pause")
         met = everything_is_killed(real, "restore", start="master1 quiesce", until="master1 reopen")
-        assert real.killed_at_every_command("master3", "undo", "restore") > 1
-        assert real.killed_at_every_command("master3", "apply", "restore") > 1
+        assert real.kill_at_every_command("master3", "undo", "restore") > 1
+        assert real.kill_at_every_command("master3", "apply", "restore") > 1
         met |= everything_is_killed(real, "restore", start="master1 reopen")
         load.send("resume")
         load.wait_for(100, A_MINUTE)
     print(load.summary(), met, sep="\n")
     assert load.lost() == []
     assert all(count > 0 for what, count in met.items() if not what.endswith(MAY_ONLY_LOOK)), met
-    state.leases_are_renewed(cluster, A_MINUTE)
-    state.the_change_is_whole(cluster, real)
+    state.assert_leases_are_renewed(cluster, A_MINUTE)
+    state.assert_change_is_complete(cluster, real)
     assert cluster.kubectl("scale", "deployment", "web", "--replicas=5").exit == 0
-    state.pods_are_ready(cluster, 5)
+    state.wait_for_pods(cluster, 5)
     accept(cluster)

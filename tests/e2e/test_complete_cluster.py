@@ -12,16 +12,16 @@ from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
-from harness.lab_change import COMPLETE, collect_and_render, on_workstation, operator_at_work
-from harness.versions import NOW
-from tests.support import real_state as state
+from harness.lab_change import COMPLETE, collect_and_render, on_workstation, performing_manual_steps
+from harness.versions import CURRENT_VERSION
+from tests.support import cluster_checks as state
 from tests.support.lab_cluster import lab_cluster
 
 
 def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path) -> None:
     with lab_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, tmp_path)
-        with Probes(cluster) as probes, ApiLoad(cluster, pause=0.1) as load, operator_at_work(cluster, folder):
+        with Probes(cluster) as probes, ApiLoad(cluster, pause=0.1) as load, performing_manual_steps(cluster, folder):
             output = on_workstation(cluster, tmp_path, "bash", folder / "run.sh", "apply", "--yes", "--wait", "120")
             load.wait_for(50)
             broken = probes.wait_until_working(60)
@@ -32,8 +32,8 @@ def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path
         assert "Broken pipe" not in output
         on_workstation(cluster, tmp_path, "etcd-renumber", "report", folder)
 
-        state.the_change_is_whole(cluster, KubeadmDriver(open_change_folder(folder), folder, cluster))
-        state.kubeadm_works(cluster, "master2")
+        state.assert_change_is_complete(cluster, KubeadmDriver(open_change_folder(folder), folder, cluster))
+        state.assert_kubeadm_works(cluster, "master2")
         acceptance.accept(cluster)
 
 
@@ -52,7 +52,9 @@ def test_run_sh_stops_while_flannel_is_not_restarted_and_the_cluster_is_not_acce
 
 def test_a_stale_worker_kubeconfig_is_not_accepted() -> None:
     """The running kubelet has read the correct file, so only the reboot reveals the fault."""
-    with lab_cluster(ClusterSpec(NOW, nodes=moving_masters(1, 1), workers=(worker(1),), endpoint="none")) as cluster:
+    with lab_cluster(
+        ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), workers=(worker(1),), endpoint="none")
+    ) as cluster:
         path = "/etc/kubernetes/kubelet.conf"
         stale = cluster["worker1"].read_text(path).replace("192.168.100.10:", "192.168.100.99:")
         cluster["worker1"].write_text(path, stale, 0o600)

@@ -98,7 +98,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         assert lab.texts(KEEPALIVED) == originals[1]
 
         watcher = lab.watch(VIP.old, OUTSIDE)
-        with lab.probing(VIP.old, "127.0.0.1"), lab.one_master_of(VIP.new), lab.one_master_of(INGRESS_VIP):
+        with lab.probing(VIP.old, "127.0.0.1"), lab.never_two_holders(VIP.new), lab.never_two_holders(INGRESS_VIP):
             kill_before_reload(lab, "master1", "apply", "open-endpoint")
             assert lab.holders(VIP.new) == []
             for name in EVERY_NODE:
@@ -119,7 +119,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         assert inside.is_running
         lab.machines["worker1"].run_or_fail(["ss", "-Kt", "dst", str(VIP.old)])
         watcher = lab.watch(VIP.old, OUTSIDE)
-        with lab.probing(VIP.new, "127.0.0.1"), lab.one_master_of(VIP.new), lab.one_master_of(INGRESS_VIP):
+        with lab.probing(VIP.new, "127.0.0.1"), lab.never_two_holders(VIP.new), lab.never_two_holders(INGRESS_VIP):
             assert OUTSIDE in lab.run_at_once(EVERY_NODE, "apply", "close-endpoint")["master1"].out
             assert watcher.wait(2).exit == 7
             remove_old_addresses(lab)
@@ -178,7 +178,7 @@ def test_a_unicast_vip_that_stays_never_has_two_masters(tmp_path: Path) -> None:
 
     with endpoint_lab(tmp_path, files, ApiAddress(VIP.old, VIP.old)) as lab:
         lab.wait_for_holder(VIP.old, "master1")
-        with lab.one_master_of(VIP.old):
+        with lab.never_two_holders(VIP.old):
             with lab.probing(VIP.old):
                 on_each_master("apply", "open-endpoint")
             lab.run("worker1", "apply", "open-endpoint")

@@ -9,8 +9,8 @@ from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import LabChange
+from tests.support import cluster_checks as state
 from tests.support import environments
-from tests.support import real_state as state
 
 
 def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: LabCluster, tmp_path: Path) -> None:
@@ -29,12 +29,12 @@ def test_a_hardened_cluster_under_a_company_pki_is_renumbered(cluster: LabCluste
 
     real = LabChange(cluster, tmp_path / "rolling")
     check_that_a_missing_connection_is_noticed(real)
-    real.follow_the_order()
-    print(real.seconds())
+    real.run_plan()
+    print(real.format_durations())
     assert environments.installed_tools(real, "master1") == {"etcdctl"}
     assert environments.certificate_profiles(hosts) == profiles
     assert all(environments.has_wildcard_listener(host) for host in hosts)
-    state.the_change_is_whole(cluster, real)
+    state.assert_change_is_complete(cluster, real)
     accept(cluster)
 
 

@@ -8,11 +8,11 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import LabChange
-from harness.versions import NOW
-from tests.support import real_state as state
+from harness.versions import CURRENT_VERSION
+from tests.support import cluster_checks as state
 from tests.support.lab_cluster import lab_cluster
 
-SPEC = ClusterSpec(NOW, etcd_service=True)
+SPEC = ClusterSpec(CURRENT_VERSION, etcd_service=True)
 
 
 def test_members_move_and_roll_back_even_if_a_unit_is_not_enabled(tmp_path: Path) -> None:
@@ -21,15 +21,15 @@ def test_members_move_and_roll_back_even_if_a_unit_is_not_enabled(tmp_path: Path
         cluster["master1"].run_or_fail(["systemctl", "disable", "etcd"])
         real = LabChange(cluster, tmp_path, objects="kubeadm")
         with ApiLoad(cluster, pause=0.1) as load:
-            real.follow_the_order(until="master1 move")
+            real.run_plan(until="master1 move")
             real.apply("master1", "move")
             real.undo("master1", "move")
-            real.follow_the_order(start="master1 move", until="master2 move")
-            assert real.killed("master2", "apply", "move", before="systemctl start --no-block").exit == 137
-            real.follow_the_order(start="master2 move")
+            real.run_plan(start="master1 move", until="master2 move")
+            assert real.run_and_kill("master2", "apply", "move", before="systemctl start --no-block").exit == 137
+            real.run_plan(start="master2 move")
             load.wait_for(100)
-        print(load.summary(), real.seconds(), sep="\n")
+        print(load.summary(), real.format_durations(), sep="\n")
         assert load.lost() == []
-        state.the_change_is_whole(cluster, real)
+        state.assert_change_is_complete(cluster, real)
         cluster["master1"].run_or_fail(["systemctl", "enable", "etcd"])
         accept(cluster)

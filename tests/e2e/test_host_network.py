@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.lab.process import CommandResult
-from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, Worker, booted_worker
+from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, BootedWorker, booted_worker
 
 FAMILIES = pytest.mark.parametrize("at", [IPV4, IPV6], ids=["IPv4", "IPv6"])
 TO_GATEWAY = ("preflight", "add-address", "test-paths")
@@ -23,7 +23,7 @@ def failure(ran: CommandResult) -> tuple[int, list[str]]:
 
 
 @contextmanager
-def no_packet_lost(worker: Worker, *addresses: str) -> Iterator[None]:
+def no_packet_lost(worker: BootedWorker, *addresses: str) -> Iterator[None]:
     """Send 100 pings per second from the router to each address."""
     pings = [
         worker.router.start(["bash", "-c", f"echo $$ >/run/ping-{address}; exec ping -i 0.01 {address}"])
@@ -45,13 +45,13 @@ def test_the_node_boots_in_every_state(manager: str, at: Addresses, tmp_path: Pa
             (("gateway", "confirm-gateway"), ({at.old, at.new}, at.new_gateway, at.new)),
             (("check-references", "remove-address", "release"), ({at.new}, at.new_gateway, at.new)),
         ):
-            worker.must("apply", *phases)
+            worker.run_or_fail("apply", *phases)
             worker.expect(*state)
             assert not worker.has_timer()
             worker.reboot()
             worker.expect(*state)
 
-        worker.must("undo", *BACK)
+        worker.run_or_fail("undo", *BACK)
         worker.expect({at.old}, at.old_gateway, at.old)
         assert worker.node.read_text(worker.path) == worker.original
         assert worker.undeclared_commands() == []
@@ -64,14 +64,16 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
 ) -> None:
     with booted_worker(manager, at, tmp_path) as worker:
         node = worker.node
-        worker.must("apply", *TO_GATEWAY)
+        worker.run_or_fail("apply", *TO_GATEWAY)
         node.run_or_fail(["ip", "address", "add", at.vip, "dev", "eth0", *(["nodad"] if at.version == 6 else [])])
         node.run_or_fail(["ip", "route", "add", at.remote, "via", at.old_gateway, "src", at.new, "proto", "147"])
 
         with no_packet_lost(worker, at.new, at.vip):
-            output = worker.must("apply", "gateway", "confirm-gateway", "check-references", "remove-address")
-            output += worker.must("apply", "release", "finish")
-            worker.must("verify", "add-address", "gateway", "confirm-gateway", "remove-address", "release", "finish")
+            output = worker.run_or_fail("apply", "gateway", "confirm-gateway", "check-references", "remove-address")
+            output += worker.run_or_fail("apply", "release", "finish")
+            worker.run_or_fail(
+                "verify", "add-address", "gateway", "confirm-gateway", "remove-address", "release", "finish"
+            )
             worker.expect({at.new, at.vip}, at.new_gateway, at.new)
         assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
         assert [route["gateway"] for route in worker.ip("route", "show", "proto", "147")] == [at.new_gateway]
@@ -83,10 +85,10 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
 
         # Without its first step, to show that `undo remove-address` also reverts the files.
         with no_packet_lost(worker, at.new):
-            output = worker.must("undo", "remove-address", "gateway")
+            output = worker.run_or_fail("undo", "remove-address", "gateway")
         assert ("[reload-due]" in output) == ("NetworkManager" in manager and at is IPV6)
         with no_packet_lost(worker, at.old):
-            worker.must("undo", "add-address")
+            worker.run_or_fail("undo", "add-address")
         worker.expect({at.old}, at.old_gateway, at.old)
         assert node.read_text(worker.path) == worker.original
         assert worker.undeclared_commands() == []
@@ -97,7 +99,7 @@ def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path)
     at = IPV4
     with booted_worker(manager, at, tmp_path) as worker:
         router = worker.router
-        worker.must("apply", *TO_GATEWAY)
+        worker.run_or_fail("apply", *TO_GATEWAY)
         both = worker.node.read_text(worker.path)
 
         router.remove_address(f"{at.new_gateway}/24")
@@ -106,7 +108,7 @@ def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path)
 
         # This machine answers ARP, but forwards nothing.
         with worker.machine_that_forwards_nothing(at.new_gateway):
-            worker.must("apply", "gateway", TIMER=6)
+            worker.run_or_fail("apply", "gateway", TIMER=6)
             assert worker.node.run(["ping", "-c", "1", "-w", "1", at.remote]).exit == 1
             worker.expect({at.old, at.new}, at.old_gateway, at.old)
         assert failure(worker.run("apply", "confirm-gateway")) == (5, ["rolled-back"])
@@ -114,32 +116,32 @@ def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path)
         assert worker.node.read_text(worker.path) == both
 
         router.add_address(f"{at.new_gateway}/24")
-        worker.must("apply", "gateway", "confirm-gateway")
+        worker.run_or_fail("apply", "gateway", "confirm-gateway")
         worker.expect({at.old, at.new}, at.new_gateway, at.new)
 
 
 @FAMILIES
 def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(at: Addresses, tmp_path: Path) -> None:
     with booted_worker("networkd", at, tmp_path) as worker:
-        worker.must("apply", *TO_GATEWAY, "gateway")
+        worker.run_or_fail("apply", *TO_GATEWAY, "gateway")
         worker.reboot()
         worker.expect({at.old, at.new}, at.old_gateway, at.old)
         assert failure(worker.run("apply", "confirm-gateway")) == (5, ["rolled-back"])
-        worker.must("apply", "gateway", "gateway", "confirm-gateway", "gateway", "confirm-gateway")
+        worker.run_or_fail("apply", "gateway", "gateway", "confirm-gateway", "gateway", "confirm-gateway")
         assert not worker.has_timer()
 
         assert failure(worker.run("apply", "remove-address")) == (3, ["phase-not-completed"])
-        worker.must("apply", "check-references")
+        worker.run_or_fail("apply", "check-references")
         for revert in (lambda: None, worker.reboot):
-            worker.must("apply", "remove-address", TIMER=2)
+            worker.run_or_fail("apply", "remove-address", TIMER=2)
             revert()
             worker.expect({at.old, at.new}, at.new_gateway, at.new)
             assert failure(worker.run("apply", "release")) == (5, ["rolled-back"])
             assert worker.completed()[-1] == "check-references"
         for phase in ("add-address", "gateway"):
-            worker.must("apply", "remove-address")
+            worker.run_or_fail("apply", "remove-address")
             assert failure(worker.run("undo", phase)) == (3, ["later-phase-applied"])
-        worker.must("undo", "remove-address")
+        worker.run_or_fail("undo", "remove-address")
         assert not worker.has_timer()
 
 
@@ -181,16 +183,16 @@ def test_a_new_address_in_the_old_subnet_becomes_the_source(manager: str, with_v
             node.sysctl(f"net.ipv4.conf.{name}.promote_secondaries", "0")
         for vip in vips:
             node.run_or_fail(["ip", "address", "add", f"{vip}/24", "dev", "eth0"])
-        worker.must("apply", *TO_GATEWAY, "check-references")
+        worker.run_or_fail("apply", *TO_GATEWAY, "check-references")
         assert failure(worker.run("apply", "gateway")) == (2, ["unknown-phase"])
 
         with no_packet_lost(worker, at.new, *vips):
-            worker.must("apply", "remove-address", "release", "finish")
-            worker.must("verify", "remove-address")
+            worker.run_or_fail("apply", "remove-address", "release", "finish")
+            worker.run_or_fail("verify", "remove-address")
         worker.expect({at.new, *vips}, at.old_gateway, at.new)
         assert sources() == {at.new}
 
-        worker.must("undo", "remove-address", "add-address")
+        worker.run_or_fail("undo", "remove-address", "add-address")
         worker.expect({at.old, *vips}, at.old_gateway, at.old)
         assert sources() == {at.old}
         assert worker.undeclared_commands() == []
@@ -206,7 +208,7 @@ def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> Non
         assert re.findall(r"name server (\S+) .*\[old-name-server\]", ran.out) == ["192.0.2.53"]
 
         before = worker.state()
-        worker.must("plan", "add-address", "gateway", "confirm-gateway", "remove-address", "release")
+        worker.run_or_fail("plan", "add-address", "gateway", "confirm-gateway", "remove-address", "release")
         assert (worker.state(), worker.node.read_text(worker.path)) == (before, worker.original)
         assert not worker.has_timer()
 
@@ -214,6 +216,6 @@ def test_preflight_reports_what_depends_on_the_old_subnet(tmp_path: Path) -> Non
 def test_networkmanager_is_not_reloaded_if_that_would_remove_an_ipv6_vip(tmp_path: Path) -> None:
     with booted_worker("NetworkManager", SAME_SUBNET, tmp_path) as worker:
         worker.node.run_or_fail(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
-        worker.must("apply", *TO_GATEWAY, "check-references", "remove-address", "release")
-        assert "[reload-due]" in worker.must("apply", "finish")
+        worker.run_or_fail("apply", *TO_GATEWAY, "check-references", "remove-address", "release")
+        assert "[reload-due]" in worker.run_or_fail("apply", "finish")
         assert "fd00:9::5" in worker.node.run_or_fail(["ip", "address", "show", "dev", "eth0"])

@@ -12,7 +12,7 @@ import pytest
 
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import LabChange, under_load
-from tests.support import real_state as state
+from tests.support import cluster_checks as state
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
 
 pytestmark = ON_BOTH_VERSIONS
@@ -31,32 +31,32 @@ KILL_POINTS = [
 
 
 @pytest.fixture(scope="module")
-def real(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabChange]:
+def lab_change(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabChange]:
     """Provide a cluster just before the move of HOST. It is under load until the last kill."""
     with under_load(cluster, tmp_path_factory.mktemp("kills"), f"{HOST} move") as (made, load):
         yield made
     assert load.unanswered == []
 
 
-def is_where(real: LabChange, verb: str) -> None:
+def is_where(lab_change: LabChange, verb: str) -> None:
     """Check that this host is in the state after a complete `move`, or after a complete undo."""
     here, there = AT_THE_END[verb], AT_THE_END[OTHER[verb]]
-    assert state.files_with(real.cluster, there, HOST) == []
-    state.nodes_have(real.cluster, here, HOST)
-    state.no_draft_is_left(real)
+    assert state.files_with(lab_change.cluster, there, HOST) == []
+    state.assert_node_addresses(lab_change.cluster, here, HOST)
+    state.assert_no_staged_files(lab_change)
 
 
 @pytest.mark.parametrize("command", KILL_POINTS)
-def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(real: LabChange, command: str) -> None:
+def test_a_killed_move_and_a_killed_undo_can_be_resumed_or_reverted(lab_change: LabChange, command: str) -> None:
     for verb, then in (("apply", "undo"), ("apply", "apply"), ("undo", "undo")):
-        assert real.killed(HOST, verb, "move", before=command).exit == 137
-        assert "Next on " in real.status(HOST)
-        real.say(HOST, then, "move")
-        is_where(real, then)
+        assert lab_change.run_and_kill(HOST, verb, "move", before=command).exit == 137
+        assert "Next on " in lab_change.status(HOST)
+        lab_change.run_checked(HOST, then, "move")
+        is_where(lab_change, then)
 
 
-def test_a_move_can_be_applied_after_a_killed_undo(real: LabChange) -> None:
-    real.apply(HOST, "move")
-    assert real.killed(HOST, "undo", "move", before=LAST_RENAME).exit == 137
-    real.apply(HOST, "move")
-    is_where(real, "apply")
+def test_a_move_can_be_applied_after_a_killed_undo(lab_change: LabChange) -> None:
+    lab_change.apply(HOST, "move")
+    assert lab_change.run_and_kill(HOST, "undo", "move", before=LAST_RENAME).exit == 137
+    lab_change.apply(HOST, "move")
+    is_where(lab_change, "apply")

@@ -8,10 +8,10 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import LabChange
-from harness.versions import NOW
-from tests.support import real_state as state
+from harness.versions import CURRENT_VERSION
+from tests.support import cluster_checks as state
 
-SPEC = ClusterSpec(NOW, nodes=moving_masters(1, 1))
+SPEC = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1))
 OLD, NEW = str(SPEC.nodes[0].old), str(SPEC.nodes[0].new)
 FLAGS, CONFIG = "/etc/kubernetes/kubelet.env", "/etc/kubernetes/kubelet-config.yaml"
 UNIT = f"""[Service]
@@ -36,11 +36,11 @@ def test_kubelet_gets_the_new_address_and_undo_restores_its_files(cluster: LabCl
     host.run_or_fail(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
     host.run_or_fail(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
     real = LabChange(cluster, tmp_path)
-    real.follow_the_order(until="master1 remove")
+    real.run_plan(until="master1 remove")
     real.undo("master1", "move")
     assert {path: host.read_text(path) for path in files} == files
-    real.follow_the_order(start="master1 move")
+    real.run_plan(start="master1 move")
     assert {path: host.read_text(path) for path in files} == {p: text.replace(OLD, NEW) for p, text in files.items()}
     assert f"{NEW}:10250" in host.run_or_fail(["ss", "-Hltn"])
-    state.the_change_is_whole(cluster, real)
+    state.assert_change_is_complete(cluster, real)
     accept(cluster)

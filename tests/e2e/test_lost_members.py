@@ -12,8 +12,8 @@ from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import LabChange
-from harness.versions import NOW, OLD
-from tests.support.lab_cluster import named
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support.lab_cluster import spec_id
 
 MANIFESTS = "/etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml"
 
@@ -25,7 +25,10 @@ def blocks(page: str) -> list[list[str]]:
 
 
 @pytest.mark.parametrize(
-    "cluster", [ClusterSpec(NOW), ClusterSpec(OLD, nodes=moving_masters(1, 5))], indirect=True, ids=named
+    "cluster",
+    [ClusterSpec(CURRENT_VERSION), ClusterSpec(OLD_VERSION, nodes=moving_masters(1, 5))],
+    indirect=True,
+    ids=spec_id,
 )
 def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, tmp_path: Path) -> None:
     real = LabChange(cluster, tmp_path, method="bridge")
@@ -41,7 +44,7 @@ def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, 
             accepts = ["--accept-outage"] * (line.phase == "move")
             if line.phase == "preflight":
                 cluster.wait_ready(left)
-            real.say(line.host, *real.prepare_apply(line.phase, line.host), *without, *accepts)
+            real.run_checked(line.host, *real.prepare_apply(line.phase, line.host), *without, *accepts)
         load.wait_for(100)
     assert load.lost() == []
     well, lost = blocks((real.folder / "RUNBOOK.md").read_text())

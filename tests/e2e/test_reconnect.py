@@ -14,10 +14,10 @@ from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, worker
-from harness.lab_change import LabChange, sums
-from harness.versions import NOW, OLD
-from tests.support import real_state as state
-from tests.support.lab_cluster import named
+from harness.lab_change import LabChange, file_checksums
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support import cluster_checks as state
+from tests.support.lab_cluster import spec_id
 
 SCRIPT = "/root/reconnect.sh"
 
@@ -29,7 +29,7 @@ def masters(count: int, old: str, new: str) -> tuple[NodeSpec, ...]:
 
 
 def on(*specs: ClusterSpec) -> pytest.MarkDecorator:
-    return pytest.mark.parametrize("cluster", specs, indirect=True, ids=named)
+    return pytest.mark.parametrize("cluster", specs, indirect=True, ids=spec_id)
 
 
 @contextmanager
@@ -42,25 +42,25 @@ def reconnected(real: LabChange, die: Callable[[], None]) -> Iterator[None]:
     with ApiLoad(cluster, pause=0.1) as load:
         load.wait_for(100)
         die()
-        untouched, began, known = sums(cluster), time.monotonic(), len(load.acked)
+        untouched, began, known = file_checksums(cluster), time.monotonic(), len(load.acked)
         for host in hosts:
             host.run_or_fail(["bash", SCRIPT, "on"])
         load.wait_for(50, 90)
         cluster.wait_healthy(60)
         print(f"every member is back {time.monotonic() - began:.1f} s after the first `on`")
-        assert sums(cluster) == untouched
+        assert file_checksums(cluster) == untouched
         yield
         moving = time.monotonic()
-        real.follow_the_order(start="master1 preflight")
+        real.run_plan(start="master1 preflight")
     print(f"first write after {load.acked[known][1] - began:.1f} s; largest gap then {load.largest_gap(moving):.2f} s")
-    print(load.summary(), real.seconds(), sep="\n")
+    print(load.summary(), real.format_durations(), sep="\n")
     assert load.lost() == []
-    state.the_change_is_whole(cluster, real)
+    state.assert_change_is_complete(cluster, real)
     cluster.wait_ready([host.name for host in hosts])
     accept(cluster)
 
 
-@on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
+@on(ClusterSpec(CURRENT_VERSION, nodes=masters(3, "192.168.100.1{}", "192.168.11{}.10"), workers=(worker(1),)))
 def test_reconnect_across_a_router_with_only_iptables(cluster: LabCluster, tmp_path: Path) -> None:
     """On one host, `on` is also killed after each of its commands, with `off` before each attempt."""
     three = cluster["master3"]
@@ -80,10 +80,10 @@ def test_reconnect_across_a_router_with_only_iptables(cluster: LabCluster, tmp_p
             three.run_or_fail(["bash", SCRIPT, "on"])
             cluster.wait_healthy(60)
         assert after > 10
-        state.leases_are_renewed(cluster)
+        state.assert_leases_are_renewed(cluster)
 
 
-@on(ClusterSpec(OLD, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
+@on(ClusterSpec(OLD_VERSION, nodes=masters(5, "192.168.100.1{}", "192.168.100.2{}")))
 def test_reconnect_five_hosts_in_their_old_subnet_with_a_taken_address(cluster: LabCluster, tmp_path: Path) -> None:
     """The gateway takes the old address of master1."""
     real, stranger = LabChange(cluster, tmp_path, method="bridge"), cluster.gateway
@@ -98,7 +98,7 @@ def test_reconnect_five_hosts_in_their_old_subnet_with_a_taken_address(cluster: 
         assert "No route to host" in asked.text, "nobody claims an old address on the wire"
 
 
-@on(ClusterSpec(NOW, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
+@on(ClusterSpec(CURRENT_VERSION, nodes=masters(3, "192.168.100.1{}", "192.168.100.2{}")))
 def test_reconnect_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> None:
     """The others have quorum, so the method is `rolling`. Its `preflight` names the command that helps."""
     real = LabChange(cluster, tmp_path)
@@ -113,7 +113,11 @@ def test_reconnect_one_host_of_three(cluster: LabCluster, tmp_path: Path) -> Non
         assert cluster["master3"].etcdctl("put", "back", "again").exit == 0
 
 
-@on(ClusterSpec(NOW, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"))
+@on(
+    ClusterSpec(
+        CURRENT_VERSION, nodes=masters(3, "fd00:a::1{}", "fd00:b::1{}"), pods="fd00:244::/56", services="fd00:96::/112"
+    )
+)
 def test_reconnect_with_ipv6(cluster: LabCluster, tmp_path: Path) -> None:
     real = LabChange(cluster, tmp_path, method="bridge")
     with reconnected(real, lambda: real.reboot_on_new_addresses(crash=True)):

@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.kubeadm import acceptance, configs
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import sums
+from harness.lab_change import file_checksums
 from harness.lab_move import SINGLE, WHOLE, Move, assert_cluster_is_on
 from harness.lab_recovery import (
     as_admin,
@@ -26,10 +26,10 @@ from harness.lab_recovery import (
     running_nodes,
     start_recover,
 )
-from harness.versions import NOW
+from harness.versions import CURRENT_VERSION
 from tests.support.lab_cluster import lab_cluster
 
-ALONE = ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none")
+ALONE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none")
 
 
 def cut_power_under_load(cluster: LabCluster) -> ApiLoad:
@@ -72,9 +72,9 @@ def test_workers_are_recovered_and_then_one_gets_the_control_plane_nodes_address
         assert_recovered(cluster)
 
         # The cluster is healthy now, although the certificates have every former address.
-        before = sums(cluster)
+        before = file_checksums(cluster)
         recover(cluster, tmp_path, cluster.spec.nodes)
-        assert (len(change_folders(tmp_path)), sums(cluster)) == (2, before)
+        assert (len(change_folders(tmp_path)), file_checksums(cluster)) == (2, before)
 
 
 def test_three_members_two_workers_and_a_vip_are_found_from_one_host(tmp_path: Path) -> None:
@@ -167,7 +167,7 @@ def test_a_recovery_is_killed_at_every_command_and_finishes(tmp_path: Path) -> N
         load = cut_power_under_load(cluster)
         recover(cluster, tmp_path, nodes, "--render-only")
         move = Move(cluster, change_folders(tmp_path)[0])
-        move.run_sh("apply", "--to", move.lines("preflight")[-1].line)
+        move.run_sh("apply", "--to", move.steps_of("preflight")[-1].line)
 
         for line in open_change_folder(move.folder).order:
             if line.host in ("master1", "worker1") and line.phase in ("repair", "redirect", "register", "cluster"):
@@ -175,9 +175,9 @@ def test_a_recovery_is_killed_at_every_command_and_finishes(tmp_path: Path) -> N
             elif line.phase in ("repair", "redirect"):
                 move.run_sh("apply", "--from", line.line, "--to", line.line)
             # The NAT rules are lost.
-            if line == move.lines("redirect")[-1]:
+            if line == move.steps_of("redirect")[-1]:
                 cluster.reboot("master3")
-        for line in move.lines("switch"):
+        for line in move.steps_of("switch"):
             if line.host in ("master1", "worker1"):
                 print(line.host, line.phase, move.kill_at_every_command(line), "kills")
 

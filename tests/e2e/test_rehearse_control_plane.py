@@ -7,24 +7,24 @@ import subprocess
 from pathlib import Path
 
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
-from harness.scenario import hosts, scenario
-from tests.support.external import external
-from tests.support.ordinary import WHOEVER_TESTS
-from tests.support.rehearsing import EXAMPLE, machine
+from harness.scenario import hosts, make_scenario
+from tests.support.external_etcd import external_etcd_scenario
+from tests.support.non_root_user import CURRENT_USER
+from tests.support.rehearse_command import RENDERED_EXAMPLE, interfaces_and_mounts
 
 # --- the whole of it ---
 
 
 def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
     folder = tmp_path / "three-masters"
-    shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
-    before = machine()
-    argv = WHOEVER_TESTS.command(
+    shutil.copytree(RENDERED_EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
+    before = interfaces_and_mounts()
+    argv = CURRENT_USER.command(
         "from etcd_renumber.cli.main import main; main()", "rehearse", str(folder), "--control-plane"
     )
-    ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
+    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
-    assert machine() == before
+    assert interfaces_and_mounts() == before
     run = last_rehearsal(folder)
     assert run and run.passed and run.control_plane and run.load
     assert run.control_plane.kubernetes == "1.20.3" and run.control_plane.own_bytes
@@ -40,10 +40,10 @@ def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
 
 def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_path: Path) -> None:
     """Use every option of the mapping on one host and one worker. No reference to an old address remains."""
-    made = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}], certificates="narrow", objects="kubeadm")
+    made = make_scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}], certificates="narrow", objects="kubeadm")
     words = ("rehearse", str(made.folder), "--control-plane", "--endpoint", "none")
-    argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)
-    ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
+    argv = CURRENT_USER.command("from etcd_renumber.cli.main import main; main()", *words)
+    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     run = last_rehearsal(made.folder)
     assert run and run.passed and run.control_plane and run.control_plane.lost_count == 0
@@ -55,10 +55,10 @@ def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_
 
 def test_external_etcd_is_rehearsed_with_member_and_api_server_hosts(tmp_path: Path) -> None:
     """Only the members move, and only their certificates keep the old addresses."""
-    folder = external(tmp_path).folder
+    folder = external_etcd_scenario(tmp_path).folder
     words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
-    argv = WHOEVER_TESTS.command("from etcd_renumber.cli.main import main; main()", *words)
-    ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
+    argv = CURRENT_USER.command("from etcd_renumber.cli.main import main; main()", *words)
+    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
     print(ran.stdout, (folder / "rehearsal" / "REPORT.md").read_text(), sep="\n")
     assert ran.returncode == 0, ran.stdout + ran.stderr
     run = last_rehearsal(folder)

@@ -10,7 +10,7 @@ from etcd_renumber.model.change import Change
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from tests.support.cluster_facts import write_cluster
-from tests.support.rehearsing import rehearse
+from tests.support.rehearse_command import rehearse
 
 
 def folder_of(tmp: Path) -> tuple[Change, Path]:

@@ -13,24 +13,24 @@ from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_change import LabChange
-from harness.versions import NOW, OLD
-from tests.support import real_state as state
-from tests.support.lab_cluster import lab_cluster, named
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support import cluster_checks as state
+from tests.support.lab_cluster import lab_cluster, spec_id
 
-SHAPES = [ClusterSpec(NOW), ClusterSpec(OLD)]
+SHAPES = [ClusterSpec(CURRENT_VERSION), ClusterSpec(OLD_VERSION)]
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id)
 def test_nothing_written_before_the_snapshot_is_lost(cluster: LabCluster, tmp_path: Path) -> None:
     real = LabChange(cluster, tmp_path, method="restore", objects="kubeadm")
-    state.a_deployment_gets_its_pods(cluster)
+    state.create_deployment(cluster)
     with ApiLoad(cluster) as load:
         load.wait_for(200, 120)
-        real.follow_the_order(until="master1 quiesce")
+        real.run_plan(until="master1 quiesce")
         began = time.monotonic()
-        real.follow_the_order(start="master1 quiesce", until="master1 replace")  # the load goes on until nobody answers
+        real.run_plan(start="master1 quiesce", until="master1 replace")  # the load goes on until nobody answers
         load.send("pause")
-        real.follow_the_order(start="master1 replace")
+        real.run_plan(start="master1 replace")
         resumed = time.monotonic()
         load.send("resume")
         load.wait_for(100, 120)
@@ -38,18 +38,18 @@ def test_nothing_written_before_the_snapshot_is_lost(cluster: LabCluster, tmp_pa
     print(
         f"{resumed - began:.1f} s from the first quiesce to the last reopen, first write {first - resumed:.1f} s after it"
     )
-    print(load.summary(), real.seconds(), sep="\n")
+    print(load.summary(), real.format_durations(), sep="\n")
     assert load.lost() == []
-    state.the_change_is_whole(cluster, real)
+    state.assert_change_is_complete(cluster, real)
     scaled = cluster.kubectl("scale", "deployment", "web", "--replicas=5")
     assert scaled.exit == 0, scaled.text
-    state.pods_are_ready(cluster, 5)
-    state.kubeadm_works(cluster, "master1")
-    state.old_addresses_are_off(cluster, real)
+    state.wait_for_pods(cluster, 5)
+    state.assert_kubeadm_works(cluster, "master1")
+    state.assert_works_without_old_addresses(cluster, real)
     accept(cluster)
 
 
-@pytest.mark.parametrize("version", [NOW, OLD])
+@pytest.mark.parametrize("version", [CURRENT_VERSION, OLD_VERSION])
 def test_all_members_are_restored_from_the_only_host_with_data(version: str, tmp_path: Path) -> None:
     """Two of three disks are lost under load. Writes that the third host had not seen committed may be missing."""
     with lab_cluster(ClusterSpec(version)) as made:
@@ -68,12 +68,12 @@ def test_all_members_are_restored_from_the_only_host_with_data(version: str, tmp
                 host.copy_in(made.programs.etcd, "/opt/etcd")
                 host.up()
             last = {name for name, _ in load.acked[-4:]}  # one of each writer
-            real.follow_the_order()
+            real.run_plan()
             assert list(real.snapshots) == ["master1"]
             load.send("resume")
             load.wait_for(100, 120)
-        print(load.summary(), real.seconds(), sep="\n")
+        print(load.summary(), real.format_durations(), sep="\n")
         assert set(load.lost()) <= last
-        state.the_change_is_whole(made, real)
-        state.its_owner_works(made)
+        state.assert_change_is_complete(made, real)
+        state.assert_administration_works(made)
         accept(made)

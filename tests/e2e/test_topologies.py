@@ -11,41 +11,41 @@ from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import LabChange
-from harness.versions import NOW, OLD
-from tests.support import real_state as state
-from tests.support.lab_cluster import named
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support import cluster_checks as state
+from tests.support.lab_cluster import spec_id
 
 SHAPES = [
-    ClusterSpec(NOW, joining=moving_masters(4, 4)),
-    ClusterSpec(OLD, joining=moving_masters(4, 4)),
-    ClusterSpec(NOW, endpoint="vip", node_ip=False),
-    ClusterSpec(NOW, endpoint="dns"),
-    ClusterSpec(OLD, endpoint="dns"),
-    ClusterSpec(NOW, endpoint="first"),
-    ClusterSpec(OLD, endpoint="first"),
-    ClusterSpec(NOW, node_ip=False),
-    ClusterSpec(OLD, node_ip=False),
-    ClusterSpec(NOW, nodes=moving_masters(1, 1), endpoint="none"),
-    ClusterSpec(OLD, nodes=moving_masters(1, 1), endpoint="none"),
+    ClusterSpec(CURRENT_VERSION, joining=moving_masters(4, 4)),
+    ClusterSpec(OLD_VERSION, joining=moving_masters(4, 4)),
+    ClusterSpec(CURRENT_VERSION, endpoint="vip", node_ip=False),
+    ClusterSpec(CURRENT_VERSION, endpoint="dns"),
+    ClusterSpec(OLD_VERSION, endpoint="dns"),
+    ClusterSpec(CURRENT_VERSION, endpoint="first"),
+    ClusterSpec(OLD_VERSION, endpoint="first"),
+    ClusterSpec(CURRENT_VERSION, node_ip=False),
+    ClusterSpec(OLD_VERSION, node_ip=False),
+    ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none"),
+    ClusterSpec(OLD_VERSION, nodes=moving_masters(1, 1), endpoint="none"),
 ]
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=named)
+@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id)
 def test_every_step_succeeds_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
     spec, first = cluster.spec, cluster.spec.nodes[0]
     of_the_endpoint = {"endpoint": first.name} if spec.endpoint == "first" else {}
     real = LabChange(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)
     with ApiLoad(cluster) as load:
-        real.follow_the_order(until=f"{first.name} move")
+        real.run_plan(until=f"{first.name} move")
         if not spec.node_ip:  # kubelet takes the address that its host's name leads to
             cluster.rename({node.name: str(node.new) for node in spec.nodes})
-        real.follow_the_order(start=f"{first.name} move")
+        real.run_plan(start=f"{first.name} move")
         load.wait_for(100)
-    print(load.summary(), real.seconds(), sep="\n")
+    print(load.summary(), real.format_durations(), sep="\n")
     assert load.lost() == []
     if len(spec.nodes) > 1 and spec.endpoint == "lb":
         assert load.unanswered == []
-    state.the_change_is_whole(cluster, real)
-    state.its_owner_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")
-    state.old_addresses_are_off(cluster, real)
+    state.assert_change_is_complete(cluster, real)
+    state.assert_administration_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")
+    state.assert_works_without_old_addresses(cluster, real)
     accept(cluster)

@@ -21,12 +21,13 @@ from harness.lab_move import (
     assert_cluster_is_on,
     collect,
     join_newcomer,
-    unnoticed,
+    without_disruption,
     without_moves,
 )
-from harness.versions import NOW, OLD
-from tests.support import real_state
+from harness.versions import CURRENT_VERSION, OLD_VERSION
+from tests.support import cluster_checks
 from tests.support.lab_cluster import lab_cluster
+from tests.support.waiting import wait_for_cluster
 
 LOCAL_HAPROXY = """defaults
   mode tcp
@@ -43,23 +44,23 @@ listen api
 def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
     with lab_cluster(WHOLE) as cluster:
         move = collect(cluster, tmp_path)
-        with unnoticed(cluster):
+        with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
         accept_without_old_subnet(cluster)
-        real_state.kubeadm_works(cluster, "master2")
+        cluster_checks.assert_kubeadm_works(cluster, "master2")
         join_newcomer(cluster)
 
 
-@pytest.mark.parametrize("version", [NOW, OLD])
+@pytest.mark.parametrize("version", [CURRENT_VERSION, OLD_VERSION])
 def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path: Path) -> None:
     """A manifest that changes has a password, which must stay on its host."""
     manifest, password = "/etc/kubernetes/manifests/kube-apiserver.yaml", "correct-horse"
     with lab_cluster(replace(SINGLE, version=version)) as cluster:
         cluster["master1"].run_or_fail(["sed", "-i", f"$a # proxy_password: {password}", manifest])
         move = collect(cluster, tmp_path)
-        assert [line.host for line in move.lines("switch")] == ["worker1", "worker2", "master1"]
-        with unnoticed(cluster):
+        assert [line.host for line in move.steps_of("switch")] == ["worker1", "worker2", "master1"]
+        with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
         assert password in cluster["master1"].read_text(manifest)
@@ -74,13 +75,13 @@ def test_only_the_workers_move_and_get_new_serving_certificates(tmp_path: Path) 
     with lab_cluster(spec) as cluster:
         request_serving_certificates(cluster)
         move = collect(cluster, tmp_path, addresses_of(spec))
-        assert not move.lines("move")
-        with unnoticed(cluster) as (probes, _):
+        assert not move.steps_of("move")
+        with without_disruption(cluster) as (probes, _):
             move.run_sh("apply")
         assert probes.traffic().failed == 0
         move.report()
         for node in spec.workers:
-            real_state.wait_for(f"a certificate for {node.new}", 60, lambda n=node: serves_certificate(cluster, n))
+            wait_for_cluster(f"a certificate for {node.new}", 60, lambda n=node: serves_certificate(cluster, n))
         assert_cluster_is_on(cluster, "new")
         acceptance.accept(cluster)
 
@@ -91,7 +92,7 @@ def test_only_the_vip_moves(tmp_path: Path) -> None:
     )
     with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path, addresses_of(spec))
-        with unnoticed(cluster) as (probes, _):
+        with without_disruption(cluster) as (probes, _):
             move.run_sh("apply")
         assert probes.traffic().failed == 0
         move.report()
@@ -105,8 +106,8 @@ def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
     spec = replace(SINGLE, nodes=(master1,), workers=(worker1, *without_moves(SINGLE.workers[1:])))
     with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path, addresses_of(spec))
-        assert not move.lines("gateway")
-        with unnoticed(cluster):
+        assert not move.steps_of("gateway")
+        with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
         assert_cluster_is_on(cluster, "new")
@@ -118,8 +119,8 @@ def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_pat
         put_haproxy_on(cluster, "worker1")
         use_nftables(cluster)
         move = collect(cluster, tmp_path)
-        assert [line.host for line in move.lines("open-endpoint")] == ["worker1"]
-        with unnoticed(cluster):
+        assert [line.host for line in move.steps_of("open-endpoint")] == ["worker1"]
+        with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
         assert not kube_proxy_settings(cluster).get("nodePortAddresses")
@@ -167,7 +168,7 @@ def request_serving_certificates(cluster: LabCluster) -> None:
     def pending() -> list[str]:
         return [item["metadata"]["name"] for item in cluster.get("csr")["items"] if not item.get("status")]
 
-    real_state.wait_for("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
+    wait_for_cluster("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
     cluster.kubectl_or_fail("certificate", "approve", *pending())
 
 

@@ -20,7 +20,7 @@ from harness.lab_move import (
     accept_without_old_subnet,
     assert_cluster_is_on,
     collect,
-    unnoticed,
+    without_disruption,
 )
 from tests.support.lab_cluster import lab_cluster
 
@@ -46,8 +46,8 @@ def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(
 ) -> None:
     with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path)
-        with unnoticed(cluster):
-            move.run_sh("apply", "--to", move.lines("check-references")[-1].line)
+        with without_disruption(cluster):
+            move.run_sh("apply", "--to", move.steps_of("check-references")[-1].line)
             move.run_sh("undo", "--confirm", "check-references")
         assert_cluster_is_on(cluster, "old")
         cluster.retire_subnet(NEW_SUBNET)
@@ -59,7 +59,7 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
     with lab_cluster(replace(SINGLE, node_ip=False)) as cluster:
         move = collect(cluster, tmp_path)
         move.run_sh("apply")
-        with unnoticed(cluster):
+        with without_disruption(cluster):
             move.run_sh("undo", "--confirm", "check-references")
         assert_cluster_is_on(cluster, "old")
         assert "--node-ip" not in cluster["worker1"].read_text("/var/lib/kubelet/kubeadm-flags.env")
@@ -68,8 +68,8 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
         )
 
         # A second attempt is rolled back between the control plane node's move and its switch.
-        with unnoticed(cluster):
-            move.run_sh("apply", "--to", move.lines("move")[0].line)
+        with without_disruption(cluster):
+            move.run_sh("apply", "--to", move.steps_of("move")[0].line)
             move.run_sh("undo")
         assert "192.168.110." not in cluster.kubectl_or_fail("get", "pods", "--all-namespaces", "--output=wide")
         cluster.retire_subnet(NEW_SUBNET)

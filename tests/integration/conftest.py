@@ -30,7 +30,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 @cache
 def missing_prerequisites() -> str:
     """Return what this machine lacks for a simulated cluster, with hints, or an empty string."""
-    command = ["bash", str(ROOT / "tests" / "prerequisites.sh"), "bed", sys.executable]
+    command = ["bash", str(ROOT / "tests" / "prerequisites.sh"), "simulated", sys.executable]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode:
         return "; ".join(result.stderr.splitlines())

@@ -14,7 +14,7 @@ from etcd_renumber.model.nodes import Addons
 from etcd_renumber.planning.command_values import is_allowed
 from etcd_renumber.render.change_folder import render
 from tests.support import lib_call
-from tests.support.whole_cluster import masters, planned, workers
+from tests.support.whole_cluster import masters, plan_move, workers
 
 # The members are those of lib_call: master3 stays.
 MEMBERS = [*masters(2), masters(3, moves=False)[2]]
@@ -44,7 +44,7 @@ uptime_seconds() {{ cat "$clock"; }}
 
 
 def plan_with(tmp: Path, addons: Addons) -> Change:
-    return planned(tmp, MEMBERS, NODES[3:], addons)
+    return plan_move(tmp, MEMBERS, NODES[3:], addons)
 
 
 def daemonset(namespace: str, *containers: dict[str, Any]) -> dict[str, Any]:
@@ -87,27 +87,27 @@ class FakeCluster:
         if kill_after:
             code += f"\njournal_command() {{ ((commands_run < {kill_after})) || kill -KILL $$; }}"
         function = ("undo_" if verb == "undo" else "") + phase.replace("-", "_")
-        ran = lib_call.call(self.root, f"{code}\n{function}\nfinish_phase", verb=verb)
+        result = lib_call.call(self.root, f"{code}\n{function}\nfinish_phase", verb=verb)
         self.objects = json.loads((self.root / "objects.json").read_text())
 
         member = self.change.cluster.mapping.members[0]
-        for line in commands(ran):
+        for line in commands_of(result):
             line = line.replace(f"{self.root}/state", self.change.state_directory)
             assert is_allowed(self.change, member, verb, phase, line, completed=True), line
-        return ran
+        return result
 
-    def must(self, verb: str, phase: str) -> list[str]:
+    def run_or_fail(self, verb: str, phase: str) -> list[str]:
         """Run a phase that must succeed, and return its commands."""
-        ran = self.run(verb, phase)
-        assert ran.returncode == 0, ran.stdout + ran.stderr
-        return commands(ran)
+        result = self.run(verb, phase)
+        assert result.returncode == 0, result.stdout + result.stderr
+        return commands_of(result)
 
     def refusal(self, verb: str, phase: str) -> tuple[int, str]:
         """Run a phase that must change nothing, and return its exit status and the code of its problem."""
-        ran = self.run(verb, phase)
-        assert commands(ran) == []
-        return ran.returncode, "".join(re.findall(r"(?m)\[([a-z-]+)\]$", ran.stderr))
+        result = self.run(verb, phase)
+        assert commands_of(result) == []
+        return result.returncode, "".join(re.findall(r"(?m)\[([a-z-]+)\]$", result.stderr))
 
 
-def commands(ran: subprocess.CompletedProcess[str]) -> list[str]:
-    return re.findall(r"(?m)^    # (.*)", ran.stdout)
+def commands_of(result: subprocess.CompletedProcess[str]) -> list[str]:
+    return re.findall(r"(?m)^    # (.*)", result.stdout)

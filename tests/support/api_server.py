@@ -30,7 +30,7 @@ users: [{name: u, user: {token: %s}}]
 """
 
 
-def kubernetes(version: str) -> Path:
+def kubernetes_folder(version: str) -> Path:
     """Return the folder with kube-apiserver and kubectl, and download them if needed.
 
     If they cannot be obtained, the test fails with the reason.
@@ -42,13 +42,13 @@ def kubernetes(version: str) -> Path:
 
 
 @dataclass
-class Api:
-    """A kube-apiserver on `port`, with its etcd on `etcd_port`. It keeps a masterlease for the address `advertises`."""
+class ApiServer:
+    """A kube-apiserver on `port`, with its etcd on `etcd_port`. It keeps a masterlease for `advertise_address`."""
 
     folder: Path
     programs: Path
     etcd: Path
-    advertises: str
+    advertise_address: str
     port: int = 0
     etcd_port: int = 0
     running: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
@@ -74,11 +74,12 @@ class Api:
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,1,system:masters\n")
         key = self.folder / "sa.key"
         if not key.exists():
-            words = ["openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key)]
-            subprocess.run(words, check=True, capture_output=True)
+            command = ["openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key)]
+            subprocess.run(command, check=True, capture_output=True)
         flags = {
             "etcd-servers": self.etcd_url, "bind-address": "127.0.0.1", "secure-port": self.port,
-            "advertise-address": self.advertises, "cert-dir": self.folder / "certs", "authorization-mode": "RBAC",
+            "advertise-address": self.advertise_address, "cert-dir": self.folder / "certs",
+            "authorization-mode": "RBAC",
             "token-auth-file": self.folder / "tokens.csv", "service-cluster-ip-range": "10.96.0.0/12",
             "service-account-key-file": key, "service-account-signing-key-file": key,
             "service-account-issuer": "https://kubernetes.default.svc", "disable-admission-plugins": "ServiceAccount",
@@ -100,33 +101,35 @@ class Api:
             process.terminate()
         process.wait(60)
 
-    def _start(self, name: str, words: list[object]) -> None:
+    def _start(self, name: str, command: list[object]) -> None:
         with open(self.folder / f"{name}.log", "ab") as log:
             self.running[name] = subprocess.Popen(
-                list(map(str, words)), stdin=subprocess.DEVNULL, stdout=log, stderr=log
+                list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
 
-    def kubectl(self, *words: str, stdin: str | None = None, check: bool = True) -> subprocess.CompletedProcess[str]:
-        at = [f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.folder / 'cache'}"]
-        command = [str(self.programs / "kubectl"), *at, *words]
-        ran = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=60)
-        assert ran.returncode == 0 or not check, ran.stderr
-        return ran
+    def kubectl(
+        self, *arguments: str, stdin: str | None = None, check: bool = True
+    ) -> subprocess.CompletedProcess[str]:
+        options = [f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.folder / 'cache'}"]
+        command = [str(self.programs / "kubectl"), *options, *arguments]
+        result = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=60)
+        assert result.returncode == 0 or not check, result.stderr
+        return result
 
-    def etcdctl(self, *words: str) -> str:
-        command = [str(self.etcd / "etcdctl"), f"--endpoints={self.etcd_url}", *words]
+    def etcdctl(self, *arguments: str) -> str:
+        command = [str(self.etcd / "etcdctl"), f"--endpoints={self.etcd_url}", *arguments]
         return subprocess.run(
             command, capture_output=True, text=True, check=True, timeout=30, env={"ETCDCTL_API": "3"}
         ).stdout
 
-    def put(self, namespace: str, name: str, data: dict[str, str], **metadata: Any) -> None:
+    def put_configmap(self, namespace: str, name: str, data: dict[str, str], **metadata: Any) -> None:
         """Write a ConfigMap that has exactly this data."""
         meta = {"name": name, "namespace": namespace, **metadata}
-        self.forget(namespace, name)
+        self.delete(namespace, name)
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}
         self.kubectl("create", "-f", "-", stdin=json.dumps(body))
 
-    def forget(self, namespace: str, name: str, kind: str = "configmap") -> None:
+    def delete(self, namespace: str, name: str, kind: str = "configmap") -> None:
         self.kubectl("delete", kind, name, f"--namespace={namespace}", "--ignore-not-found")
 
     def get(self, namespace: str, name: str, kind: str = "configmap") -> dict[str, Any]:
@@ -134,16 +137,18 @@ class Api:
 
 
 def free_port() -> int:
-    with socket.socket() as door:
-        door.bind(("127.0.0.1", 0))
-        return int(door.getsockname()[1])
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        return int(listener.getsockname()[1])
 
 
 @contextmanager
-def api_server(folder: Path, version: str, advertises: str) -> Iterator[Api]:
+def api_server(folder: Path, version: str, advertise_address: str) -> Iterator[ApiServer]:
     """Run kube-apiserver and etcd until the block ends. `version` is a Kubernetes version such as "1.34.3"."""
     folder.mkdir(parents=True, exist_ok=True)
-    api = Api(folder, kubernetes(version), etcd_folder(ETCD_VERSIONS[version.rpartition(".")[0]]), advertises)
+    api = ApiServer(
+        folder, kubernetes_folder(version), etcd_folder(ETCD_VERSIONS[version.rpartition(".")[0]]), advertise_address
+    )
     try:
         api.start_etcd()
         api.start()

@@ -31,10 +31,10 @@ class Call:
 
 
 @functools.cache
-def read(file: Path) -> tuple[bytes, object]:
+def parse(file: Path) -> tuple[bytes, object]:
     source = file.read_bytes()
-    ran = subprocess.run([BIN / "shfmt", "--to-json"], input=source, capture_output=True, check=True)
-    return source, json.loads(ran.stdout)
+    result = subprocess.run([BIN / "shfmt", "--to-json"], input=source, capture_output=True, check=True)
+    return source, json.loads(result.stdout)
 
 
 def nodes(tree: object, function: str = "") -> Iterator[tuple[dict[str, object], str]]:
@@ -50,7 +50,7 @@ def nodes(tree: object, function: str = "") -> Iterator[tuple[dict[str, object],
             yield from nodes(value, function)
 
 
-def written(source: bytes, node: dict) -> str:  # type: ignore[type-arg]
+def source_of(source: bytes, node: dict) -> str:  # type: ignore[type-arg]
     return source[node["Pos"]["Offset"] : node["End"]["Offset"]].decode()
 
 
@@ -60,12 +60,12 @@ def calls(file: Path) -> tuple[Call, ...]:
 
 
 def _calls(file: Path) -> Iterator[Call]:
-    source, tree = read(file)
+    source, tree = parse(file)
     for node, function in nodes(tree):
         if node.get("Type") == "CallExpr" and node.get("Args"):
             args: list[dict] = node["Args"]  # type: ignore[assignment,type-arg]
-            place = f"{file.parent.name}/{file.name}:{args[0]['Pos']['Line']}"
-            yield Call(written(source, node), tuple(written(source, a) for a in args), function, place)
+            location = f"{file.parent.name}/{file.name}:{args[0]['Pos']['Line']}"
+            yield Call(source_of(source, node), tuple(source_of(source, a) for a in args), function, location)
 
 
 @functools.cache
@@ -73,7 +73,7 @@ def functions(files: Iterable[Path] = BASH) -> frozenset[str]:
     return frozenset(
         node["Name"]["Value"]  # type: ignore[index]
         for file in files
-        for node, _ in nodes(read(file)[1])
+        for node, _ in nodes(parse(file)[1])
         if node.get("Type") == "FuncDecl"
     )
 
@@ -83,8 +83,8 @@ def references(file: Path) -> dict[str, set[str]]:
 
     A function's name may also be an argument, as in `require 3 has_address` or `trap 'on_signal 1' HUP`.
     """
-    found: dict[str, set[str]] = {}
+    words_by_function: dict[str, set[str]] = {}
     for call in calls(file):
         words = call.words[1].strip("'\"").split() if call.name == "trap" else call.words
-        found.setdefault(call.function, set()).update(words)
-    return found
+        words_by_function.setdefault(call.function, set()).update(words)
+    return words_by_function

@@ -19,48 +19,51 @@ FRAME = """<!doctype html><meta name="color-scheme" content="light dark">
 document.querySelector("iframe").onload = ({{target}}) => {{
   const page = target.contentDocument, view = target.contentWindow;
   const shown = [...page.querySelectorAll("svg")].filter((svg) => svg.getBoundingClientRect().height > 50);
-  const firsts = () => [...page.querySelectorAll("tbody tr")].map((row) => row.cells[0].textContent);
+  const firstColumn = () => [...page.querySelectorAll("tbody tr")].map((row) => row.cells[0].textContent);
   const titles = [...page.querySelectorAll("th button")];
-  const seen = {{
-    sorted: Object.fromEntries(titles.map((title) => [title.textContent, [1, 2].map(() => (title.click(), firsts()))])),
-    width: view.innerWidth, wide: page.documentElement.scrollWidth,
+  const layout = {{
+    sorted: Object.fromEntries(
+      titles.map((title) => [title.textContent, [1, 2].map(() => (title.click(), firstColumn()))])),
+    width: view.innerWidth, content_width: page.documentElement.scrollWidth,
     blocks: shown.map((svg) => svg.querySelectorAll(".block").length),
-    text: view.getComputedStyle(page.body).color, page: view.getComputedStyle(page.body).backgroundColor,
+    text: view.getComputedStyle(page.body).color, background: view.getComputedStyle(page.body).backgroundColor,
   }};
-  document.documentElement.setAttribute("data-seen", JSON.stringify(seen));
+  document.documentElement.setAttribute("data-layout", JSON.stringify(layout));
 }};
 </script>
 """
 
 
 @dataclass(frozen=True)
-class Seen:
+class Layout:
     """The layout of a page in a viewport of `width` pixels.
 
-    `wide` is the width of the content. `blocks` has the number of blocks in each visible chart.
+    `content_width` is the width of the content. `blocks` has the number of blocks in each visible chart.
     """
 
     width: int
-    wide: int
+    content_width: int
     blocks: list[int]
     text: str
-    page: str
+    background: str
     sorted: dict[str, list[list[str]]]  # by sortable header: the first column after one click, and after two
 
 
-def look(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[Seen, list[str]]:
+def measure_layout(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[Layout, list[str]]:
     """Return the layout of a page and the lines of the browser's console. The test fails without chromium."""
     browser = shutil.which("chromium")
     if not browser:
         pytest.fail("chromium is not on this machine: on Debian, apt-get install chromium", pytrace=False)
     frame = scratch / f"frame-{width}-{dark}.html"
     frame.write_text(FRAME.format(width=width, page=escape(page.read_text(encoding="utf-8"))), encoding="utf-8")
-    words = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--enable-logging=stderr"]
-    words += ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-    words += [f"--user-data-dir={scratch / 'browser'}", "--window-size=1280,900", "--dump-dom"]
-    words += ["--blink-settings=preferredColorScheme=0"] if dark else []
-    ran = subprocess.run([browser, *words, frame.as_uri()], capture_output=True, text=True, timeout=120, check=False)
-    found = re.search(r'data-seen="([^"]*)"', ran.stdout)
-    assert found, f"chromium: exit {ran.returncode}\n{ran.stderr[-3000:]}"
-    console = [line for line in ran.stderr.splitlines() if ":CONSOLE" in line]
-    return Seen(**json.loads(unescape(found[1]))), console
+    options = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--enable-logging=stderr"]
+    options += ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
+    options += [f"--user-data-dir={scratch / 'browser'}", "--window-size=1280,900", "--dump-dom"]
+    options += ["--blink-settings=preferredColorScheme=0"] if dark else []
+    result = subprocess.run(
+        [browser, *options, frame.as_uri()], capture_output=True, text=True, timeout=120, check=False
+    )
+    match = re.search(r'data-layout="([^"]*)"', result.stdout)
+    assert match, f"chromium: exit {result.returncode}\n{result.stderr[-3000:]}"
+    console = [line for line in result.stderr.splitlines() if ":CONSOLE" in line]
+    return Layout(**json.loads(unescape(match[1]))), console

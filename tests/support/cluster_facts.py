@@ -14,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from harness.scenario import EXAMPLE, hosts, manifests
+from harness.scenario import EXAMPLE_MANIFESTS, hosts, manifests
 
 MEMBERS = {f"master{n}": f"192.168.100.{9 + n}" for n in (1, 2, 3)}
 WORKERS = {f"worker{n}": f"192.168.100.{19 + n}" for n in (1, 2)}
@@ -101,7 +101,7 @@ def write_facts(folder: Path, edit: Edit = lambda name, text: text) -> None:
         (folder / name / "host.txt").write_text(edit(name, host_text(name)))
     for member in hosts(3):
         (folder / member.name / "manifests").mkdir(exist_ok=True)
-        shutil.copytree(EXAMPLE.parent / "pki", folder / member.name / "pki", dirs_exist_ok=True)
+        shutil.copytree(EXAMPLE_MANIFESTS.parent / "pki", folder / member.name / "pki", dirs_exist_ok=True)
         for file, text in manifests(member, hosts(3), version="3.6").items():
             (folder / member.name / "manifests" / file).write_text(text)
 

@@ -17,10 +17,10 @@ from tests.support.whole_cluster import (
     HOSTS,
     NETPLAN,
     VIP,
-    complete,
     masters,
     node,
-    planned,
+    plan_complete_move,
+    plan_move,
     workers,
 )
 
@@ -53,40 +53,43 @@ def one_member_with_addons(tmp: Path) -> Change:
         server_tls_bootstrap=True,
         pods_with_node_address=("monitoring/agent-x7k2p",),
     )
-    return planned(tmp, masters(1, NETWORKD), workers(2, NETWORKD, NGINX), addons, certificates="narrow")
+    return plan_move(tmp, masters(1, NETWORKD), workers(2, NETWORKD, NGINX), addons, certificates="narrow")
 
 
 def by_hand(tmp: Path) -> Change:
     addons = replace(FLANNEL, flannel_takes_annotation=False, external_endpoint=True)
     keys = {"api_address": VIP, "host_network": "manual", "objects": "list", "hosts_file": False}
-    return planned(tmp, masters(1), workers(2), addons, **keys)
+    return plan_move(tmp, masters(1), workers(2), addons, **keys)
 
 
 def only_workers_in_their_subnet(tmp: Path) -> Change:
     moving = [
-        replace(one, new=one.old + 100, old_gateway=None, new_gateway=None) for one in workers(2, NETWORK_MANAGER)
+        replace(worker, new=worker.old + 100, old_gateway=None, new_gateway=None)
+        for worker in workers(2, NETWORK_MANAGER)
     ]
-    return planned(tmp, masters(1, moves=False), [*moving, node("worker3", 53, moves=False)], CILIUM, networks=())
+    return plan_move(tmp, masters(1, moves=False), [*moving, node("worker3", 53, moves=False)], CILIUM, networks=())
 
 
 def only_the_vip(tmp: Path) -> Change:
     vip = ApiAddress(VIP.old, VIP.old + 1)
-    return planned(tmp, masters(1, KUBE_VIP, moves=False), workers(1, NGINX, moves=False), api_address=vip, networks=())
+    return plan_move(
+        tmp, masters(1, KUBE_VIP, moves=False), workers(1, NGINX, moves=False), api_address=vip, networks=()
+    )
 
 
 def only_one_member(tmp: Path) -> Change:
     members = [node("master1", 10, HOSTS, IFUPDOWN, UNICAST), *masters(3, HOSTS, moves=False)[1:]]
-    return planned(tmp, members, [], CALICO)
+    return plan_move(tmp, members, [], CALICO)
 
 
 def other_interface(tmp: Path) -> Change:
     """Return a plan in which every host already has both addresses, and keeps them."""
-    both = {"new_link": Link(24, "eth1"), "has_new_address": True, "old_stays": True}
+    fields = {"new_link": Link(24, "eth1"), "has_new_address": True, "old_stays": True}
     member, worker = (
-        node(name, number, old_gateway=None, new_gateway=None, **both)
+        node(name, number, old_gateway=None, new_gateway=None, **fields)
         for name, number in (("master1", 10), ("worker1", 51))
     )
-    return planned(tmp, [member], [worker], replace(FLANNEL, plugin="unknown", plugin_selector=""), networks=())
+    return plan_move(tmp, [member], [worker], replace(FLANNEL, plugin="unknown", plugin_selector=""), networks=())
 
 
 def with_ipv6(tmp: Path) -> Change:
@@ -98,11 +101,11 @@ def with_ipv6(tmp: Path) -> Change:
         return Node(name, name, old, new, link, link, network.old[1], network.gateway, files=(netplan,))
 
     addons = replace(FLANNEL, service_address=ip_address("fd00:96::1"))
-    return planned(tmp, [on_ipv6("master1", 0x10)], [on_ipv6("worker1", 0x51)], addons, networks=(network,))
+    return plan_move(tmp, [on_ipv6("master1", 0x10)], [on_ipv6("worker1", 0x51)], addons, networks=(network,))
 
 
 PLANS: dict[str, Callable[[Path], Change]] = {
-    "whole cluster": complete,
+    "whole cluster": plan_complete_move,
     "whole cluster with one member and add-ons": one_member_with_addons,
     "whole cluster by hand": by_hand,
     "whole cluster with IPv6": with_ipv6,

@@ -14,16 +14,16 @@ from etcd_renumber.rehearsal.driver import KILL_SCRIPT
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness import command_coverage
 from harness.scenario import Scenario
-from tests.support.api_server import Api
+from tests.support.api_server import ApiServer
 
 # This host is not in a cluster. The members and their registered addresses are tested elsewhere.
-AROUND = r"""
+FAKES = r"""
 require_root() { :; }
 require_reviewed_host() { :; }
 find_etcdctl() { :; }
-read_member_list() { member_list=$RECORDED; }
+read_member_list() { member_list=$MEMBER_LIST; }
 members_are_healthy() { read_member_list; }
-api_get() { [[ " $SILENT " == *" $1 "* ]] || echo ok; }
+api_get() { [[ " $UNREACHABLE " == *" $1 "* ]] || echo ok; }
 """
 
 
@@ -34,29 +34,29 @@ def library_checksum(folder: Path) -> str:
 
 
 @dataclass
-class Member:
+class FakeMember:
     """A simulated host whose directories are below `folder`. Its runbook can run only the phase `cluster`.
 
-    `recorded` gives the registered address of each member, as "old" or "new". `silent` lists the addresses at which
-    no API server responds.
+    `registered` gives the registered address of each member, as "old" or "new". `unreachable` lists the addresses
+    at which no API server responds.
     """
 
-    made: Scenario
+    scenario: Scenario
     folder: Path
-    api: Api
-    recorded: str = "new new new"
-    silent: str = ""
-    before: list[str] = field(default_factory=list)  # bash that comes after everything is defined
-    killing: tuple[str, ...] = ()
+    api: ApiServer
+    registered: str = "new new new"
+    unreachable: str = ""
+    extra_code: list[str] = field(default_factory=list)  # bash that comes after everything is defined
+    pending_kill: tuple[str, ...] = ()
 
     @property
     def kubernetes(self) -> Path:
         return self.folder / "etc/kubernetes"
 
     @property
-    def saved(self) -> Path:
+    def backups(self) -> Path:
         """Return the location of the objects' backups."""
-        return self.folder / self.made.state.lstrip("/") / "configmaps"
+        return self.folder / self.scenario.state.lstrip("/") / "configmaps"
 
     def script(self) -> Path:
         programs = self.folder / "bin"
@@ -65,7 +65,7 @@ class Member:
         (programs / "kubectl").symlink_to(self.api.programs / "kubectl")
         self.kubernetes.mkdir(parents=True, exist_ok=True)
         (self.kubernetes / "admin.conf").write_text(self.api.kubeconfig.read_text())
-        source = self.made.host_folder("master1")
+        source = self.scenario.host_folder("master1")
         shutil.copytree(source / "lib", self.folder / "lib", dirs_exist_ok=True)
         for file in (self.folder / "lib").iterdir():
             text = file.read_text().replace("/var/lib/etcd-renumber", str(self.folder / "var/lib/etcd-renumber"))
@@ -73,37 +73,39 @@ class Member:
             file.write_text(text.replace("PATH=/usr/local/sbin:", f"PATH={programs}:"))
         text = (source / "runbook.sh").read_text()
         text = text.replace(library_checksum(source), library_checksum(self.folder))
-        members = zip(self.made.members, self.recorded.split(), strict=True)
-        recorded = "\n".join(f"1 https://{getattr(m, which)}:2380 {m.name}" for m, which in members)
-        values = f"RECORDED='{recorded}' SILENT='{self.silent}'"
+        members = zip(self.scenario.members, self.registered.split(), strict=True)
+        member_list = "\n".join(f"1 https://{getattr(m, side)}:2380 {m.name}" for m, side in members)
+        values = f"MEMBER_LIST='{member_list}' UNREACHABLE='{self.unreachable}'"
         assert text.endswith('main "$@"\n')
-        text = "\n".join([text.removesuffix('main "$@"\n'), values, AROUND, *self.before, 'main "$@"\n'])
+        text = "\n".join([text.removesuffix('main "$@"\n'), values, FAKES, *self.extra_code, 'main "$@"\n'])
         path = self.folder / "runbook.sh"
         path.write_text(text)
         return path
 
-    def runbook(self, *words: str, expect: int = 0) -> str:
+    def runbook(self, *arguments: str, expect: int = 0) -> str:
         """Run the runbook, and return its stdout followed by its stderr."""
-        done = command_coverage.bash(self.folder, self.script(), *words, seconds=120)
-        text = done.stdout + done.stderr
-        assert done.returncode == expect, f"{' '.join(words)}: exit {done.returncode}, not {expect}\n{text}"
+        result = command_coverage.run_bash(self.folder, self.script(), *arguments, seconds=120)
+        text = result.stdout + result.stderr
+        assert result.returncode == expect, f"{' '.join(arguments)}: exit {result.returncode}, not {expect}\n{text}"
         assert "unbound variable" not in text and "command not found" not in text, text
         return text
 
-    def start_killed(self, host: str, *words: str, after: int = 10000, before: str = "") -> Member:
+    def start_killed(self, host: str, *arguments: str, after: int = 10000, before: str = "") -> FakeMember:
         """Prepare a run that is killed with SIGKILL.
 
-        The kill comes after `after` commands, or before the first kubectl command with the verb `before`.
+        The kill comes after `after` commands, or before the first kubectl command with the verb `extra_code`.
         """
         command = f"kubectl --kubeconfig={self.kubernetes}/admin.conf --request-timeout=20s {before}" if before else ""
-        self.killing = (*words, str(after), command)
+        self.pending_kill = (*arguments, str(after), command)
         return self
 
     def wait(self, seconds: float) -> CommandResult:
-        *words, after, before = self.killing
+        *arguments, after, before = self.pending_kill
         time.sleep(1)  # kubectl restarts a DaemonSet once a second at most
         env = {**os.environ, "BASH_ENV": str(KILL_SCRIPT), "KILL_AFTER": after, "KILL_BEFORE": before}
-        argv = ("bash", str(self.script()), *words)
-        ran = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=seconds, check=False)
-        text = ran.stdout + ran.stderr
-        return CommandResult(argv, 137 if ran.returncode == -9 else ran.returncode, ran.stdout, ran.stderr, text, 0)
+        argv = ("bash", str(self.script()), *arguments)
+        result = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=seconds, check=False)
+        text = result.stdout + result.stderr
+        return CommandResult(
+            argv, 137 if result.returncode == -9 else result.returncode, result.stdout, result.stderr, text, 0
+        )

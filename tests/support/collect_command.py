@@ -13,15 +13,15 @@ def files(folder: Path) -> dict[str, bytes]:
     return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
 
 
-def output_of(status: int, *words: object) -> str:
+def output_of(status: int, *arguments: object) -> str:
     """Run etcd-renumber, require this exit status, and return its output."""
-    ran = CliRunner().invoke(app, [str(word) for word in words])
-    assert ran.exit_code == status, ran.output
-    return ran.output
+    result = CliRunner().invoke(app, [str(word) for word in arguments])
+    assert result.exit_code == status, result.output
+    return result.output
 
 
-def refused(*words: object) -> tuple[Problem, ...]:
+def problems_of(*arguments: object) -> tuple[Problem, ...]:
     """Run etcd-renumber, and return the problems with which it refuses the input."""
-    ran = CliRunner().invoke(app, [str(word) for word in words])
-    assert isinstance(ran.exception, Refused)
-    return ran.exception.problems
+    result = CliRunner().invoke(app, [str(word) for word in arguments])
+    assert isinstance(result.exception, Refused)
+    return result.exception.problems

@@ -6,18 +6,15 @@ import subprocess
 import sys
 from pathlib import Path
 
-from etcd_renumber.assets import folder
 from harness.paths import ROOT
 
-EXAMPLE = folder("examples") / "three-masters"
 
-
-def cli(*words: str, cwd: Path | None = None, given: str | None = None) -> tuple[int, str, str]:
-    """Run etcd-renumber with `given` as its input. Return its exit status, stdout and stderr."""
-    ran = subprocess.run(
-        [sys.executable, "-c", "from etcd_renumber.cli.main import main; main()", *words],
+def cli(*arguments: str, cwd: Path | None = None, stdin: str | None = None) -> tuple[int, str, str]:
+    """Run etcd-renumber with `stdin` as its input. Return its exit status, stdout and stderr."""
+    result = subprocess.run(
+        [sys.executable, "-c", "from etcd_renumber.cli.main import main; main()", *arguments],
         cwd=cwd,
-        input=given,
+        input=stdin,
         capture_output=True,
         encoding="utf-8",
         check=False,
@@ -28,9 +25,9 @@ def cli(*words: str, cwd: Path | None = None, given: str | None = None) -> tuple
             "LC_ALL": "C.UTF-8",
         },
     )
-    assert "Traceback" not in ran.stderr, ran.stderr
-    assert "\x1b" not in ran.stdout + ran.stderr, "a pipe gets no colour"
-    return ran.returncode, ran.stdout, ran.stderr
+    assert "Traceback" not in result.stderr, result.stderr
+    assert "\x1b" not in result.stdout + result.stderr, "a pipe gets no colour"
+    return result.returncode, result.stdout, result.stderr
 
 
 def codes(err: str, severity: str = "error") -> list[str]:
@@ -38,9 +35,11 @@ def codes(err: str, severity: str = "error") -> list[str]:
     return re.findall(rf"^{severity}: .* \[([a-z0-9-]+)\]$", err, re.MULTILINE)
 
 
-def run(program: str, *words: object, expect: int = 0) -> str:
+def run(program: str, *arguments: object, expect: int = 0) -> str:
     """Run a program of this environment, and require the exit status `expect`. Return stderr followed by stdout."""
     env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
-    ran = subprocess.run([program, *map(str, words)], env=env, input="", capture_output=True, text=True, check=False)
-    assert ran.returncode == expect and "Traceback" not in ran.stderr, ran.stdout + ran.stderr
-    return ran.stderr + ran.stdout
+    result = subprocess.run(
+        [program, *map(str, arguments)], env=env, input="", capture_output=True, text=True, check=False
+    )
+    assert result.returncode == expect and "Traceback" not in result.stderr, result.stdout + result.stderr
+    return result.stderr + result.stdout

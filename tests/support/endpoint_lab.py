@@ -22,9 +22,9 @@ from etcd_renumber.rehearsal.kubeadm.node_image import node_image
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from etcd_renumber.render.change_folder import render
-from harness.command_audit import strange
+from harness.command_audit import undeclared_commands
 from tests.support.pki import make_ca, make_leaf
-from tests.support.whole_cluster import planned
+from tests.support.whole_cluster import plan_move
 
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED = "/etc/keepalived/keepalived.conf"
@@ -96,22 +96,22 @@ class EndpointLab:
     def masters(self) -> list[str]:
         return [member.name for member in self.change.cluster.mapping.members]
 
-    def start(self, name: str, *words: str) -> RunningCommand:
-        return self.machines[name].start(["bash", "/root/change/runbook.sh", *words])
+    def start(self, name: str, *arguments: str) -> RunningCommand:
+        return self.machines[name].start(["bash", "/root/change/runbook.sh", *arguments])
 
-    def run(self, name: str, *words: str, expect: int = 0) -> CommandResult:
+    def run(self, name: str, *arguments: str, expect: int = 0) -> CommandResult:
         """Run the runbook, and check its exit status and that its phase declares every command."""
-        return self._checked(name, words, self.start(name, *words).wait(200), expect)
+        return self._checked(name, arguments, self.start(name, *arguments).wait(200), expect)
 
-    def run_at_once(self, names: Sequence[str], *words: str) -> dict[str, CommandResult]:
-        started = {name: self.start(name, *words) for name in names}
-        return {name: self._checked(name, words, running.wait(200), 0) for name, running in started.items()}
+    def run_at_once(self, names: Sequence[str], *arguments: str) -> dict[str, CommandResult]:
+        started = {name: self.start(name, *arguments) for name in names}
+        return {name: self._checked(name, arguments, running.wait(200), 0) for name, running in started.items()}
 
-    def _checked(self, name: str, words: tuple[str, ...], ran: CommandResult, expect: int) -> CommandResult:
-        print(ran.text)
-        assert ran.exit == expect, ran.text + self.machines[name].log("keepalived")
-        assert strange(self.change, name, words, ran) == []
-        return ran
+    def _checked(self, name: str, arguments: tuple[str, ...], result: CommandResult, expect: int) -> CommandResult:
+        print(result.text)
+        assert result.exit == expect, result.text + self.machines[name].log("keepalived")
+        assert undeclared_commands(self.change, name, arguments, result) == []
+        return result
 
     def pretend_completed(self, phase: str) -> None:
         """Journal a phase that needs Kubernetes as complete on every node."""
@@ -127,8 +127,8 @@ class EndpointLab:
 
     def holders(self, vip: Address) -> list[str]:
         def has_vip(machine: Machine) -> bool:
-            words = Path(f"/proc/{machine.namespaces.pid}/net/fib_trie").read_text().split()
-            return any(words[n : n + 4] == [str(vip), "/32", "host", "LOCAL"] for n in range(len(words)))
+            fields = Path(f"/proc/{machine.namespaces.pid}/net/fib_trie").read_text().split()
+            return any(fields[n : n + 4] == [str(vip), "/32", "host", "LOCAL"] for n in range(len(fields)))
 
         return [name for name in self.masters if has_vip(self.machines[name])]
 
@@ -158,7 +158,7 @@ class EndpointLab:
         assert all(worked > 0 and failed <= may_fail for worked, failed in counts), counts
 
     @contextmanager
-    def one_master_of(self, vip: Address) -> Iterator[None]:
+    def never_two_holders(self, vip: Address) -> Iterator[None]:
         """Check that no two nodes have the VIP in two samples in a row. A handover can fall within one sample."""
         done, samples = threading.Event(), []
 
@@ -198,7 +198,7 @@ def _write_kubeconfig(machine: Machine, server: str) -> None:
     machine.write_text("/etc/kubernetes/kubelet.conf", "\n".join(lines) + "\n")
 
 
-def _reviewed(path: str, text: str) -> ConfigFile:
+def _config_file(path: str, text: str) -> ConfigFile:
     return ConfigFile(Path(path).parent.name, path, sha256(text), tuple(text.splitlines()))
 
 
@@ -210,8 +210,11 @@ def endpoint_lab(
 
     On the nodes `in_containers`, the test starts the programs itself.
     """
-    nodes = [replace(node, files=tuple(_reviewed(*file) for file in own.items())) for node, own in files.items()]
-    change = planned(tmp, nodes[:-1], nodes[-1:], api_address=vip if vip.old != vip.new else None)
+    nodes = [
+        replace(node, files=tuple(_config_file(*file) for file in node_files.items()))
+        for node, node_files in files.items()
+    ]
+    change = plan_move(tmp, nodes[:-1], nodes[-1:], api_address=vip if vip.old != vip.new else None)
     write_folder(tmp / "change", render(change), change.digest)
     addresses = {"127.0.0.1", vip.old, vip.new, *(address for node in nodes for address in (node.old, node.new))}
     ca = make_ca(tmp / "pki")
@@ -222,12 +225,12 @@ def endpoint_lab(
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()
         machines = {}
-        for number, (node, own) in enumerate(files.items(), 1):
+        for number, (node, node_files) in enumerate(files.items(), 1):
             is_worker = number == len(files)
             machine = machines[node.name] = Machine(HostSpec(node.name), namespaces, number, image.root, Path())
             for address in (node.old, node.new, *([OUTSIDE] if is_worker else [])):
                 machine.add_address(f"{address}/24")
-            for path, text in own.items():
+            for path, text in node_files.items():
                 machine.write_text(path, text, 0o755 if path == CHECK_SCRIPT else 0o644)
             _write_kubeconfig(machine, "127.0.0.1" if is_worker else str(vip.old))
             machine.copy_in(tmp / "pki", PKI)
@@ -238,7 +241,7 @@ def endpoint_lab(
                 "/etc/systemd/system/api.service", "[Unit]\nBefore=haproxy.service\n" + SERVICE + nonlocal_bind
             )
             machine.enable("api", "/etc/systemd/system")
-            for program in {Path(path).parent.name for path in own} if node.name not in in_containers else ():
+            for program in {Path(path).parent.name for path in node_files} if node.name not in in_containers else ():
                 machine.enable(program)
             machine.up()
         yield EndpointLab(change, machines)

@@ -50,7 +50,7 @@ def convert(hosts: Sequence[LabHost], tmp: Path) -> None:
 
 
 def mount_state_with_noexec(host: LabHost) -> None:
-    """The mount lasts until the next boot."""
+    """Mount the state directory with noexec until the next boot."""
     host.run_or_fail(["mkdir", "-p", STATE_ROOT])
     host.run_or_fail(["mount", "--bind", STATE_ROOT, STATE_ROOT])
     host.run_or_fail(["mount", "-o", "remount,bind,noexec", STATE_ROOT])
@@ -67,6 +67,6 @@ def certificate_profiles(hosts: Sequence[LabHost]) -> list[str]:
     return [x509(host.path(f"{PKI}/etcd/{name}.crt"), *PROFILE) for host in hosts for name in ("server", "peer")]
 
 
-def installed_tools(replica: ChangeDriver, host: str) -> set[str]:
+def installed_tools(driver: ChangeDriver, host: str) -> set[str]:
     """Return the names of the tools that this change has installed outside its state directory."""
-    return {path.name for path in replica[host].path(f"{INSTALLED_TOOLS}/{replica.change.digest}").iterdir()}
+    return {path.name for path in driver[host].path(f"{INSTALLED_TOOLS}/{driver.change.digest}").iterdir()}

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
-from harness.paths import ROOT
+from harness.paths import EXAMPLE
 
-FACTS = ROOT / "examples" / "three-masters" / "facts"
+FACTS = EXAMPLE / "facts"
 
 
 def three_masters() -> list[HostSpec]:

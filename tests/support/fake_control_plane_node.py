@@ -19,7 +19,7 @@ case $2 in
   *) cat "/run/api/$2" ;;
 esac"""
 CONTROL_PLANE = '{"kubernetes.io/os":"linux","node-role.kubernetes.io/control-plane":""}'
-ANSWERS = {
+RESPONSES = {
     "nodes": facts(
         *(f"/{name} | {old} | True | {CONTROL_PLANE} |  | linux" for name, old in MEMBERS.items()),
         *(f'/{name} | {old} | True | {{"kubernetes.io/os":"linux"}} |  | linux' for name, old in WORKERS.items()),
@@ -39,12 +39,12 @@ ANSWERS = {
 }
 
 
-def control_plane_node(root: Path, **answers: str) -> FakeHost:
+def control_plane_node(root: Path, **responses: str) -> FakeHost:
     host = FakeHost(root, "master2", MEMBERS["master2"])
     for file, text in manifests(hosts(3)[1], hosts(3)).items():
         host.write(f"{MANIFESTS}/{file}", text)
     host.write("/etc/kubernetes/admin.conf", f"    server: https://{VIP}:8443\n    token: {SECRET}\n")
     host.program("kubectl", KUBECTL)
-    for name, text in (ANSWERS | answers).items():
+    for name, text in (RESPONSES | responses).items():
         host.write(f"/run/api/{name}", text)
     return host

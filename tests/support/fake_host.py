@@ -46,9 +46,9 @@ class FakeHost:
 
     def path(self, path: str) -> Path:
         """Return the real path of a file of the host, and create its directory."""
-        real = self.root / path.lstrip("/")
-        real.parent.mkdir(parents=True, exist_ok=True)
-        return real
+        real_path = self.root / path.lstrip("/")
+        real_path.parent.mkdir(parents=True, exist_ok=True)
+        return real_path
 
     def write(self, path: str, text: str) -> None:
         self.path(path).write_text(self._below_root(text))
@@ -71,13 +71,13 @@ class FakeHost:
         text = self._below_root(collect_script_text()).replace("$EUID != 0", "0 != 0")
         text = re.sub(r"(?m)^export PATH=.*", f"export PATH={self.bin}", text)
         command = ["bash", "-s", f"192.0.2.9 50000 {self.address} 22"]
-        ran = subprocess.run(command, input=text.encode(), capture_output=True, timeout=60, check=False)
-        assert ran.returncode == 0, ran.stderr
-        self.stderr = ran.stderr.decode()
-        files = unpack_archive(ran.stdout, "host", "host")
+        result = subprocess.run(command, input=text.encode(), capture_output=True, timeout=60, check=False)
+        assert result.returncode == 0, result.stderr
+        self.stderr = result.stderr.decode()
+        files = unpack_archive(result.stdout, "host", "host")
         return {path: content.replace(bytes(self.root), b"") for path, content in files.items()}
 
-    def about(self) -> HostFacts:
+    def host_facts(self) -> HostFacts:
         return parse_host_facts(self.collect()["host.txt"].decode())
 
     def _below_root(self, text: str) -> str:

@@ -12,28 +12,30 @@ STEP = re.compile(r'\.(\w+)|\[\*\]|\[\?\(@\.name=="([^"]+)"\)\]')
 OPERATOR_METHODS = {'{"kubernetes": "NodeInternalIP"}': "kubernetes-internal-ip", '{"firstFound": true}': "first-found"}
 
 
-def evaluate(path, found):
+def evaluate(path, values):
     for key, name in STEP.findall(path):
         if key:
-            found = [one[key] for one in found if key in one]
+            values = [value[key] for value in values if key in value]
         else:
-            found = [item for one in found for item in one if not name or item["name"] == name]
-    return " ".join(one if isinstance(one, str) else json.dumps(one, separators=(",", ":")) for one in found)
+            values = [item for value in values for item in value if not name or item["name"] == name]
+    return " ".join(value if isinstance(value, str) else json.dumps(value, separators=(",", ":")) for value in values)
 
 
-def get(objects, words, options):
-    found = {"items": [objects["daemonset/calico-node"]]} if words == ["daemonsets"] else objects["/".join(words)]
+def get(objects, arguments, options):
+    resource = (
+        {"items": [objects["daemonset/calico-node"]]} if arguments == ["daemonsets"] else objects["/".join(arguments)]
+    )
     if options["output"].startswith("jsonpath="):
         template = options["output"].removeprefix("jsonpath=")
-        print(re.sub(r"\{(.*?)\}", lambda match: evaluate(match[1], [found]), template), end="")
+        print(re.sub(r"\{(.*?)\}", lambda match: evaluate(match[1], [resource]), template), end="")
     else:
-        print(json.dumps(found, indent=4, sort_keys=True))
+        print(json.dumps(resource, indent=4, sort_keys=True))
 
 
 def set_variable(objects, assignment):
     container = objects["daemonset/calico-node"]["spec"]["template"]["spec"]["containers"][0]
     name, has_value, value = assignment.partition("=")
-    container["env"] = [one for one in container["env"] if one["name"] != name.removesuffix("-")]
+    container["env"] = [variable for variable in container["env"] if variable["name"] != name.removesuffix("-")]
     if has_value:
         container["env"].append({"name": name, "value": value})
 
@@ -49,13 +51,13 @@ def patch(objects, target, options):
         target["spec"] = {key: value for key, value in (target["spec"] | change["spec"]).items() if value is not None}
 
 
-def main(file, *arguments):
+def main(file, *argv):
     with open(file) as text:
         objects = json.load(text)
-    options = dict(word[2:].partition("=")[::2] for word in arguments if word.startswith("--"))
-    match [word for word in arguments if not word.startswith("--")]:
-        case ["get", *words]:
-            return get(objects, words, options)
+    options = dict(argument[2:].partition("=")[::2] for argument in argv if argument.startswith("--"))
+    match [argument for argument in argv if not argument.startswith("--")]:
+        case ["get", *arguments]:
+            return get(objects, arguments, options)
         case ["replace"]:
             with open(options["filename"]) as text:
                 objects["configmap/kube-proxy"] = json.load(text)
@@ -67,8 +69,8 @@ def main(file, *arguments):
             patch(objects, objects[f"{kind}/{name}"], options)
         case ["certificate", "approve", name]:
             objects["approved"].append(name)
-        case words:
-            sys.exit(f"the fake does not know: {words}")
+        case arguments:
+            sys.exit(f"the fake does not know: {arguments}")
     with open(file, "w") as text:
         json.dump(objects, text)
 

@@ -13,8 +13,8 @@ NAMES = ("c1", "c2", "c10")
 FOLDERS = [f"out/{name}" for name in NAMES]
 
 
-def tool(*words: object, expect: int = 0) -> str:
-    return run("etcd-renumber", *words, expect=expect)
+def run_tool(*arguments: object, expect: int = 0) -> str:
+    return run("etcd-renumber", *arguments, expect=expect)
 
 
 def edit(path: str, old: str, new: str) -> None:
@@ -22,7 +22,7 @@ def edit(path: str, old: str, new: str) -> None:
     Path(path).write_text(Path(path).read_text().replace(old, new))
 
 
-def fetched(name: str) -> Path:
+def make_fetched_folder(name: str) -> Path:
     digest = yaml.safe_load(Path("fleet/inventory.yml").read_text())["clusters"]["hosts"][name]["digest"]
     (folder := Path("fleet/fetched", name, digest)).mkdir(parents=True)
     return folder
@@ -31,6 +31,8 @@ def fetched(name: str) -> Path:
 @pytest.fixture
 def fleet() -> None:
     edit("c1/mapping.yaml", "members:", "address_command: hook {{x}}\nmembers:")
-    tool("render", *NAMES)
-    tool("export", "ansible", *FOLDERS)
-    (fetched("c2") / "run.log").write_text("run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n")
+    run_tool("render", *NAMES)
+    run_tool("export", "ansible", *FOLDERS)
+    (make_fetched_folder("c2") / "run.log").write_text(
+        "run.sh: not reached: <script>alert(1)</script>\nrun.sh: hint: again\n"
+    )

@@ -1,6 +1,6 @@
 """Configuration files of Kubernetes installers that list the same two etcd members."""
 
-from tests.support.pasted import OLD
+from tests.support.import_samples import OLD
 
 KUBEONE = """apiVersion: kubeone.k8c.io/v1beta2
 kind: KubeOneCluster

@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from harness.scenario import hosts, scenario
-from tests.support.api_server import Api, api_server
-from tests.support.cluster_phase import Member
+from harness.scenario import hosts, make_scenario
+from tests.support.api_server import ApiServer, api_server
+from tests.support.cluster_phase import FakeMember
 
 VERSIONS = [
     "1.34.3",
@@ -97,28 +97,28 @@ DAEMONSET = {
 
 
 @pytest.fixture(scope="module", params=VERSIONS, name="server")
-def made_server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
+def running_server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
     with api_server(tmp_path_factory.mktemp("api"), request.param, NEW[0]) as api:
         yield api
 
 
 @pytest.fixture(name="api")
-def made_api(server: Api) -> Api:
+def api_with_objects(server: ApiServer) -> ApiServer:
     """Write the objects as kubeadm does, with master1 as the endpoint for all clients."""
-    server.put(*CONFIG, {"ClusterConfiguration": V1BETA4, "ClusterStatus": STATUS}, labels={"mine": OLD[0]})
-    server.put(*INFO, {"kubeconfig": KUBECONFIG % OLD[0], "jws-kubeconfig-abcdef": "x..y"})
-    server.put(*PROXY, {"kubeconfig.conf": KUBECONFIG % OLD[0], **OTHER})
-    server.forget("kube-system", "kube-proxy", "daemonset")
+    server.put_configmap(*CONFIG, {"ClusterConfiguration": V1BETA4, "ClusterStatus": STATUS}, labels={"mine": OLD[0]})
+    server.put_configmap(*INFO, {"kubeconfig": KUBECONFIG % OLD[0], "jws-kubeconfig-abcdef": "x..y"})
+    server.put_configmap(*PROXY, {"kubeconfig.conf": KUBECONFIG % OLD[0], **OTHER})
+    server.delete("kube-system", "kube-proxy", "daemonset")
     server.kubectl("create", "-f", "-", stdin=json.dumps(DAEMONSET))
     return server
 
 
-def member(tmp_path: Path, api: Api, **more: Any) -> Member:
-    made = scenario(tmp_path / "made", hosts(3), version="3.5", objects="kubeadm")
-    return Member(made, tmp_path / "host", api, **more)
+def fake_member(tmp_path: Path, api: ApiServer, **fields: Any) -> FakeMember:
+    scenario = make_scenario(tmp_path / "scenario", hosts(3), version="3.5", objects="kubeadm")
+    return FakeMember(scenario, tmp_path / "host", api, **fields)
 
 
-def texts(api: Api) -> list[str]:
+def texts(api: ApiServer) -> list[str]:
     """Return the four texts that the phase rewrites, in the order in which it rewrites them."""
     config = api.get(*CONFIG)["data"]
     return [

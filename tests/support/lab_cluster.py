@@ -11,7 +11,7 @@ import pytest
 from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.versions import NOW, OLD
+from harness.versions import CURRENT_VERSION, OLD_VERSION
 
 
 @pytest.fixture(scope="module")
@@ -20,8 +20,10 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[LabCluster]:
 
     `SPEC` in the test file, or the fixture's parameter, selects another topology.
     """
-    with lab_cluster(getattr(request, "param", None) or getattr(request.module, "SPEC", ClusterSpec(NOW))) as made:
-        yield made
+    with lab_cluster(
+        getattr(request, "param", None) or getattr(request.module, "SPEC", ClusterSpec(CURRENT_VERSION))
+    ) as running:
+        yield running
 
 
 @contextmanager
@@ -29,17 +31,19 @@ def lab_cluster(spec: ClusterSpec) -> Iterator[LabCluster]:
     """Provide a cluster for one test. It is booted from the cache if an earlier test has saved this topology."""
     if os.geteuid():
         pytest.skip("a lab cluster needs root: its nodes mount file systems and create cgroups")
-    with running_cluster(spec, print) as made:
-        yield made
+    with running_cluster(spec, print) as running:
+        yield running
 
 
-def named(spec: ClusterSpec) -> str:
+def spec_id(spec: ClusterSpec) -> str:
     """Return a short description for a test ID."""
-    without = "" if spec.node_ip else ", no --node-ip"
-    apart = f", etcd on {len(spec.etcd_hosts)} of its own" if spec.etcd_hosts else ""
+    node_ip = "" if spec.node_ip else ", no --node-ip"
+    external_etcd = f", etcd on {len(spec.etcd_hosts)} of its own" if spec.etcd_hosts else ""
     service = ", etcd as a service" if spec.etcd_service else ""
-    return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{without}{apart}{service}"
+    return f"{spec.version}, {len(spec.nodes)} hosts, {spec.endpoint}{node_ip}{external_etcd}{service}"
 
 
 # For `pytestmark`: runs every test of a file on the current Kubernetes version, then on the old one.
-ON_BOTH_VERSIONS = pytest.mark.parametrize("cluster", [ClusterSpec(NOW), ClusterSpec(OLD)], indirect=True, ids=named)
+ON_BOTH_VERSIONS = pytest.mark.parametrize(
+    "cluster", [ClusterSpec(CURRENT_VERSION), ClusterSpec(OLD_VERSION)], indirect=True, ids=spec_id
+)

@@ -33,4 +33,4 @@ def call(
     """Run this code as the body of a phase. The state directory is `root/state`, and `folder` contains lib/."""
     (root / "state").mkdir(exist_ok=True)
     script = SCRIPT.format(folder=folder, root=root, new=new, verb=verb, code=code)
-    return command_coverage.bash(root, "-c", script, seconds=60)
+    return command_coverage.run_bash(root, "-c", script, seconds=60)

@@ -12,6 +12,6 @@ def tables(text: str) -> list[list[list[str]]]:
 
 def table(text: str, *header: str) -> list[list[str]]:
     """Return the body rows of the only table whose header starts with these cells."""
-    found = [t[1:] for t in tables(text) if tuple(t[0][: len(header)]) == header]
-    assert len(found) == 1, header
-    return found[0]
+    matches = [t[1:] for t in tables(text) if tuple(t[0][: len(header)]) == header]
+    assert len(matches) == 1, header
+    return matches[0]

@@ -16,8 +16,8 @@ from etcd_renumber.recovery.folders import write_input
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 from harness import scenario
 from tests.support.cluster_facts import HAPROXY, KEEPALIVED, NODES, VIP, facts, file_facts, moved
-from tests.support.unit_shapes import SHAPES
-from tests.support.unit_shapes import facts as unit_facts
+from tests.support.etcd_services import SERVICE_LAYOUTS
+from tests.support.etcd_services import service_facts as unit_facts
 
 CLUSTER_CA = "A1" * 32
 TIME = "2030-01-02T03:04:05Z"
@@ -27,13 +27,14 @@ TIME = "2030-01-02T03:04:05Z"
 class MovedCluster:
     """By default, every file has the addresses of NODES, every node is in 192.168.110.0/24, and the API is down.
 
-    `present` replaces a node's address, and `configured` the one in all files. `more` adds lines to a node's host.txt.
+    `present` replaces a node's address, and `configured` the one in all files.
+    `extra_facts` adds lines to a node's host.txt.
     """
 
     names: tuple[str, ...] = ("master1", "worker1", "worker2")
     present: dict[str, str] = field(default_factory=dict)
     configured: dict[str, str] = field(default_factory=dict)
-    more: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    extra_facts: dict[str, tuple[str, ...]] = field(default_factory=dict)
     edit: Callable[[str, str, str], str] = lambda node, path, text: text
     vip: str = ""
     is_up: bool = False
@@ -50,16 +51,18 @@ class MovedCluster:
         return self.configured.get(name, NODES[name])
 
     def files(self, name: str) -> Files:
-        texts = {"host.txt": self._host_text(name) + facts(*self.more.get(name, ()))}
+        texts = {"host.txt": self._host_text(name) + facts(*self.extra_facts.get(name, ()))}
         if name in self.members:
-            every = [scenario.Host(one, self.in_files(one), self.address(one)) for one in self.members]
-            own = every[self.members.index(name)]
+            members = [scenario.Host(member, self.in_files(member), self.address(member)) for member in self.members]
+            host = members[self.members.index(name)]
             if self.etcd_service:
-                found = unit_facts(SHAPES["Kubespray"], own, every)
+                member_files = unit_facts(SERVICE_LAYOUTS["Kubespray"], host, members)
             else:
-                found = scenario.manifests(own, every, version="3.6")
-            texts |= {f"manifests/{file}" if file.endswith(".yaml") else file: text for file, text in found.items()}
-            texts["pki/etcd/ca.crt"] = (scenario.EXAMPLE.parent / "pki/etcd/ca.crt").read_text()
+                member_files = scenario.manifests(host, members, version="3.6")
+            texts |= {
+                f"manifests/{file}" if file.endswith(".yaml") else file: text for file, text in member_files.items()
+            }
+            texts["pki/etcd/ca.crt"] = (scenario.EXAMPLE_MANIFESTS.parent / "pki/etcd/ca.crt").read_text()
         return {path: self.edit(name, path, text).encode() for path, text in texts.items()}
 
     def at(self, target: str) -> Files:
@@ -96,23 +99,25 @@ class MovedCluster:
             f"server | /etc/kubernetes/kubelet.conf | https://{server}",
             "cni | flannel",
         )
-        text += file_facts("hosts", "/etc/hosts", *(f"{self.in_files(one)} {one}" for one in self.names))
+        text += file_facts("hosts", "/etc/hosts", *(f"{self.in_files(node)} {node}" for node in self.names))
         return text + (self._member_text(name, server) if name in self.members else "")
 
     def _member_text(self, name: str, server: str) -> str:
-        names = ", ".join(f"IP Address:{one}" for one in dict.fromkeys((NODES[name], "127.0.0.1", self.in_files(name))))
-        text = facts(*(f"certificate | /etc/kubernetes/pki/etcd/{one}.crt | {names}" for one in ("server", "peer")))
+        names = ", ".join(
+            f"IP Address:{item}" for item in dict.fromkeys((NODES[name], "127.0.0.1", self.in_files(name)))
+        )
+        text = facts(*(f"certificate | /etc/kubernetes/pki/etcd/{item}.crt | {names}" for item in ("server", "peer")))
         kind = "member" if self.is_up else "stored-member"
-        text += facts(*(f"{kind} | {one} | https://{self.in_files(one)}:2380" for one in self.members))
+        text += facts(*(f"{kind} | {item} | https://{self.in_files(item)}:2380" for item in self.members))
         if self.vip:
-            backends = (f"server ... {self.in_files(one)}:6443 check" for one in self.members)
+            backends = (f"server ... {self.in_files(item)}:6443 check" for item in self.members)
             text += file_facts("haproxy", HAPROXY, *backends) + file_facts("keepalived", KEEPALIVED, self.vip)
             text += facts(f"virtual | {self.vip} | {KEEPALIVED}")
         if not self.is_up:
             return text + facts("not-checked | api | The connection was refused")
         return text + facts(
-            *(f"node | {one} | {self.in_files(one)} | True | worker |  | linux" for one in self.names),
-            *(f"lease | {one} | {TIME}" for one in self.names),
+            *(f"node | {item} | {self.in_files(item)} | True | worker |  | linux" for item in self.names),
+            *(f"lease | {item} | {TIME}" for item in self.names),
             f"leases-read | {TIME}",
             f"kube-proxy-server | https://{server}",
             *(f"checked | {query}" for query in ("nodes", "leases", "kube-proxy")),
@@ -130,7 +135,9 @@ def recovered(names: tuple[str, ...] = MovedCluster.names, **options: object) ->
 
 WITH_VIP = MovedCluster(tuple(NODES), vip=VIP)
 PLANS: dict[str, Callable[[Path], Change]] = {
-    "recovery of one member and workers": MovedCluster(more={"worker1": ("server-tls-bootstrap | true",)}).change,
+    "recovery of one member and workers": MovedCluster(
+        extra_facts={"worker1": ("server-tls-bootstrap | true",)}
+    ).change,
     "recovery of three members and a VIP": WITH_VIP.change,
     "recovery of etcd as a service": MovedCluster(("master1",), etcd_service=True).change,
     "recovery of edited manifests and an earlier address": MovedCluster(

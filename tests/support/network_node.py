@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -22,7 +21,8 @@ from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.network import run_ip
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.change_folder import render
-from tests.support.whole_cluster import masters, planned
+from tests.support.single_node import generate_host_key
+from tests.support.whole_cluster import masters, plan_move
 
 
 @dataclass(frozen=True)
@@ -121,7 +121,7 @@ main "$@"
 """
 
 
-class Worker:
+class BootedWorker:
     """The node, its router, and the rendered runbook on it."""
 
     def __init__(self, node: Machine, router: Machine, manager: str, addresses: Addresses, tmp: Path) -> None:
@@ -149,26 +149,28 @@ class Worker:
         member = masters(1, moves=False)[0]
         if not is_ipv4:
             member = replace(member, old=ip_address("fd00:1::64"), new=ip_address("fd00:1::64"))
-        self.change = planned(tmp, [member], [replace(worker, files=(file,))], Addons(), hosts_file=False)
+        self.change = plan_move(tmp, [member], [replace(worker, files=(file,))], Addons(), hosts_file=False)
         for name, text in render(self.change).items():
             if name.startswith("workers/"):
                 node.write_text(f"/opt/{name}", text)
         runbook = node.read_text("/opt/workers/runbook.sh")
         node.write_text("/opt/workers/test.sh", runbook.replace('main "$@"\n', WITHOUT_KUBERNETES))
 
-    def run(self, *words: str, **environment: object) -> CommandResult:
-        return self.node.run(["bash", "/opt/workers/test.sh", *words], {k: str(v) for k, v in environment.items()}, 120)
+    def run(self, *arguments: str, **environment: object) -> CommandResult:
+        return self.node.run(
+            ["bash", "/opt/workers/test.sh", *arguments], {k: str(v) for k, v in environment.items()}, 120
+        )
 
-    def must(self, verb: str, *phases: str, **environment: object) -> str:
+    def run_or_fail(self, verb: str, *phases: str, **environment: object) -> str:
         output = ""
         for phase in phases:
-            ran = self.run(verb, phase, **environment)
-            assert ran.exit == 0, ran.text
-            output += ran.text
+            result = self.run(verb, phase, **environment)
+            assert result.exit == 0, result.text
+            output += result.text
         return output
 
-    def ip(self, *words: str) -> list[dict]:
-        return json.loads(self.node.run_or_fail(["ip", "-json", f"-{self.addresses.version}", *words]))
+    def ip(self, *arguments: str) -> list[dict]:
+        return json.loads(self.node.run_or_fail(["ip", "-json", f"-{self.addresses.version}", *arguments]))
 
     def state(self) -> tuple[set[str], set[str], str]:
         """Return the addresses, the gateways of all routes, and the source address of the static route."""
@@ -176,18 +178,18 @@ class Worker:
         routes = self.ip("route", "show")
         sources = [route.get("prefsrc", "") for route in routes if route["dst"] == self.addresses.branch]
         return (
-            {one["local"] for link in listed for one in link["addr_info"] if one},
+            {address["local"] for link in listed for address in link["addr_info"] if address},
             {route["gateway"] for route in routes if "gateway" in route},
             " ".join(sources),
         )
 
     def expect(self, addresses: set[str], gateway: str, source: str) -> None:
         """Wait until the node has this state, and reaches the networks behind its router."""
-        wanted = (addresses, {gateway}, source)
+        expected = (addresses, {gateway}, source)
         try:
-            self.node.wait_for(lambda: self.state() == wanted, 40, "the network is configured")
+            self.node.wait_for(lambda: self.state() == expected, 40, "the network is configured")
         finally:
-            assert self.state() == wanted
+            assert self.state() == expected
         for address in (self.addresses.remote, self.addresses.branch):
             self.node.run_or_fail(["ping", "-c", "1", "-w", "10", address])
 
@@ -205,10 +207,10 @@ class Worker:
     @contextmanager
     def machine_that_forwards_nothing(self, address: str) -> Iterator[None]:
         """Give this address to the lab's bridge, which has no route to the networks behind the router."""
-        words = (f"{address}/{self.addresses.prefix}", "dev", "wire")
-        run_ip(self.node.lab.namespaces, "address", "add", *words)
+        address_arguments = (f"{address}/{self.addresses.prefix}", "dev", "wire")
+        run_ip(self.node.lab.namespaces, "address", "add", *address_arguments)
         yield
-        run_ip(self.node.lab.namespaces, "address", "del", *words)
+        run_ip(self.node.lab.namespaces, "address", "del", *address_arguments)
 
     def has_timer(self) -> bool:
         return bool(
@@ -234,17 +236,16 @@ class Worker:
 def _select_service(node: Machine, service: str) -> None:
     """Mask the other network managers. Without udev, NetworkManager must be told to manage a veth device."""
     node.write_text("/etc/NetworkManager/conf.d/lab.conf", "[main]\nno-auto-default=*\n[device]\nmanaged=1\n")
-    key = node.path("/etc/ssh/ssh_host_ed25519_key")
     node.write_text("/etc/ssh/authorized_keys", "")
     node.write_text("/etc/systemd/system/.keep", "")
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+    generate_host_key(node)
     waiting = {"systemd-networkd-wait-online", "NetworkManager-wait-online"}
     for other in (SERVICES - {service}) | waiting:
         node.path(f"/etc/systemd/system/{other}.service").symlink_to("/dev/null")
 
 
 @contextmanager
-def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[Worker]:
+def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[BootedWorker]:
     """Provide a worker with its old address. The router has both gateways."""
     image = node_image(docker=False, report=lambda line: None, more_packages=("ifupdown", "network-manager"))
     with closing(lab.create()) as namespaces:
@@ -258,7 +259,9 @@ def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[Wor
         for address in (addresses.remote, addresses.branch):
             router.run_or_fail(["ip", "address", "add", address, "dev", "lo"])
 
-        worker = Worker(Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp)
+        worker = BootedWorker(
+            Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp
+        )
         worker.node.up()
         worker.expect({addresses.old}, addresses.old_gateway, addresses.old)
         yield worker

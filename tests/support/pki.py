@@ -28,10 +28,10 @@ RICH_NAMES = "URI:spiffe://x/y, email:a@example.org, DNS:*.etcd.local, RID:1.2.3
 NAMES = "DNS:localhost, DNS:master1, IP:192.168.100.10, IP:127.0.0.1, IP:::1"
 
 
-def openssl(*words: str | Path, stdin: str = "") -> str:
-    done = subprocess.run(["openssl", *map(str, words)], input=stdin, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+def openssl(*arguments: str | Path, stdin: str = "") -> str:
+    result = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, text=True, timeout=60)
+    assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
 def make_key(path: Path, kind: str = "EC") -> Path:
@@ -80,5 +80,5 @@ def text_of(cert: Path) -> str:
     return openssl("x509", "-noout", "-text", "-certopt", "no_serial,no_sigdump,no_validity", "-in", cert)
 
 
-def x509(cert: Path, *what: str) -> str:
-    return openssl("x509", "-noout", *what, "-in", cert)
+def x509(cert: Path, *options: str) -> str:
+    return openssl("x509", "-noout", *options, "-in", cert)

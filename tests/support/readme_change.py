@@ -11,7 +11,8 @@ from harness.scenario import hosts
 from tests.support.ssh import ADMIN
 
 CANARY = "canary-7c1f"
-PLANT = rf"""for file in $(grep -rlE 'PRIVATE KEY|client-key-data|token:' /etc/kubernetes /var/lib/kubelet/pki); do
+PLANT_SCRIPT = rf"""
+for file in $(grep -rlE 'PRIVATE KEY|client-key-data|token:' /etc/kubernetes /var/lib/kubelet/pki); do
   printf '\n# {CANARY}\n' >>"$file" && cat "$file"
 done"""
 KEEPALIVED = """vrrp_instance api {
@@ -28,23 +29,33 @@ KEEPALIVED = """vrrp_instance api {
 """.replace("CANARY", CANARY)
 
 
-def follow_readme(bed, operator: Callable[..., str], address_command: str, tmp: Path, *commands: str) -> None:
-    """`operator` runs a command in `tmp`, with ssh access to the hosts, and returns its output."""
+def follow_readme(lab, operator: Callable[..., str], address_command: str, tmp: Path, *commands: str) -> None:
+    """Make the change as README.md describes.
+
+    `operator` runs a command in `tmp`, with ssh access to the hosts, and returns its output.
+    """
     secrets = [CANARY]
     for host in hosts(3):
-        bed[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
-        bed[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
-        secrets += re.findall(r"PRIVATE KEY-----\n.*\n(.{40})", bed[host.name].run_or_fail(["bash", "-c", PLANT]))
+        lab[host.name].write_text(f"/home/{ADMIN}/.bashrc", "echo Welcome\n")
+        lab[host.name].write_text("/etc/keepalived/keepalived.conf", KEEPALIVED)
+        secrets += re.findall(
+            r"PRIVATE KEY-----\n.*\n(.{40})", lab[host.name].run_or_fail(["bash", "-c", PLANT_SCRIPT])
+        )
     operator("etcd-renumber", "collect", "prod", *(f"--host={ADMIN}@{host.old}" for host in hosts(3)))
-    brought = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
-    assert len(secrets) > 12 and not [secret for secret in secrets if secret in brought]
-    said = (tmp / "prod/facts/master2/host.txt").read_text()
-    print(said)
-    about = parse_host_facts(said)
-    assert about.members == tuple((host.name, f"https://{host.old}:2380") for host in hosts(3))
-    assert [address for address, _ in about.virtual] == ["192.168.110.100/24", "2001:db8::1"]
-    assert about.reached == "192.168.100.11" and about.etcd.startswith("3.") and about.servers and about.data
-    assert re.search(r"certificate\t.*peer.crt\t.*192.168.100.11", said) and "route\t192.168.100.0/24" in said
+    collected = "".join(path.read_text() for path in (tmp / "prod").rglob("*") if path.is_file())
+    assert len(secrets) > 12 and not [secret for secret in secrets if secret in collected]
+    host_text = (tmp / "prod/facts/master2/host.txt").read_text()
+    print(host_text)
+    host_facts = parse_host_facts(host_text)
+    assert host_facts.members == tuple((host.name, f"https://{host.old}:2380") for host in hosts(3))
+    assert [address for address, _ in host_facts.virtual] == ["192.168.110.100/24", "2001:db8::1"]
+    assert (
+        host_facts.reached == "192.168.100.11"
+        and host_facts.etcd.startswith("3.")
+        and host_facts.servers
+        and host_facts.data
+    )
+    assert re.search(r"certificate\t.*peer.crt\t.*192.168.100.11", host_text) and "route\t192.168.100.0/24" in host_text
 
     mapping = tmp / "prod/mapping.yaml"
     text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())

@@ -10,8 +10,8 @@ NAMES = ("master1", "master2", "master3")
 REFUSED = 'echo "runbook.sh: no disk [no-space]" >&2; echo "runbook.sh: hint: buy one" >&2; exit {}'
 
 
-def events(made: Scenario) -> list[dict[str, object]]:
-    path = made.folder / "evidence" / made.change.digest / "run.jsonl"
+def events(scenario: Scenario) -> list[dict[str, object]]:
+    path = scenario.folder / "evidence" / scenario.change.digest / "run.jsonl"
     return [json.loads(line) for line in path.read_text().splitlines()]
 
 

@@ -20,8 +20,13 @@ def booted_node() -> Iterator[Machine]:
         (namespaces.directory / "programs").mkdir()
         node = Machine(HostSpec("node"), namespaces, 1, image.root, Path(), ["192.0.2.1/24", "198.51.100.1/24"])
         node.add_address("192.0.2.10/24")
-        key = node.path("/etc/ssh/ssh_host_ed25519_key")
-        key.parent.mkdir()
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+        generate_host_key(node)
         node.up()
         yield node
+
+
+def generate_host_key(node: Machine) -> None:
+    """Create the host key that the node's sshd needs."""
+    key = node.path("/etc/ssh/ssh_host_ed25519_key")
+    key.parent.mkdir(exist_ok=True)
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)

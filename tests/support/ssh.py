@@ -55,25 +55,25 @@ esac
 PAM = "".join(f"{kind} sufficient pam_permit.so\n" for kind in ("auth", "account", "session"))
 
 
-def key(folder: Path, name: str) -> tuple[str, str]:
+def key_pair(folder: Path, name: str) -> tuple[str, str]:
     """Return the private and the public key of a throwaway key pair."""
     path = folder / name
     if not path.exists():
-        words = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", str(path)]
-        subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
+        command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", str(path)]
+        subprocess.run(command, check=True, stdin=subprocess.DEVNULL)
     return path.read_text(), path.with_name(f"{name}.pub").read_text()
 
 
-def serve(host: LabHost, keys: Path) -> RunningCommand:
+def start_sshd(host: LabHost, keys: Path) -> RunningCommand:
     """Start the host's sshd, and create the users and files that it needs."""
-    host.write_text("/etc/ssh/host_key", key(keys, host.name)[0], 0o600)
+    host.write_text("/etc/ssh/host_key", key_pair(keys, host.name)[0], 0o600)
     host.write_text("/etc/ssh/sshd_config", SSHD)
-    people = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
+    users = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
     if ADMIN not in host.read_text("/etc/passwd"):
-        host.write_text("/etc/passwd", host.read_text("/etc/passwd") + people)
+        host.write_text("/etc/passwd", host.read_text("/etc/passwd") + users)
         host.write_text("/etc/group", host.read_text("/etc/group") + f"{ADMIN}:x:1000:\n")
     for user in ("root", ADMIN):
-        host.write_text(f"/etc/ssh/keys/{user}", key(keys, "operator")[1])
+        host.write_text(f"/etc/ssh/keys/{user}", key_pair(keys, "operator")[1])
     host.run_or_fail(["install", "-d", "-m", "0755", "/run/sshd"])
     host.run_or_fail(["install", "-d", "-o", ADMIN, f"/home/{ADMIN}"])
     host.write_text("/etc/sudoers", f"root ALL=(ALL) ALL\n{ADMIN} ALL=(ALL) NOPASSWD: ALL\n", 0o440)
@@ -83,78 +83,82 @@ def serve(host: LabHost, keys: Path) -> RunningCommand:
     return server
 
 
-def ssh_config(keys: Path, known: Mapping[str, str], ways: str = "") -> Path:
+def ssh_config(keys: Path, known: Mapping[str, str], extra_config: str = "") -> Path:
     """Write an ssh configuration with the operator's key. `known` maps each address to the host whose key it has."""
-    (keys / "known_hosts").write_text("".join(f"{address} {key(keys, name)[1]}" for address, name in known.items()))
-    (keys / "config").write_text(f"IdentityFile {keys}/operator\nUserKnownHostsFile {keys}/known_hosts\n{ways}")
+    (keys / "known_hosts").write_text(
+        "".join(f"{address} {key_pair(keys, name)[1]}" for address, name in known.items())
+    )
+    (keys / "config").write_text(f"IdentityFile {keys}/operator\nUserKnownHostsFile {keys}/known_hosts\n{extra_config}")
     return keys / "config"
 
 
-def at_desk(host: LabHost, config: Path, *words: object, expect: int = 0) -> str:
+def run_on_workstation(host: LabHost, config: Path, *arguments: object, expect: int = 0) -> str:
     """Run a program of this machine in the host's network with this ssh configuration, and return its output."""
-    desk = config.parents[1]
+    workstation = config.parents[1]
     for program in ("ssh", "sftp", "scp"):
         (config.parent / program).write_text(f'#!/bin/sh\nexec {shutil.which(program)} -F {config} "$@"\n')
         (config.parent / program).chmod(0o755)
     env = {
         "PATH": f"{config.parent}:{Path(sys.executable).parent}:{os.environ['PATH']}",
         "LC_ALL": "C.UTF-8",
-        "ANSIBLE_HOME": str(desk / ".ansible"),
+        "ANSIBLE_HOME": str(workstation / ".ansible"),
         "ANSIBLE_PIPELINING": "true",
         "ANSIBLE_PYTHON_INTERPRETER": "/usr/bin/python3",
         "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=10s",
     }
     with tempfile.TemporaryDirectory() as sockets:  # the path of a socket is limited to 108 bytes
         env |= {"ANSIBLE_SSH_CONTROL_PATH_DIR": sockets}
-        argv = [*host.namespaces.enter("net"), *map(str, words)]
-        ran = subprocess.run(
-            argv, cwd=desk, env=os.environ | env, input="", capture_output=True, text=True, timeout=1200
+        argv = [*host.namespaces.enter("net"), *map(str, arguments)]
+        result = subprocess.run(
+            argv, cwd=workstation, env=os.environ | env, input="", capture_output=True, text=True, timeout=1200
         )
-    assert ran.returncode == expect, f"{words}: exit {ran.returncode}\n{ran.stdout[-8000:]}\n{ran.stderr}"
-    return ran.stdout + ran.stderr
+    assert result.returncode == expect, (
+        f"{arguments}: exit {result.returncode}\n{result.stdout[-8000:]}\n{result.stderr}"
+    )
+    return result.stdout + result.stderr
 
 
-class Jump:
+class JumpHost:
     """A test cluster with a jump host. ssh logs in as `user`, and knows the host keys only by the old addresses."""
 
-    def __init__(self, rig: SimulatedChange, keys: Path, user: str = "root") -> None:
-        self.rig, self.keys, self.user = rig, keys, user
-        self.host: LabHost = rig.lab["jump"]
+    def __init__(self, simulation: SimulatedChange, keys: Path, user: str = "root") -> None:
+        self.simulation, self.keys, self.user = simulation, keys, user
+        self.host: LabHost = simulation.lab["jump"]
         self.servers: dict[str, RunningCommand] = {}
         keys.mkdir(exist_ok=True)
-        for member in rig.made.members:
+        for member in simulation.scenario.members:
             self.serve(member.name)
-        self.host.write_text("/root/.ssh/id_ed25519", key(keys, "operator")[0], 0o600)
+        self.host.write_text("/root/.ssh/id_ed25519", key_pair(keys, "operator")[0], 0o600)
         self.host.write_text("/root/.ssh/config", f"User {user}\n", 0o600)
-        self.know({m.old: m.name for m in rig.made.members})
-        self.host.copy_in(rig.made.folder, OUT)
+        self.write_known_hosts({m.old: m.name for m in simulation.scenario.members})
+        self.host.copy_in(simulation.scenario.folder, OUT)
 
     def serve(self, name: str) -> None:
-        self.servers[name] = serve(self.rig[name], self.keys)
+        self.servers[name] = start_sshd(self.simulation[name], self.keys)
 
-    def know(self, addresses: Mapping[str, str]) -> None:
+    def write_known_hosts(self, addresses: Mapping[str, str]) -> None:
         """Write known_hosts. `addresses` maps each address to the host whose key it has."""
-        lines = [f"{address} {key(self.keys, name)[1]}" for address, name in addresses.items()]
+        lines = [f"{address} {key_pair(self.keys, name)[1]}" for address, name in addresses.items()]
         self.host.write_text("/root/.ssh/known_hosts", "".join(lines), 0o600)
 
     def connections(self, name: str) -> list[int]:
         """Return the host's sshd processes that serve a connection."""
         first = self.servers[name].pid
-        return [pid for pid in self.rig[name].processes("sshd") if pid != first]
+        return [pid for pid in self.simulation[name].processes("sshd") if pid != first]
 
     # --- run.sh ---
 
-    def start(self, *words: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> RunningCommand:
-        return self.host.start(["bash", f"{OUT}/run.sh", *words], env=env, stdin=stdin)
+    def start(self, *arguments: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> RunningCommand:
+        return self.host.start(["bash", f"{OUT}/run.sh", *arguments], env=env, stdin=stdin)
 
     def run(
-        self, *words: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None
+        self, *arguments: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None
     ) -> CommandResult:
-        ran = self.start(*words, env=env, stdin=stdin).wait(600)
-        assert ran.exit == expect, f"run.sh {' '.join(words)}: exit {ran.exit}, not {expect}\n{ran.text}"
-        return ran
+        result = self.start(*arguments, env=env, stdin=stdin).wait(600)
+        assert result.exit == expect, f"run.sh {' '.join(arguments)}: exit {result.exit}, not {expect}\n{result.text}"
+        return result
 
-    def until(self, running: RunningCommand, text: str, seconds: float = 180) -> None:
+    def wait_for_output(self, running: RunningCommand, text: str, seconds: float = 180) -> None:
         """Wait until the process has printed this text."""
         deadline = time.monotonic() + seconds
         while text not in running.text:
@@ -164,32 +168,34 @@ class Jump:
 
 
 @contextmanager
-def people(rig: SimulatedChange, running: RunningCommand) -> Iterator[None]:
+def changing_addresses(simulation: SimulatedChange, running: RunningCommand) -> Iterator[None]:
     """Act as the operator: make each address change that run.sh prints, until the block ends."""
-    over = threading.Event()
-    thread = threading.Thread(target=_obey, args=(rig, running, over), daemon=True)
+    finished = threading.Event()
+    thread = threading.Thread(target=_change_addresses, args=(simulation, running, finished), daemon=True)
     thread.start()
     try:
         yield
     finally:
-        over.set()
+        finished.set()
         thread.join()
 
 
-def _obey(rig: SimulatedChange, running: RunningCommand, over: threading.Event) -> None:
+def _change_addresses(simulation: SimulatedChange, running: RunningCommand, finished: threading.Event) -> None:
     done = 0
-    while not over.wait(0.1):
-        asked = re.findall(r"^(\S+) +\| NOW: (add|remove|replace) ", running.text, re.M)
-        for host, verb in asked[done:]:
+    while not finished.wait(0.1):
+        requests = re.findall(r"^(\S+) +\| NOW: (add|remove|replace) ", running.text, re.M)
+        for host, verb in requests[done:]:
             if verb in ("remove", "replace"):
-                rig.remove_old(host)
+                simulation.remove_old(host)
             if verb in ("add", "replace"):
-                rig.add_new(host)
+                simulation.add_new(host)
             done += 1
 
 
 @contextmanager
-def jump(made: Scenario, version: str, keys: Path, user: str = "root", **rig: object) -> Iterator[Jump]:
+def jump_host(
+    scenario: Scenario, version: str, keys: Path, user: str = "root", **options: object
+) -> Iterator[JumpHost]:
     """Start the cluster with an sshd on every host, and copy the change folder to the jump host."""
-    with SimulatedChange(made, version, extra=[JUMP], **rig) as running:  # type: ignore[arg-type]
-        yield Jump(running, keys, user)
+    with SimulatedChange(scenario, version, extra_hosts=[JUMP], **options) as simulation:  # type: ignore[arg-type]
+        yield JumpHost(simulation, keys, user)

@@ -12,7 +12,7 @@ from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import ApiAddress, Member, Network, Worker
 from etcd_renumber.model.nodes import Addons, ConfigFile, Node
 from etcd_renumber.planning.plan import plan
-from harness.scenario import Host, scenario
+from harness.scenario import Host, make_scenario
 
 LINK = Link(24, "eth0")
 CHECKSUM = "0" * 64
@@ -50,27 +50,29 @@ def workers(count: int = 2, *files: ConfigFile, moves: bool = True) -> list[Node
     return [node(f"worker{n}", 50 + n, *files, moves=moves) for n in range(1, count + 1)]
 
 
-def planned(
+def plan_move(
     tmp: Path, member_nodes: Sequence[Node], worker_nodes: Sequence[Node], addons: Addons = FLANNEL, **keys: object
 ) -> Change:
     """Return the plan for these nodes. `keys` are further fields of the mapping. It skips the checks of `plan`."""
     # The facts are the same whether or not a member moves.
-    hosts = [Host(one.name, str(one.old), str(one.old + 1024)) for one in member_nodes]
-    cluster = scenario(tmp, hosts).change.cluster
+    hosts = [Host(entry.name, str(entry.old), str(entry.old + 1024)) for entry in member_nodes]
+    cluster = make_scenario(tmp, hosts).change.cluster
     mapping = replace(
         cluster.mapping,
-        members=tuple(Member(one.name, one.old, one.new, not one.moves, (), one.old_stays) for one in member_nodes),
+        members=tuple(
+            Member(entry.name, entry.old, entry.new, not entry.moves, (), entry.old_stays) for entry in member_nodes
+        ),
         workers=tuple(
-            Worker(one.name, member_nodes[0].name, (), one.old, one.new, not one.moves, one.old_stays)
-            for one in worker_nodes
+            Worker(entry.name, member_nodes[0].name, (), entry.old, entry.new, not entry.moves, entry.old_stays)
+            for entry in worker_nodes
         ),
         **{"networks": (NETWORK,), "objects": "kubeadm", "hosts_file": True, "host_network": "auto", **keys},
     )
-    nodes = {one.name: one for one in (*member_nodes, *worker_nodes)}
+    nodes = {entry.name: entry for entry in (*member_nodes, *worker_nodes)}
     return plan(replace(cluster, mapping=mapping, networks={}, nodes=nodes, addons=addons))
 
 
-def complete(tmp: Path, **keys: object) -> Change:
+def plan_complete_move(tmp: Path, **keys: object) -> Change:
     """Return the plan for the lab's complete cluster: three control plane nodes, two workers and a VIP."""
     members = masters(3, HOSTS, NETPLAN, HAPROXY, KEEPALIVED)
-    return planned(tmp, members, workers(2, HOSTS, NETPLAN), **{"api_address": VIP, **keys})
+    return plan_move(tmp, members, workers(2, HOSTS, NETPLAN), **{"api_address": VIP, **keys})

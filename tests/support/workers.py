@@ -30,48 +30,48 @@ spec:
 CONF = "/etc/kubernetes/kubelet.conf"
 
 
-def worker(name: str, calls: str, number: int = 50) -> HostSpec:
-    """Return a worker with an address in the old and the new network. `calls` is the HOST:PORT of its API server."""
-    pods = {"nginx-proxy.yaml": NGINX.format(calls=calls)}
-    both = ("192.168.100.{}/24", "192.168.110.{}/24")
-    if calls.startswith("["):
-        both = ("fd00:100::{}/64", "fd00:110::{}/64")
-    return HostSpec(name, pods, tuple(a.format(number) for a in both), calls=calls)
+def worker(name: str, api_server: str, number: int = 50) -> HostSpec:
+    """Return a worker with an address in the old and the new network. `api_server` has the form HOST:PORT."""
+    pods = {"nginx-proxy.yaml": NGINX.format(calls=api_server)}
+    addresses = ("192.168.100.{}/24", "192.168.110.{}/24")
+    if api_server.startswith("["):
+        addresses = ("fd00:100::{}/64", "fd00:110::{}/64")
+    return HostSpec(name, pods, tuple(a.format(number) for a in addresses), calls=api_server)
 
 
-class WithWorkers(SimulatedChange):
+class ChangeWithWorkers(SimulatedChange):
     """A simulated change in which each of `workers` also has the change folder's workers/ directory."""
 
-    def __init__(self, made: Scenario, version: str, workers: Sequence[HostSpec], **rest: object) -> None:
-        self.has_kubelets = workers
-        super().__init__(made, version, extra=workers, **rest)  # type: ignore[arg-type]
+    def __init__(self, scenario: Scenario, version: str, workers: Sequence[HostSpec], **options: object) -> None:
+        self.worker_specs = workers
+        super().__init__(scenario, version, extra_hosts=workers, **options)  # type: ignore[arg-type]
 
-    def __enter__(self) -> WithWorkers:
+    def __enter__(self) -> ChangeWithWorkers:
         super().__enter__()
-        for one in self.has_kubelets:
-            self[one.name].copy_in(self.folder / "workers", FOLDER_ON_HOST)
-            self[one.name].write_text(command_coverage.THERE, command_coverage.LISTENER.read_text())
-        self._stack.callback(self._note)
+        for worker_spec in self.worker_specs:
+            self[worker_spec.name].copy_in(self.folder / "workers", FOLDER_ON_HOST)
+            self[worker_spec.name].write_text(command_coverage.LISTENER_ON_HOST, command_coverage.LISTENER.read_text())
+        self._stack.callback(self._read_coverage_logs)
         return self
 
-    def _note(self) -> None:
-        for one in self.has_kubelets:
-            command_coverage.note(self[one.name].path(command_coverage.NOTES))
+    def _read_coverage_logs(self) -> None:
+        for worker_spec in self.worker_specs:
+            command_coverage.read_log(self[worker_spec.name].path(command_coverage.LOG_ON_HOST))
 
-    def carry_out(self, line: PlanStep, *words: str) -> CommandResult:
-        if self.made.change.cluster.mapping.is_worker(line.host):
-            return self.apply(line.host, line.phase, *words)
-        return super().carry_out(line, *words)
+    def run_step(self, step: PlanStep, *arguments: str) -> CommandResult:
+        if self.scenario.change.cluster.mapping.is_worker(step.host):
+            return self.apply(step.host, step.phase, *arguments)
+        return super().run_step(step, *arguments)
 
-    def killed_worker(self, host: str, verb: str, after: int) -> CommandResult:
+    def run_worker_and_kill(self, host: str, verb: str, after: int) -> CommandResult:
         """Run the worker's `move`, and kill it with SIGKILL after this many commands unless it ends first."""
         return self.start_killed(host, verb, "move", after=after).wait(300)
 
-    def calls_now(self, host: str) -> set[str]:
+    def kubelet_peers(self, host: str) -> set[str]:
         """Return the remote addresses of the kubelet's connections."""
         rows = self[host].run_or_fail(["ss", "-Htnp", "state", "established"]).splitlines()
-        ends = [row.split()[3] for row in rows if '"kubelet"' in row]
-        return {str(ip_address(end.rpartition(":")[0].strip("[]").removeprefix("::ffff:"))) for end in ends}
+        peers = [row.split()[3] for row in rows if '"kubelet"' in row]
+        return {str(ip_address(peer.rpartition(":")[0].strip("[]").removeprefix("::ffff:"))) for peer in peers}
 
     def pod(self, host: str) -> list[int]:
         """Return the process IDs of the worker's pod."""
@@ -82,6 +82,6 @@ class WithWorkers(SimulatedChange):
         self[host].run_or_fail(["systemctl", "restart", "kubelet"])
 
 
-def at(address: str) -> str:
+def api_server_at(address: str) -> str:
     """Return the HOST:PORT of an API server at this address."""
     return f"{bracketed(address)}:6443"

@@ -29,10 +29,10 @@ def reduce_to_etcd_steps(change: Change) -> Change:
     return replace(change, order=tuple(steps), method=replace(change.method, last_change="move"))
 
 
-def skipped_steps(whole: Change, rehearsed: Change) -> list[PlanStep]:
+def skipped_steps(whole_change: Change, rehearsed: Change) -> list[PlanStep]:
     """Return the steps that the rehearsal leaves out, or replaces with a plain change of address."""
     rehearsed_steps = set(rehearsed.order)
-    return [step for step in whole.order if step not in rehearsed_steps]
+    return [step for step in whole_change.order if step not in rehearsed_steps]
 
 
 def describe_steps(steps: list[PlanStep]) -> str:

@@ -33,11 +33,14 @@ from etcd_renumber.validation.etcd_flags import explain_missing_flag
 
 
 def rehearse_on_fakes(
-    folder: Path, options: Options, on_progress: ProgressCallback, keep: Callable[[ChangeDriver], None] | None = None
+    folder: Path,
+    options: Options,
+    on_progress: ProgressCallback,
+    before_removal: Callable[[ChangeDriver], None] | None = None,
 ) -> Run:
     """Run the plan of a change folder on a test cluster, and write the reports to the folder's rehearsal/.
 
-    `keep` is called before the test cluster is removed.
+    `before_removal` is called before the test cluster is removed.
     Raises Refused if the change cannot be rehearsed, or if the test cluster does not start.
     """
     whole_change = open_for_rehearsal(folder)
@@ -67,8 +70,8 @@ def rehearse_on_fakes(
             note = f"steps that need a real cluster and were not rehearsed: {describe_steps(skipped)}"
             run = replace(run, skipped_steps=len(skipped), assumed=(note, *run.assumed))
         write_results(scratch, {**render_rehearsal_pages(run), FILE: to_json(run)})
-        if keep:
-            keep(driver)
+        if before_removal:
+            before_removal(driver)
     return run
 
 

@@ -8,30 +8,35 @@ import pytest
 import yaml
 
 from harness.fleet import copy_example
-from tests.support.browser import look
+from tests.support.browser import measure_layout
 from tests.support.command_line import run
-from tests.support.fleet import NAMES, tool
+from tests.support.fleet import NAMES, run_tool
 
 
 @pytest.fixture(autouse=True)
-def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def three_clusters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name in NAMES:
         copy_example(tmp_path / name, int(name[1:]))
 
 
 def test_the_report_can_be_sorted_in_a_light_and_a_dark_browser(fleet: None, tmp_path: Path) -> None:
-    tool("report", "fleet", expect=1)
+    run_tool("report", "fleet", expect=1)
     (light, said), (dark, more) = (
-        look(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
+        measure_layout(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
     )
-    assert said + more == [] and light.page != dark.page and light.text != dark.text and dark.wide <= dark.width
+    assert (
+        said + more == []
+        and light.background != dark.background
+        and light.text != dark.text
+        and dark.content_width <= dark.width
+    )
     assert light.sorted["cluster"] == [["c1", "c2", "c10"], ["c10", "c2", "c1"]]
     assert light.sorted["state"][0][0] == light.sorted["findings"][1][0] == "c2"
 
 
 def test_the_export_passes_ansible_lint(fleet: None, monkeypatch: pytest.MonkeyPatch) -> None:
-    tool("report", "fleet", expect=1)
+    run_tool("report", "fleet", expect=1)
     monkeypatch.chdir("fleet")
     assert "0 failure(s), 0 warning(s)" in run("ansible-lint", "--offline", "--nocolor", "--profile", "production")
 
@@ -53,8 +58,8 @@ def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, value
 
 def test_hosts_yml_keeps_the_ssh_options_and_the_port_of_the_site() -> None:
     """The fake ssh connects to nothing. It records its arguments, and the play ends at the unreachable host."""
-    tool("render", "c1")
-    tool("export", "ansible", "out/c1", "-o", "fleet")
+    run_tool("render", "c1")
+    run_tool("export", "ansible", "out/c1", "-o", "fleet")
     ssh = Path("ssh").resolve()
     ssh.write_text(f'#!/bin/sh\necho "$*" >>{ssh}.calls\nexit 255\n')
     ssh.chmod(0o755)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcd_renumber.export.ansible import export_fleet
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.command_line import run
 
 WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
@@ -22,7 +22,7 @@ PLAYBOOK = """\
 
 
 def exported(tmp: Path) -> Path:
-    export_fleet([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+    export_fleet([make_scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 

@@ -11,29 +11,41 @@ from etcd_renumber.planning.reconnect import plan_reconnect
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.reconnect import render_reconnect_sh
-from harness.scenario import hosts, manifests, scenario
-from harness.simulated_change import BROKEN, SimulatedChange, ca_pem
-from tests.support.networks import NO_NFT, STAYS, V6, Shape, across, management, tracked, without
-from tests.support.subnets import SAME_SUBNET
+from harness.command_audit import BASH_ERROR
+from harness.scenario import hosts, make_scenario, manifests
+from harness.simulated_change import SimulatedChange, ca_pem
+from tests.support.networks import (
+    NO_NFT,
+    SAME_SUBNET,
+    STAYS,
+    V6,
+    Topology,
+    across_router,
+    track_connections,
+    with_management_network,
+    without_programs,
+)
 
 SHAPES = {
-    "3.5": Shape("3.5"),
-    "3.6, IPv6": Shape("3.6", V6, bits=64),
+    "3.5": Topology("3.5"),
+    "3.6, IPv6": Topology("3.6", V6, bits=64),
 }
 MORE = {
-    "3.3, iptables alone": Shape("3.3", before=(NO_NFT, tracked)),
-    "3.4, a router between the hosts": Shape("3.4", rig=across(hosts(3))),
-    "3.7, one host that has not changed, in one subnet": Shape("3.7", hosts(3, new=SAME_SUBNET), keeps="master3"),
-    "IPv6 and iptables": Shape("3.5", V6, (NO_NFT, tracked), bits=64),
-    "a default route elsewhere": Shape("3.5", rig=management(hosts(3))),
-    "five members": Shape("3.5", hosts(5)),
-    "a member that stays": Shape("3.5", [*hosts(2, new=SAME_SUBNET), STAYS]),
+    "3.3, iptables alone": Topology("3.3", setup=(NO_NFT, track_connections)),
+    "3.4, a router between the hosts": Topology("3.4", options=across_router(hosts(3))),
+    "3.7, one host that has not changed, in one subnet": Topology(
+        "3.7", hosts(3, new=SAME_SUBNET), unchanged_host="master3"
+    ),
+    "IPv6 and iptables": Topology("3.5", V6, (NO_NFT, track_connections), bits=64),
+    "a default route elsewhere": Topology("3.5", options=with_management_network(hosts(3))),
+    "five members": Topology("3.5", hosts(5)),
+    "a member that stays": Topology("3.5", [*hosts(2, new=SAME_SUBNET), STAYS]),
 }
 
 
 def script(rig: SimulatedChange, host: str, *words: str, expect: int = 0) -> CommandResult:
     ran = rig[host].run(["bash", "/root/reconnect.sh", *words], timeout=120)
-    assert ran.exit == expect and not BROKEN.search(ran.text), ran.text
+    assert ran.exit == expect and not BASH_ERROR.search(ran.text), ran.text
     return ran
 
 
@@ -55,7 +67,9 @@ def patient(text: str) -> str:
 
 def install(rig: SimulatedChange, *names: str) -> None:
     for name in names:
-        rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(rig.made.change.cluster.mapping)))
+        rig[name].write_text(
+            "/root/reconnect.sh", render_reconnect_sh(plan_reconnect(rig.scenario.change.cluster.mapping))
+        )
 
 
 def network_state(rig: SimulatedChange, host: str) -> str:
@@ -79,15 +93,15 @@ def sums(rig: SimulatedChange, host: str) -> str:
     )
 
 
-def reconnected(tmp: Path, shape: Shape) -> None:
-    made = scenario(tmp, shape.members, ca_pem())
+def reconnected(tmp: Path, shape: Topology) -> None:
+    made = make_scenario(tmp, shape.members, ca_pem())
     names = [m.name for m in made.members]
-    with SimulatedChange(made, shape.version, bits=shape.bits, **shape.rig) as rig:  # type: ignore[arg-type]
-        for prepare in shape.before:
+    with SimulatedChange(made, shape.version, bits=shape.bits, **shape.options) as rig:  # type: ignore[arg-type]
+        for prepare in shape.setup:
             prepare(rig)
         assert rig["master1"].etcdctl("put", "kept", "whole").exit == 0
         before, files = rig.members("master1"), {name: sums(rig, name) for name in names}
-        rig.everybody_crashes(shape.keeps)
+        rig.crash_all(shape.unchanged_host)
         text = render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
         for name in names:
             rig[name].write_text("/root/reconnect.sh", text)
@@ -98,7 +112,7 @@ def reconnected(tmp: Path, shape: Shape) -> None:
             assert rig[name].etcdctl("put", f"by {name}", "new").exit == 0
             assert "reconnect is on here" in script(rig, name).out
         assert rig.members("master1") == before
-        if not shape.rig and ":" not in made.members[0].old:
+        if not shape.options and ":" not in made.members[0].old:
             a_service_leads_to_an_old_address(rig)
         first = names[0]
         rules = [line for line in script(rig, first, "again").out.splitlines() if " -D " not in line]
@@ -138,25 +152,25 @@ def test_a_dead_cluster_is_reconnected_in_other_topologies(name: str, tmp_path: 
 @pytest.mark.slow
 def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
     """Writes between the reconnect and the bridge are kept."""
-    made = scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")
-    with SimulatedChange(made, "3.5", wide=True) as rig:
-        rig.everybody_crashes()
+    made = make_scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")
+    with SimulatedChange(made, "3.5", wide_certificates=True) as rig:
+        rig.crash_all()
         names = [m.name for m in made.members]
         for name in names:
             rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
             script(rig, name, "on")
         rig.lab.wait_healthy(60)
         assert rig["master2"].etcdctl("put", "between", "kept").exit == 0
-        rig.follow_the_order()
+        rig.run_plan()
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
         assert rig["master1"].etcdctl("get", "between").out.split() == ["between", "kept"]
 
 
 def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
     """etcd must wait neither for an API server that cannot answer kubelet, nor for the etcd of the next host."""
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     with SimulatedChange(made, "3.5") as rig:
-        rig.everybody_crashes()
+        rig.crash_all()
         one = rig["master1"]
         one.stop_kubelet()
         one.run_or_fail(["cp", "/usr/bin/sleep", "/root/kube-apiserver"])
@@ -174,12 +188,12 @@ def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
 def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_path: Path) -> None:
     """Like a starting kube-apiserver, the fake accepts three connections without a reply."""
     late = '#!/bin/sh\necho >>/root/calls\n[ "$(wc -l </root/calls)" -gt 3 ] && echo HTTP/1.0 400 || sleep 9\n'
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     text = patched(
         patient(render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))), "API_PORT=6443", "API_PORT=16443"
     )
     with SimulatedChange(made, "3.5") as rig:
-        rig.everybody_crashes()
+        rig.crash_all()
         for name in ("master1", "master2"):
             rig[name].write_text("/root/api", late, 0o755)
             api = rig[name].start(["socat", "-d", "-d", "TCP-LISTEN:16443,fork", "EXEC:/root/api"])
@@ -193,14 +207,14 @@ def test_an_api_is_open_only_if_it_replies_and_is_awaited_only_with_quorum(tmp_p
 
 
 def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(1), ca_pem())
+    made = make_scenario(tmp_path, hosts(1), ca_pem())
     with SimulatedChange(made, "3.5") as rig:
-        rig.everybody_crashes()
+        rig.crash_all()
         rig["master1"].write_text(
             "/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
         )
         script(rig, "master1", "on")
-        without("iptables")(rig)
+        without_programs("iptables")(rig)
         nft = '#!/bin/sh\n[ "$1" = list ] || exit 3\necho table ip etcd_renumber\n'
         rig["master1"].write_text("/usr/local/sbin/nft", nft, 0o755)
         for verb in ("on", "again", "off"):
@@ -215,10 +229,10 @@ def test_a_failed_command_exits_with_status_1(tmp_path: Path) -> None:
 
 def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> None:
     """Other clients of that address reach the other machine, and the members reach each other."""
-    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    made = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     extra = [HostSpec(name, addresses=(f"192.168.100.{n}/24",)) for name, n in (("stranger", 50), ("caller", 60))]
-    with SimulatedChange(made, "3.5", extra=extra) as rig:
-        rig.everybody_crashes()
+    with SimulatedChange(made, "3.5", extra_hosts=extra) as rig:
+        rig.crash_all()
         stranger, caller, taken = rig["stranger"], rig["caller"], made.members[0].old
         stranger.add_address(f"{taken}/24")
         for name in (m.name for m in made.members):
@@ -232,7 +246,7 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
 
 def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
     """Hosts that are routed by BGP have this layout. `off` removes only what `on` has added."""
-    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    made = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     with SimulatedChange(made, "3.5") as rig:
         three, own = rig["master3"], made.members[2].old
         three.remove_address(f"{own}/24")
@@ -251,10 +265,10 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
 def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path: Path) -> None:
     """The host has its own address on lo and has already received its new address."""
     shape = SHAPES[name]
-    made = scenario(tmp_path, shape.members, ca_pem())
+    made = make_scenario(tmp_path, shape.members, ca_pem())
     with SimulatedChange(made, "3.5", bits=shape.bits) as rig:
         one, own = rig["master1"], made.members[0].old
-        rig.everybody_crashes()
+        rig.crash_all()
         one.run_or_fail(["ip", "address", "add", own, "dev", "lo"])
         install(rig, "master1")
         before = network_state(rig, "master1")
@@ -269,7 +283,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
 @pytest.mark.parametrize("name", SHAPES)
 def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: str, tmp_path: Path) -> None:
     shape = SHAPES[name]
-    made = scenario(tmp_path, shape.members, ca_pem())
+    made = make_scenario(tmp_path, shape.members, ca_pem())
     with SimulatedChange(made, "3.5", bits=shape.bits) as rig:
         names = [m.name for m in made.members]
         install(rig, *names)
@@ -292,8 +306,8 @@ def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: st
 
 
 def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
-    with SimulatedChange(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+    made = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    with SimulatedChange(made, "3.5", extra_hosts=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
         install(rig, "worker")
         rig["master3"].down()
         rig.add_new("master3")
@@ -307,10 +321,10 @@ def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> Non
 
 
 def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(1, new=SAME_SUBNET), ca_pem())
-    with SimulatedChange(made, "3.5", extra=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
+    made = make_scenario(tmp_path, hosts(1, new=SAME_SUBNET), ca_pem())
+    with SimulatedChange(made, "3.5", extra_hosts=[HostSpec("worker", addresses=("192.168.100.50/24",))]) as rig:
         install(rig, "worker", "master1")
-        rig.everybody_crashes()
+        rig.crash_all()
         taken = made.members[0].old
         rig["worker"].add_address(f"{taken}/24")
         assert taken in assert_refused(rig, "worker", "address-conflict").err
@@ -327,8 +341,8 @@ def test_a_worker_that_has_the_old_address_of_a_member_is_refused(tmp_path: Path
 
 def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -> None:
     """Both addresses of master3 respond, as they do in a rolling change, but from two machines."""
-    made = scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
-    with SimulatedChange(made, "3.5", extra=[HostSpec("stranger", addresses=("192.168.100.50/24",))]) as rig:
+    made = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
+    with SimulatedChange(made, "3.5", extra_hosts=[HostSpec("stranger", addresses=("192.168.100.50/24",))]) as rig:
         names = [m.name for m in made.members]
         install(rig, *names)
         rig["master3"].kill_etcd()
@@ -342,8 +356,8 @@ def test_on_works_if_another_machine_has_the_only_lost_address(tmp_path: Path) -
 
 def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_path: Path) -> None:
     """MAC addresses cannot show whether the two addresses of master3 belong to one machine."""
-    made = scenario(tmp_path, hosts(3), ca_pem())
-    with SimulatedChange(made, "3.5", **across(hosts(3))) as rig:  # type: ignore[arg-type]
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
+    with SimulatedChange(made, "3.5", **across_router(hosts(3))) as rig:  # type: ignore[arg-type]
         install(rig, "master1")
         rig["master3"].down()
         rig.add_new("master3")
@@ -356,10 +370,10 @@ def test_an_inconclusive_check_behind_a_router_blocks_only_a_rolling_change(tmp_
 
 def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
     """Unnumbered BGP installs such routes."""
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     with SimulatedChange(made, "3.5") as rig:
         one, peer = rig["master1"], made.members[1]
-        rig.everybody_crashes()
+        rig.crash_all()
         rig["master2"].run_or_fail(["ip", "address", "add", "fe80::1/64", "dev", "eth0", "nodad"])
         one.run_or_fail(["ip", "route", "add", peer.new, "via", "inet6", "fe80::1", "dev", "eth0"])
         install(rig, "master1")
@@ -369,10 +383,10 @@ def test_a_route_keeps_its_ipv6_next_hop(tmp_path: Path) -> None:
 
 def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
     """Kill `on` and `off` after each command. The next `on` or `off` must reach its usual state."""
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     text = render_reconnect_sh(plan_reconnect(made.change.cluster.mapping))
     with SimulatedChange(made, "3.5") as rig:
-        rig.everybody_crashes()
+        rig.crash_all()
         one = rig["master1"]
         install(rig, "master1")
         expected = {"off": network_state(rig, "master1")}
@@ -407,10 +421,10 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
         both, one = f"https://127.0.0.1:2379,https://{m.old}:2379", "https://127.0.0.1:2379"
         assert both in texts[m.name]["etcd.yaml"]
         texts[m.name]["etcd.yaml"] = texts[m.name]["etcd.yaml"].replace(both, one)
-    made = scenario(tmp_path, members, ca_pem())
+    made = make_scenario(tmp_path, members, ca_pem())
     made.facts = texts  # with them the cluster is founded
     with SimulatedChange(made, "3.5") as rig:
-        rig.everybody_crashes()
+        rig.crash_all()
         for name in (m.name for m in members):
             rig[name].write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))
             script(rig, name, "on")
@@ -419,7 +433,7 @@ def test_an_etcd_that_clients_reach_on_loopback_alone(tmp_path: Path) -> None:
 
 
 def test_an_unmet_precondition_is_reported_and_nothing_is_changed(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     with SimulatedChange(made, "3.5") as rig:
         one = rig["master1"]
         one.write_text("/root/reconnect.sh", render_reconnect_sh(plan_reconnect(made.change.cluster.mapping)))

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
-from tests.support.recorded import VERSIONS, command, unpack
-from tests.support.ssh import key
+from tests.support.release_archives import VERSIONS, run_command, unpack
+from tests.support.ssh import key_pair
 
 METHODS = ("rolling", "bridge", "restore")
 CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
@@ -24,10 +24,10 @@ def change_folder(version: str, case: str, top: Path) -> Path:
 @every_release
 def test_an_earlier_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
     folder, allowed = change_folder(version, "finished", tmp_path), unpack(version, "allowed_signers", tmp_path)
-    command(0, "verify", folder, "--allowed-signers", allowed)
-    allowed.write_text(f"{allowed.read_text()}bob {key(tmp_path, 'bob')[1]}")
-    assert command(0, "sign", folder, "--key", tmp_path / "bob").codes == []
-    command(0, "verify", folder, "--allowed-signers", allowed, "--needed", "2")
+    run_command(0, "verify", folder, "--allowed-signers", allowed)
+    allowed.write_text(f"{allowed.read_text()}bob {key_pair(tmp_path, 'bob')[1]}")
+    assert run_command(0, "sign", folder, "--key", tmp_path / "bob").codes == []
+    run_command(0, "verify", folder, "--allowed-signers", allowed, "--needed", "2")
 
 
 @pytest.mark.slow
@@ -35,6 +35,6 @@ def test_an_earlier_signature_is_valid_and_a_second_one_can_be_added(version: st
 def test_an_earlier_folder_is_rehearsed_on_real_etcd(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     shutil.rmtree(folder / "rehearsal")
-    command(0, "rehearse", folder, "--writers", "1")
+    run_command(0, "rehearse", folder, "--writers", "1")
     run = last_rehearsal(folder)
     assert run and run.passed

@@ -9,7 +9,7 @@ import pytest
 from etcd_renumber.manifests.apiserver import servers_of
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.external import external
+from tests.support.external_etcd import external_etcd_scenario
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 DRAFTS = ["find", "/etc/kubernetes", "-name", ".*.etcd-renumber"]
@@ -38,13 +38,13 @@ def called(rig: SimulatedChange, host: str) -> list[str]:
 
 @pytest.mark.slow
 def test_the_whole_plan_loses_no_write_and_ends_on_the_new_addresses(tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem()), "3.5", wide_certificates=True) as rig:
         before = rig["master1"].read_text(MANIFEST)
         with rig.writer() as writer:
-            rig.follow_the_order(until="etcd1 move")
+            rig.run_plan(until="etcd1 move")
             assert called(rig, "master1") == called(rig, "master2") == OLDS + NEWS
             assert "widened" in rig.status("master1")
-            rig.follow_the_order(start="etcd1 move")
+            rig.run_plan(start="etcd1 move")
         assert writer.lost() == []
         assert called(rig, "master1") == called(rig, "master2") == NEWS
         assert rig["master1"].read_text(MANIFEST) == before.replace(",".join(OLDS), ",".join(NEWS))
@@ -59,8 +59,8 @@ def test_the_whole_plan_loses_no_write_and_ends_on_the_new_addresses(tmp_path: P
 
 @pytest.mark.slow
 def test_a_move_without_widen_exits_with_status_5_and_can_be_undone(tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), masters=1), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master1 widen")
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem(), masters=1), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master1 widen")
         rig["etcd1"].run_or_fail(["bash", "-c", SHORTEN_THE_WAIT])
         ran = rig.apply("etcd1", "move", expect=5)
         assert all(value in ran.err for value in ("[api-not-connected]", "master1", "192.168.110.10")), ran.err
@@ -80,8 +80,8 @@ EACH = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="each")
 
 @pytest.mark.parametrize("points", [pytest.param(FEW, id="few"), EACH])
 def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, points: tuple[int, ...]) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master1 widen")
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem(), count=1), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master1 widen")
         before = rig["master1"].read_text(MANIFEST)
         for after in points:
             ran = rig.start_killed("master1", "apply", "widen", after=after).wait(300)
@@ -103,8 +103,8 @@ def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, point
 
 @pytest.mark.slow
 def test_switch_can_be_undone_and_is_refused_while_another_api_server_is_down(tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master1 switch")
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem(), count=1), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master1 switch")
         ran = rig.start_killed("master2", "apply", "switch", before="systemctl start").wait(300)
         assert ran.exit == 137
         ran = rig.apply("master1", "switch", expect=3)
@@ -118,11 +118,11 @@ def test_switch_can_be_undone_and_is_refused_while_another_api_server_is_down(tm
         rig.verify("master1", "widen")
         rig.undo("master1", "switch")
         assert printed_commands(rig.undo("master1", "switch")) == []
-        rig.follow_the_order(start="master1 switch")
+        rig.run_plan(start="master1 switch")
 
 
 def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem(), count=1), "3.5", wide_certificates=True) as rig:
         rig.apply("master1", "preflight")
         ran = rig.apply("master1", "switch", expect=3)
         assert "[member-unreachable]" in ran.err and "192.168.110.10" in ran.err

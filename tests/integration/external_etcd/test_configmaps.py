@@ -11,7 +11,7 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.external import external
+from tests.support.external_etcd import external_etcd_scenario
 
 KUBECTL, STORE = "/usr/local/sbin/kubectl", "/root/kubeadm-config.json"
 RUNBOOK = ["bash", "/root/change/runbook.sh"]
@@ -59,10 +59,12 @@ def put(rig: SimulatedChange, value: str, version: int) -> None:
 @contextmanager
 def switched(tmp: Path, objects: str) -> Iterator[SimulatedChange]:
     """Provide one member and two API servers, on which every step before `cluster` is done."""
-    with SimulatedChange(external(tmp, ca_pem(), count=1, objects=objects), "3.5", wide=True) as rig:
+    with SimulatedChange(
+        external_etcd_scenario(tmp, ca_pem(), count=1, objects=objects), "3.5", wide_certificates=True
+    ) as rig:
         rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
         put(rig, TEXT, 7)
-        rig.follow_the_order(until="master1 cluster")
+        rig.run_plan(until="master1 cluster")
         yield rig
 
 
@@ -87,7 +89,7 @@ def test_only_endpoints_change_and_a_killed_phase_can_be_resumed_and_undone(tmp_
         assert "[later-phase-applied]" in rig.undo("master1", "widen", expect=3).err
         rig.undo("master1", "cluster")
         assert text(rig) == TEXT and printed_commands(rig.undo("master1", "cluster")) == []
-        rig.follow_the_order(start="master1 switch")
+        rig.run_plan(start="master1 switch")
         assert text(rig) == NEW
 
 
@@ -102,7 +104,7 @@ def test_a_later_edit_by_somebody_else_is_kept(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("kubectl", [True, False], ids=["with kubectl", "without"])
 def test_without_the_phase_the_configmap_is_listed_as_a_reference(kubectl: bool, tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), count=1), "3.5", wide=True) as rig:
+    with SimulatedChange(external_etcd_scenario(tmp_path, ca_pem(), count=1), "3.5", wide_certificates=True) as rig:
         if kubectl:
             rig["master1"].write_text(KUBECTL, STAND_IN, 0o755)
             put(rig, TEXT, 7)
@@ -114,7 +116,9 @@ def test_without_the_phase_the_configmap_is_listed_as_a_reference(kubectl: bool,
 
 
 def test_preflight_requires_admin_credentials_to_update_the_configmap(tmp_path: Path) -> None:
-    with SimulatedChange(external(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide=True) as rig:
+    with SimulatedChange(
+        external_etcd_scenario(tmp_path, ca_pem(), count=1, objects="kubeadm"), "3.5", wide_certificates=True
+    ) as rig:
         rig["master1"].write_text(KUBECTL, "#!/usr/bin/env bash\nexit 1\n", 0o755)
         assert "[kubectl-failed]" in rig.apply("master1", "preflight", expect=3).err
         rig.apply("master2", "preflight")

@@ -14,7 +14,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.lab.process import wait_for_exit
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from tests.support.example_hosts import three_masters
-from tests.support.ordinary import WHOEVER_TESTS, User, ordinary_user
+from tests.support.non_root_user import CURRENT_USER, User, non_root_user
 
 PROGRAM = """
 import os, sys, time
@@ -55,7 +55,7 @@ def all_gone(pids: list[int]) -> bool:
 )
 def test_nothing_is_left(how: str, number: int, etcd35: Path) -> None:
     mounts, interfaces = Path("/proc/mounts").read_text(), sorted(os.listdir("/sys/class/net"))
-    process, pids = begin(how, etcd35.name, WHOEVER_TESTS)
+    process, pids = begin(how, etcd35.name, CURRENT_USER)
     with process:
         if number:
             process.send_signal(number)
@@ -78,8 +78,8 @@ def test_a_cluster_that_fails_to_start_leaves_nothing(etcd35: Path, tmp_path: Pa
     assert bed.namespaces == []
 
 
-def test_an_ordinary_user_can_start_a_simulated_cluster(every_etcd: Path) -> None:
-    process, pids = begin("end", every_etcd.name, ordinary_user())
+def test_an_ordinary_user_can_start_a_simulated_cluster(each_etcd: Path) -> None:
+    process, pids = begin("end", each_etcd.name, non_root_user())
     with process:
         assert process.wait(30) == 0
     time.sleep(0.1)

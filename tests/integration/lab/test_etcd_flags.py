@@ -25,8 +25,8 @@ LATER = {
 
 
 @pytest.mark.parametrize("minor", MINORS)
-def test_the_table_matches_the_help_of_etcd(minor: str, etcds: Callable[[str], Path]) -> None:
-    ran = subprocess.run([etcds(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
+def test_the_table_matches_the_help_of_etcd(minor: str, etcd_folder_of: Callable[[str], Path]) -> None:
+    ran = subprocess.run([etcd_folder_of(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
     said = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", ran.stdout + ran.stderr))
     ours = {name for name in TABLE if not explain_missing_flag(name, minor)}
     said -= {"discovery", "discovery-proxy"} if minor == "3.7" else set()  # its help has them still, and it does not

@@ -16,7 +16,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import lab, requirements
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from harness.paths import ROOT
-from tests.support.rehearsing import machine as interfaces_and_mounts
+from tests.support.rehearse_command import interfaces_and_mounts
 from tests.support.single_node import booted_node
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a lab node needs root")

@@ -19,8 +19,8 @@ from tests.conftest import fail_if_skipped_in_ci
 
 SCRIPT = ROOT / "tests" / "prerequisites.sh"
 TABLES = {name: dict(re.findall(r"(\S+) (\S+)\n", text)) for name, text in
-          re.findall(r'(?s)\n(BED_TOOLS|TOOLS|ROOTS_TOOLS|SERVICES)="\n(.*?)"', SCRIPT.read_text())}  # fmt: skip
-TOOLS = TABLES["BED_TOOLS"] | TABLES["TOOLS"] | TABLES["ROOTS_TOOLS"]
+          re.findall(r'(?s)\n(SIMULATED_TOOLS|TOOLS|ROOT_TOOLS|SERVICES)="\n(.*?)"', SCRIPT.read_text())}  # fmt: skip
+TOOLS = TABLES["SIMULATED_TOOLS"] | TABLES["TOOLS"] | TABLES["ROOT_TOOLS"]
 POLICY = "/usr/sbin/policy-rc.d"
 # In a mount namespace of its own: nothing of this machine's is found, and its policy is not touched.
 MOUNT = shutil.which("mount") or "/usr/bin/mount"
@@ -164,11 +164,11 @@ def test_if_it_cannot_install_one_message_names_all_missing_tools(tmp_path: Path
 
 
 def test_tools_for_root_tests_are_required_for_root_and_in_ci(tmp_path: Path) -> None:
-    missing = tuple(TABLES["ROOTS_TOOLS"])
+    missing = tuple(TABLES["ROOT_TOOLS"])
     assert Machine(tmp_path, missing).run(root=False).returncode == 0
     ran = Machine(tmp_path, missing, env={"CI": "true"}).run(root=False)
     assert ran.returncode == 2
-    assert re.findall(r"(\S+) \((\S+)\)", ran.stderr.splitlines()[0]) == [*TABLES["ROOTS_TOOLS"].items()]
+    assert re.findall(r"(\S+) \((\S+)\)", ran.stderr.splitlines()[0]) == [*TABLES["ROOT_TOOLS"].items()]
 
 
 def test_an_old_python_is_reported_with_the_other_problems_and_nothing_is_installed(tmp_path: Path) -> None:
@@ -197,8 +197,8 @@ def test_make_demo_needs_only_a_virtual_environment(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("root", [True, False])
 def test_tools_for_a_simulated_cluster_are_named_but_never_installed(tmp_path: Path, root: bool) -> None:
-    machine = Machine(tmp_path, ("ip", "ss", *TABLES["TOOLS"], *TABLES["ROOTS_TOOLS"]))
-    ran = machine.run("bash", str(SCRIPT), "bed", root=root)
+    machine = Machine(tmp_path, ("ip", "ss", *TABLES["TOOLS"], *TABLES["ROOT_TOOLS"]))
+    ran = machine.run("bash", str(SCRIPT), "simulated", root=root)
     assert (ran.returncode, machine.log) == (2, [])
     assert ran.stderr.startswith(
         "not on this machine: ip (iproute2), ss (iproute2)\nhint: on Debian, as root: apt-get install"

@@ -17,8 +17,8 @@ from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from tests.support.example_hosts import three_masters
 
 
-def test_three_members_start_accept_writes_and_lose_none(every_etcd: Path) -> None:
-    with SimulatedCluster(three_masters(), every_etcd) as bed:
+def test_three_members_start_accept_writes_and_lose_none(each_etcd: Path) -> None:
+    with SimulatedCluster(three_masters(), each_etcd) as bed:
         bed.wait_healthy()
         with bed.writer(rate=100) as writer:
             writer.wait_for(100)

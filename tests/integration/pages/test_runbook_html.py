@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from harness.scenario import Scenario, hosts, scenario
-from tests.support.browser import look
+from harness.scenario import Scenario, hosts, make_scenario
+from tests.support.browser import measure_layout
 
 
 def tables(text: str) -> list[list[list[str]]]:
@@ -21,10 +21,10 @@ def page_of(made: Scenario) -> str:
 
 
 def test_html_is_one_file_without_scripts_that_fits_a_phone(tmp_path: Path) -> None:
-    made = scenario(tmp_path / "change", hosts(3))
+    made = make_scenario(tmp_path / "change", hosts(3))
     path = made.folder / "RUNBOOK.html"
     text = path.read_text(encoding="utf-8")
     assert not re.search(r'<script|<link|<img|<iframe|\bsrc=|href="[^#]|url\(|@import', text)
     assert text.count("<table>") == len(tables(page_of(made)))
-    seen, console = look(path, tmp_path, 390)
-    assert seen.wide <= seen.width == 390 and console == []
+    seen, console = measure_layout(path, tmp_path, 390)
+    assert seen.content_width <= seen.width == 390 and console == []

@@ -21,8 +21,8 @@ from etcd_renumber.rehearsal.control_plane.lab_plan import (
 )
 from etcd_renumber.rehearsal.limitations import describe_skipped_workers
 from etcd_renumber.rehearsal.options import Options
-from harness.scenario import Host, Scenario, hosts, manifests, rendered, scenario
-from tests.support.ordinary import WHOEVER_TESTS
+from harness.scenario import Host, Scenario, hosts, make_scenario, manifests, render_scenario
+from tests.support.non_root_user import CURRENT_USER
 
 EVERY = ("1.37.2", "1.34.3", "1.24.3", "1.20.3")
 
@@ -74,25 +74,25 @@ ENDPOINTS = {
 
 
 @pytest.mark.parametrize("text", ENDPOINTS)
-def test_an_invalid_endpoint_is_refused(text: str, planned: Scenario) -> None:
+def test_an_invalid_endpoint_is_refused(text: str, three_members: Scenario) -> None:
     with pytest.raises(Refused) as refused:
-        endpoint(text, planned.change)
+        endpoint(text, three_members.change)
     assert codes(refused) == [ENDPOINTS[text]] and f"--endpoint {text}" in str(refused.value)
 
 
-def test_the_endpoint_is_a_lab_name_or_absent_for_a_single_host(planned: Scenario, tmp_path: Path) -> None:
-    assert endpoint(None, planned.change) == {"endpoint": "lb"}
-    assert endpoint("k8s.example.com:443", planned.change) == {
+def test_the_endpoint_is_a_lab_name_or_absent_for_a_single_host(three_members: Scenario, tmp_path: Path) -> None:
+    assert endpoint(None, three_members.change) == {"endpoint": "lb"}
+    assert endpoint("k8s.example.com:443", three_members.change) == {
         "endpoint": "lb",
         "name": "k8s.example.com",
         "port": 443,
     }
-    assert endpoint("none", scenario(tmp_path, hosts(1)).change) == {"endpoint": "none"}
+    assert endpoint("none", make_scenario(tmp_path, hosts(1)).change) == {"endpoint": "none"}
 
 
 def test_two_workers_of_the_mapping_get_unused_addresses(tmp_path: Path) -> None:
     names = ("worker1", "worker2", "worker3")
-    change = scenario(tmp_path, hosts(3), workers=[{"name": name} for name in names]).change
+    change = make_scenario(tmp_path, hosts(3), workers=[{"name": name} for name in names]).change
     found = workers(change)
     assert [node.name for node in found] == ["worker1", "worker2"]
     addresses = {str(node.old) for node in found}
@@ -111,15 +111,15 @@ def test_all_unsupported_features_are_refused_at_once(tmp_path: Path) -> None:
     members = [Host("Master_1", "fd00:a::1", "fd00:b::1")]
     of = {"Master_1": {f: t for f, t in manifests(members[0], members).items() if f == "etcd.yaml"}}
     with pytest.raises(Refused) as refused:
-        refuse_unsupported_cluster(rendered(tmp_path, members, of, method="bridge").change)
+        refuse_unsupported_cluster(render_scenario(tmp_path, members, of, method="bridge").change)
     assert codes(refused) == ["invalid-node-name", "control-plane-ipv6-unsupported", "control-plane-needs-apiserver"]
     assert all("Master_1" in p.fact for p in refused.value.problems)
 
 
-def test_options_of_the_simulated_rehearsal_are_refused(planned: Scenario) -> None:
+def test_options_of_the_simulated_rehearsal_are_refused(three_members: Scenario) -> None:
     with pytest.raises(Refused) as refused:
         rehearse_on_kubeadm(
-            planned.folder,
+            three_members.folder,
             Options(etcd="3.5", snapshot=Path("x"), crash=True, control_plane=True),
             lambda p: None,
         )
@@ -128,18 +128,18 @@ def test_options_of_the_simulated_rehearsal_are_refused(planned: Scenario) -> No
 
 
 def test_without_root_it_reports_the_reason_and_leaves_nothing(
-    planned: Scenario, monkeypatch: pytest.MonkeyPatch
+    three_members: Scenario, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     with pytest.raises(Refused, match="1000") as refused:
-        rehearse_on_kubeadm(planned.folder, Options(control_plane=True), lambda p: None)
+        rehearse_on_kubeadm(three_members.folder, Options(control_plane=True), lambda p: None)
     assert codes(refused) == ["root-required"] and refused.value.problems[0].hint
-    assert not (planned.folder / "rehearsal").exists()
+    assert not (three_members.folder / "rehearsal").exists()
 
 
-def test_endpoint_without_control_plane_is_a_usage_error(planned: Scenario) -> None:
-    argv = WHOEVER_TESTS.command(
-        "from etcd_renumber.cli.main import main; main()", "rehearse", str(planned.folder), "--endpoint", "none"
+def test_endpoint_without_control_plane_is_a_usage_error(three_members: Scenario) -> None:
+    argv = CURRENT_USER.command(
+        "from etcd_renumber.cli.main import main; main()", "rehearse", str(three_members.folder), "--endpoint", "none"
     )
-    ran = subprocess.run(argv, capture_output=True, text=True, env=WHOEVER_TESTS.environment, check=False)
+    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
     assert ran.returncode == 2 and "--endpoint needs --control-plane" in ran.stderr

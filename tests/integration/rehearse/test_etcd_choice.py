@@ -10,7 +10,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.binaries.etcd_choice import choose_etcd
 from etcd_renumber.rehearsal.options import Options
 from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes as rehearse_of
-from harness.scenario import hosts, manifests, rendered
+from harness.scenario import hosts, manifests, render_scenario
 
 
 def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
@@ -30,7 +30,7 @@ def test_an_etcd_that_lacks_flags_of_the_manifests_is_refused(tmp_path: Path, et
     today = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
     members = hosts(3)
     facts_of = {m.name: manifests(m, members, today, "3.6") for m in members}
-    folder = rendered(tmp_path, members, facts_of).folder
+    folder = render_scenario(tmp_path, members, facts_of).folder
     with pytest.raises(Refused) as refused:
         rehearse_of(folder, Options(etcd=str(etcd35)), lambda progress: None)
     assert codes(refused) == ["flag-unsupported-in-rehearsal"] * 2

@@ -17,24 +17,32 @@ from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.lab.process import child_pids, wait_for_exit
 from etcd_renumber.rehearsal.output_folder import SCRATCH
 from etcd_renumber.reports.run_report import describe_test_cluster, rehearsal_verdict
-from harness.scenario import hosts, manifests, rendered, scenario
-from tests.support.browser import look
-from tests.support.ordinary import WHOEVER_TESTS
-from tests.support.rehearsing import EXAMPLE, command, edited, hash_again, lines_of, machine, rehearse
+from harness.scenario import hosts, make_scenario, manifests, render_scenario
+from tests.support.browser import measure_layout
+from tests.support.checksums import update_all_checksums
+from tests.support.non_root_user import CURRENT_USER
+from tests.support.rehearse_command import (
+    RENDERED_EXAMPLE,
+    edit_runbooks,
+    interfaces_and_mounts,
+    rehearse,
+    rehearse_argv,
+    steps_of,
+)
 
 # --- it passes ---
 
 
 def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_path: Path) -> None:
     folder = tmp_path / "three-masters"
-    shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
+    shutil.copytree(RENDERED_EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
     run, said = rehearse(folder)
     assert said.splitlines()[0] == rehearsal_verdict(run)
     assert len(said.splitlines()) == 2, "no progress where nobody watches"
     assert all(d.exit == 0 for d in run.lines)
     # The first move is rolled back and run again.
     order = open_change_folder(folder).order
-    assert len(lines_of(run)) == len(order) + 2
+    assert len(steps_of(run)) == len(order) + 2
     runs_of_phases = sum(line.kind == "phase" for line in order) + 2
     moves = [d.note for d in run.lines if (d.host, d.what) == ("master1", "move")]
     assert len(moves) == len(set(moves)) == 3 and moves[0] == "", "run, rolled back and run again"
@@ -43,16 +51,16 @@ def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_pat
     assert [s.id for s in run.after] == [s.id for s in run.before]
     assert [s.peer for s in run.after] == [f"https://192.168.110.{10 + n}:2380" for n in range(3)]
     for width, dark in ((390, False), (390, True), (1100, False)):
-        seen, console = look(folder / "rehearsal" / "REPORT.html", tmp_path, width, dark)
-        assert seen.wide <= seen.width == width and seen.blocks == [runs_of_phases], (
+        seen, console = measure_layout(folder / "rehearsal" / "REPORT.html", tmp_path, width, dark)
+        assert seen.content_width <= seen.width == width and seen.blocks == [runs_of_phases], (
             "one picture, with a block for every run of a phase"
         )
         assert console == []
-        assert (brightness(seen.page) < 60 and brightness(seen.text) > 180) is dark
+        assert (brightness(seen.background) < 60 and brightness(seen.text) > 180) is dark
     assert check_rehearsal(last_rehearsal(folder), folder).code == "rehearsal-passed"
     with (folder / "RUNBOOK.md").open("a") as runbook:
         runbook.write("One more word.\n")
-    hash_again(folder)
+    update_all_checksums(folder)
     assert check_rehearsal(last_rehearsal(folder), folder).code == "rehearsal-outdated"
 
 
@@ -67,7 +75,7 @@ def test_current_kubeadm_manifests_pass_with_their_etcd_version(image: str, vers
     facts = {
         name: {f: t.replace("/etcd:mirrored", f"/etcd:{image}") for f, t in of.items()} for name, of in facts.items()
     }
-    run, _ = rehearse(rendered(tmp_path, members, facts).folder)
+    run, _ = rehearse(render_scenario(tmp_path, members, facts).folder)
     assert run.versions["etcd"].startswith(f"{version}")
     assert f"k8s.gcr.io/etcd:{image}" in run.versions["etcd"]
 
@@ -79,8 +87,8 @@ def brightness(colour: str) -> float:
 
 @pytest.mark.slow
 def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_killed(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(3), version="3.5", method="bridge").folder
-    run, _ = rehearse(folder, "--crash", "--fail", "master2:move:3", ordinary=True)
+    folder = make_scenario(tmp_path, hosts(3), version="3.5", method="bridge").folder
+    run, _ = rehearse(folder, "--crash", "--fail", "master2:move:3", non_root=True)
     assert run.load and run.load.lost_count == 0 and run.cluster_ids[0] == run.cluster_ids[1]
     assert run.lines[0].kind == "event" and "killed" in run.lines[0].what
     drill = [(d.exit, d.expected) for d in run.lines if (d.host, d.what) == ("master2", "move")]
@@ -93,8 +101,8 @@ def test_a_bridge_after_a_crash_passes_for_an_ordinary_user_though_a_runbook_is_
 
 @pytest.mark.slow
 def test_a_runbook_that_lacks_a_step_fails_and_the_report_names_the_place(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(1), version="3.5").folder
-    edited(folder, "  install_staged_certificates\n", "")
+    folder = make_scenario(tmp_path, hosts(1), version="3.5").folder
+    edit_runbooks(folder, "  install_staged_certificates\n", "")
     run, said = rehearse(folder, expect=1)
     last = run.lines[-1]
     assert (last.line, last.host, last.exit, last.expected) == (2, "master1", 5, 0)
@@ -105,8 +113,8 @@ def test_a_runbook_that_lacks_a_step_fails_and_the_report_names_the_place(tmp_pa
 
 
 def test_refusals_are_reported_for_every_host(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(2), version="3.5").folder
-    edited(folder, "require_ready() {\n", "require_ready() {\n  refuse 3\n")
+    folder = make_scenario(tmp_path, hosts(2), version="3.5").folder
+    edit_runbooks(folder, "require_ready() {\n", "require_ready() {\n  refuse 3\n")
     run, _ = rehearse(folder, expect=1)
     assert [(d.line, d.host, d.what, d.exit) for d in run.lines] == [(n, f"master{n}", "preflight", 3) for n in (1, 2)]
     assert [re.findall(r"master\d", fault)[0] for fault in run.faults] == ["master1", "master2"]
@@ -116,10 +124,12 @@ def test_refusals_are_reported_for_every_host(tmp_path: Path) -> None:
 
 
 def test_a_signal_leaves_nothing_running_and_the_next_rehearsal_removes_stale_files(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(1), version="3.5").folder
-    before = machine()
+    folder = make_scenario(tmp_path, hosts(1), version="3.5").folder
+    before = interfaces_and_mounts()
     for number, exit_, left in ((signal.SIGKILL, -signal.SIGKILL, [SCRATCH]), (signal.SIGINT, 130, [])):
-        process = subprocess.Popen(command(folder), stderr=subprocess.PIPE, env=WHOEVER_TESTS.environment, text=True)
+        process = subprocess.Popen(
+            rehearse_argv(folder), stderr=subprocess.PIPE, env=CURRENT_USER.environment, text=True
+        )
         with process:
             below = everything_below(process.pid)
             process.send_signal(number)
@@ -128,7 +138,7 @@ def test_a_signal_leaves_nothing_running_and_the_next_rehearsal_removes_stale_fi
         assert all(wait_for_exit(pid, 5) for pid in below)
         rest = folder / "rehearsal"
         assert [p.name for p in rest.iterdir()] == left if left else not rest.exists()
-        assert machine() == before
+        assert interfaces_and_mounts() == before
 
 
 def everything_below(pid: int) -> set[int]:

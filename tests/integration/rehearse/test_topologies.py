@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
-from harness.scenario import Host, hosts, scenario
-from tests.support.ordinary import WHOEVER_TESTS
-from tests.support.rehearsing import command, edited, lines_of, rehearse
+from harness.scenario import Host, hosts, make_scenario
+from tests.support.non_root_user import CURRENT_USER
+from tests.support.rehearse_command import edit_runbooks, rehearse, rehearse_argv, steps_of
 
 
 @dataclass(frozen=True)
@@ -52,8 +52,8 @@ def test_the_rehearsal_passes(name: str, tmp_path: Path) -> None:
     mapping = (
         {"method": case.method, "addresses": case.addresses} if case.method == "rolling" else {"method": case.method}
     )
-    folder = scenario(tmp_path, list(case.members), version=case.version, **mapping).folder
-    run, _ = rehearse(folder, *case.words, ordinary=case.ordinary)
+    folder = make_scenario(tmp_path, list(case.members), version=case.version, **mapping).folder
+    run, _ = rehearse(folder, *case.words, non_root=case.ordinary)
     assert run.load and run.load.lost_count == 0
     ids = {s.name: s.id for s in run.before} == {s.name: s.id for s in run.after}
     assert ids is (case.method != "restore")
@@ -61,19 +61,19 @@ def test_the_rehearsal_passes(name: str, tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_restore_after_a_crash_passes_and_reports_its_lost_writes(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(3), version="3.5", method="restore", accept_loss=True).folder
-    subprocess.run(command(folder, "--crash"), capture_output=True, env=WHOEVER_TESTS.environment, check=False)
+    folder = make_scenario(tmp_path, hosts(3), version="3.5", method="restore", accept_loss=True).folder
+    subprocess.run(rehearse_argv(folder, "--crash"), capture_output=True, env=CURRENT_USER.environment, check=False)
     run = last_rehearsal(folder)
     assert run is not None and run.load is not None
     assert [f for f in run.faults if not f.startswith(f"{run.load.lost_count} acknowledged ")] == []
     assert bool(run.faults) is (run.load.lost_count > 0)
-    assert "reopen" in [line[2] for line in lines_of(run)]
+    assert "reopen" in [line[2] for line in steps_of(run)]
 
 
 @pytest.mark.slow
 def test_the_rehearsal_detects_a_fault_that_the_runbook_misses(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(1), version="3.5").folder
-    edited(
+    folder = make_scenario(tmp_path, hosts(1), version="3.5").folder
+    edit_runbooks(
         folder,
         "  show_ticket\n",
         '  printf "#" >>"$MANIFESTS/kube-apiserver.yaml"\n  show_ticket\n',
@@ -84,7 +84,7 @@ def test_the_rehearsal_detects_a_fault_that_the_runbook_misses(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_a_rehearsal_can_start_from_a_snapshot(tmp_path: Path, etcd35: Path) -> None:
-    folder = scenario(tmp_path, hosts(3), version="3.5").folder
+    folder = make_scenario(tmp_path, hosts(3), version="3.5").folder
     run, _ = rehearse(folder, "--snapshot", str(saved(etcd35, tmp_path)))
     assert run.options == ("--snapshot mine.db",)
     assert any("mine.db" in text for text in run.assumed)

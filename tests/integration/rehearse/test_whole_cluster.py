@@ -20,8 +20,8 @@ from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import only_workers_in_their_subnet
-from tests.support.rehearsing import rehearse
-from tests.support.whole_cluster import complete
+from tests.support.rehearse_command import rehearse
+from tests.support.whole_cluster import plan_complete_move
 
 
 def lab_for(change: Change) -> ClusterSpec:
@@ -37,7 +37,7 @@ def folder_of(tmp: Path) -> tuple[Change, Path]:
 @pytest.mark.slow
 @pytest.mark.parametrize("host_network", ["auto", "manual"])
 def test_fakes_run_the_steps_of_etcd_and_all_others_are_listed(tmp_path: Path, host_network: str) -> None:
-    whole = complete(tmp_path, host_network=host_network)
+    whole = plan_complete_move(tmp_path, host_network=host_network)
     part = reduce_to_etcd_steps(whole)
     assert [(line.phase or line.action, line.host) for line in part.order] == [
         (step, f"master{number}") for step in ("prepare", "add", "move", "remove") for number in (1, 2, 3)
@@ -69,7 +69,7 @@ def test_the_new_vip_is_free_if_the_nodes_stay_in_their_subnet(tmp_path: Path) -
 
 
 def test_steps_that_the_lab_lacks_are_named(tmp_path: Path) -> None:
-    yours = complete(tmp_path)
+    yours = plan_complete_move(tmp_path)
     ours = replace(yours, order=tuple(line for line in yours.order if line.phase != "open-endpoint"))
     (added,) = set(cluster_move.differences(yours, ours)) - set(cluster_move.differences(yours, yours))
     assert added.endswith(": open-endpoint")

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness import simulated_change
-from harness.scenario import hosts, manifests, rendered
+from harness.scenario import hosts, manifests, render_scenario
 from tests.support.restored_cluster import assert_restored
 
 # Exits before the command with this number. Waiting for the disk would only make the test slow.
@@ -23,12 +23,14 @@ def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
         for member, place in zip(members, places, strict=True)
     }
     with simulated_change.SimulatedChange(
-        rendered(tmp_path, members, facts, simulated_change.ca_pem(), method="restore"), "3.5", wide=True
+        render_scenario(tmp_path, members, facts, simulated_change.ca_pem(), method="restore"),
+        "3.5",
+        wide_certificates=True,
     ) as lab:
         before, cluster = lab.ids("master1"), lab.cluster_id("master1")
         with lab.writer() as writer:
             writer.wait_for(60)
-        lab.follow_the_order(until="master1 reopen")
+        lab.run_plan(until="master1 reopen")
         for member in members:
             lab.undo(member.name, "restore")
             lab.remove_new(member.name)
@@ -37,6 +39,6 @@ def test_a_restore_and_its_rollback_on_real_etcd(tmp_path: Path) -> None:
             lab.undo(member.name, "quiesce")
         lab.lab.wait_healthy()
         assert lab.ids("master1") == before and writer.lost() == []
-        lab.follow_the_order(start="master1 quiesce")
+        lab.run_plan(start="master1 quiesce")
         assert_restored(lab, before, cluster)
         assert writer.lost() == []

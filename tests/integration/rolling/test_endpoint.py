@@ -9,9 +9,9 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import Host, hosts, scenario
+from harness.scenario import Host, hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 FILES = ("/etc/kubernetes/kubelet.conf", "/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")
@@ -20,7 +20,10 @@ OWN = "/etc/kubernetes/scheduler.conf"
 
 def calling(tmp: Path, **mapping: object) -> SimulatedChange:
     return SimulatedChange(
-        scenario(tmp, hosts(3), ca_pem(), endpoint="master1", **mapping), "3.5", wide=True, endpoint=f"{OLD}:6443"
+        make_scenario(tmp, hosts(3), ca_pem(), endpoint="master1", **mapping),
+        "3.5",
+        wide_certificates=True,
+        endpoint=f"{OLD}:6443",
     )
 
 
@@ -31,7 +34,7 @@ def servers(rig: SimulatedChange, host: str) -> set[str]:
 
 
 def test_the_endpoints_old_address_is_removed_after_all_hosts_have_moved(tmp_path: Path) -> None:
-    steps = scenario(tmp_path, hosts(3), endpoint="master1").change.order
+    steps = make_scenario(tmp_path, hosts(3), endpoint="master1").change.order
     order = [f"{n.host} {n.phase or n.action}" for n in steps if not n.phase.startswith("check-")]
     assert order[order.index("master1 move") :][:11] == [
         "master1 move", "master2 move", "master2 remove", "master2 release", "master3 move", "master3 remove",
@@ -40,16 +43,18 @@ def test_the_endpoints_old_address_is_removed_after_all_hosts_have_moved(tmp_pat
 
 
 def test_the_page_explains_why_the_endpoint_is_removed_last(tmp_path: Path) -> None:
-    page = (scenario(tmp_path, hosts(3), endpoint="master1").folder / "RUNBOOK.md").read_text()
+    page = (make_scenario(tmp_path, hosts(3), endpoint="master1").folder / "RUNBOOK.md").read_text()
     assert "The controlPlaneEndpoint is the old address of master1" in page
-    assert "The controlPlaneEndpoint is" not in (scenario(tmp_path / "x", hosts(3)).folder / "RUNBOOK.md").read_text()
+    assert (
+        "The controlPlaneEndpoint is" not in (make_scenario(tmp_path / "x", hosts(3)).folder / "RUNBOOK.md").read_text()
+    )
 
 
 @pytest.mark.slow
 def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
     with calling(tmp_path) as rig:
         with rig.writer() as writer:
-            rig.follow_the_order(until="master2 move")
+            rig.run_plan(until="master2 move")
             assert servers(rig, "master1") == {f"server: https://{NEW}:6443"}
             assert servers(rig, "master2") == {f"server: https://{OLD}:6443"}
             rig.apply("master2", "move")
@@ -58,7 +63,7 @@ def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
             rig.undo("master2", "move")
             assert servers(rig, "master2") == {f"server: https://{OLD}:6443"}
             assert f"https://{rig.member('master2').old}:6443" in rig["master2"].read_text(OWN)
-            rig.follow_the_order(start="master2 move")
+            rig.run_plan(start="master2 move")
         assert (writer.lost(), rig.old_connections()) == ([], [])
         for member in rig.planned_members:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
@@ -72,13 +77,13 @@ def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
 def test_bridge_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
     with calling(tmp_path, method="bridge") as rig:
         rig.reboot_on_new_addresses(crash=True)
-        rig.follow_the_order()
+        rig.run_plan()
         for member in rig.planned_members:
             assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
 
 
 def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(2), ca_pem())
+    made = make_scenario(tmp_path, hosts(2), ca_pem())
     with SimulatedChange(made, "3.5", endpoint=f"{OLD}:6443") as rig:
         said = rig.apply("master2", "preflight", expect=4).text
         assert all(value in said for value in ("[foreign-kubeconfig]", FILES[0], "endpoint: NAME")), said
@@ -106,7 +111,7 @@ def test_plan_refuses_an_invalid_endpoint(
     members: list[Host], mapping: dict[str, object], code: str, tmp_path: Path
 ) -> None:
     with pytest.raises(AssertionError):
-        scenario(tmp_path, members, **mapping)
+        make_scenario(tmp_path, members, **mapping)
     found = [
         p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error" and p.key == "endpoint"
     ]

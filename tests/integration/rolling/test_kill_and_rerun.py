@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.kills import killed_at_every_command
-from harness.scenario import hosts, scenario
+from harness.kills import kill_at_every_command
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.patience import apply_patiently
+from tests.support.retries import apply_with_retries
 
 KEPT = ("etc/kubernetes", "var/lib/kubelet")
 # What a phase has at least: each phase is killed that often, or the test does not test it.
@@ -31,9 +31,9 @@ def files(rig: SimulatedChange, host: str) -> dict[str, bytes]:
 
 
 def killed(rig: SimulatedChange, verb: str, phase: str) -> None:
-    times, _ = killed_at_every_command(rig, "master1", verb, phase)
+    times, _ = kill_at_every_command(rig, "master1", verb, phase)
     least = (
-        0 if len(rig.made.members) == 1 and phase == "finish" else LEAST[f"{verb} {phase}"]
+        0 if len(rig.scenario.members) == 1 and phase == "finish" else LEAST[f"{verb} {phase}"]
     )  # alone it has no routes
     assert times >= least, f"{verb} {phase} was killed {times} times"
     assert printed_commands(rig.runbook("master1", verb, phase)) == [], "once more it has nothing to do"
@@ -44,8 +44,8 @@ def killed(rig: SimulatedChange, verb: str, phase: str) -> None:
 def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
     tmp_path: Path, version: str, count: int
 ) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
-        rig.follow_the_order(until="master1 prepare")
+    with SimulatedChange(make_scenario(tmp_path, hosts(count), ca_pem()), version) as rig:
+        rig.run_plan(until="master1 prepare")
         before = files(rig, "master1")
         killed(rig, "apply", "prepare")
         killed(rig, "undo", "prepare")
@@ -58,9 +58,9 @@ def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
             killed(rig, "undo", "move")
             assert files(rig, "master1") == prepared
             assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("old")
-            rig.follow_the_order(start="master1 move", until="master1 release")
+            rig.run_plan(start="master1 move", until="master1 release")
             killed(rig, "apply", "release")
-            rig.follow_the_order(start="master2 move" if count > 1 else "master1 finish", until="master1 finish")
+            rig.run_plan(start="master2 move" if count > 1 else "master1 finish", until="master1 finish")
             killed(rig, "apply", "finish")
         assert writer.lost() == []
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
@@ -69,10 +69,10 @@ def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
 @pytest.mark.parametrize("way_on", ["apply", "undo"])
 def test_no_unused_staged_file_is_left_behind(tmp_path: Path, way_on: str) -> None:
     """The kill comes when all files are staged and none is installed. A staged kubeconfig contains a private key."""
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
-        assert rig.killed("master1", "move", before="systemctl stop kubelet").exit == 137
+        assert rig.run_and_kill("master1", "move", before="systemctl stop kubelet").exit == 137
         assert "etc/kubernetes/.admin.conf.etcd-renumber" in files(rig, "master1")
         rig.runbook("master1", way_on, "move")
         now = files(rig, "master1")
@@ -81,10 +81,10 @@ def test_no_unused_staged_file_is_left_behind(tmp_path: Path, way_on: str) -> No
 
 def test_undo_restores_all_files_after_a_partial_install_and_a_reboot(tmp_path: Path) -> None:
     """kubelet has started the old etcd again, while the kubeconfigs and the API server's manifest are new."""
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.prepare_all()
         before = files(rig, "master1")
-        assert rig.killed("master1", "move", before="mv /etc/kubernetes/manifests/.etcd.yaml").exit == 137
+        assert rig.run_and_kill("master1", "move", before="mv /etc/kubernetes/manifests/.etcd.yaml").exit == 137
         rig["master1"].start_kubelet(at_once=True)
         rig.lab.wait_healthy(60)
         rig.undo("master1", "move")
@@ -93,7 +93,7 @@ def test_undo_restores_all_files_after_a_partial_install_and_a_reboot(tmp_path: 
 
 @pytest.mark.slow
 def test_a_member_stays_on_its_old_address_if_another_fails_during_its_move(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.prepare_all()
         for recorded in ("old", "new"):
             running = rig.start("master1", "apply", "move")
@@ -105,7 +105,7 @@ def test_a_member_stays_on_its_old_address_if_another_fails_during_its_move(tmp_
             rig["master3"].start_kubelet(at_once=True)
             rig.lab.wait_healthy(60)
             assert rig.members("master2")["master1"][1:] == rig.urls(recorded)["master1"]
-            apply_patiently(rig, "master1", "move")
+            apply_with_retries(rig, "master1", "move")
             # Somebody puts an old file back: the same line exchanges it once more.
             text = rig["master1"].read_text("/etc/kubernetes/scheduler.conf")
             rig["master1"].write_text(
@@ -119,9 +119,9 @@ def test_a_move_whose_etcd_never_starts_can_be_undone_in_a_cluster_of_two(tmp_pa
 
     The undo starts it on the old address first, and then reverts the update.
     """
-    with SimulatedChange(scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(2), ca_pem()), "3.4") as rig:
         rig.prepare_all()
-        assert rig.killed("master1", "move", before="systemctl start kubelet").exit == 137
+        assert rig.run_and_kill("master1", "move", before="systemctl start kubelet").exit == 137
         assert rig["master1"].etcd_pid() == 0
         assert "etcd: not running" in rig.status("master1")
         assert "[no-quorum]" in rig.status("master2")

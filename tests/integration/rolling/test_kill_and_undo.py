@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 DATA = "/var/lib/etcd"
@@ -57,8 +57,10 @@ def just_before(case: Case, tmp: Path) -> Iterator[SimulatedChange]:
     """
     bits = 16 if case.addresses == "replace" else 24
     method = {"method": case.method} | ({"addresses": "replace"} if case.addresses == "replace" else {})
-    with SimulatedChange(scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide=True, bits=bits) as rig:
-        rig.follow_the_order(until=case.line)
+    with SimulatedChange(
+        make_scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide_certificates=True, bits=bits
+    ) as rig:
+        rig.run_plan(until=case.line)
         yield rig
 
 
@@ -84,8 +86,8 @@ def world(rig: SimulatedChange, case: Case) -> dict[str, object]:
 def goes_back(rig: SimulatedChange, case: Case, after: int, before: dict[str, object]) -> bool:
     """Kill the phase once and undo it. Return False if the phase ends before the kill point."""
     if case.is_second_half:
-        rig.follow_the_order(start=case.line, until=f"{case.host} move")
-    ran = rig.killed(case.host, case.phase, after)
+        rig.run_plan(start=case.line, until=f"{case.host} move")
+    ran = rig.run_and_kill(case.host, case.phase, after)
     assert ran.exit in (0, 137), ran.text
     rig.undo(case.host, case.phase)
     if case.is_second_half:
@@ -116,5 +118,5 @@ def test_a_phase_killed_at_any_command_can_be_undone_and_then_completed(case: Ca
         while goes_back(rig, case, after, before):
             after += 1
         assert after > 2
-        rig.follow_the_order(start=case.line)
+        rig.run_plan(start=case.line)
         assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")

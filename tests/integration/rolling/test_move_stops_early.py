@@ -6,20 +6,20 @@ from pathlib import Path
 
 import pytest
 
-from harness.command_audit import strange
-from harness.scenario import hosts, scenario
+from harness.command_audit import undeclared_commands
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 DROP_IN = "/etc/systemd/system/kubelet.service.d/99-later.conf"
 
 
 def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         rig.prepare_all()
         one = rig["master1"]
         one.write_text(DROP_IN, '[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--max-pods=77"\n')
         pid = one.etcd_pid()
-        assert rig.killed("master1", "move", before="systemctl stop kubelet").exit == 137
+        assert rig.run_and_kill("master1", "move", before="systemctl stop kubelet").exit == 137
         assert "--max-pods=77" in Path(f"/proc/{one.processes('kubelet')[0]}/cmdline").read_text()
         assert one.etcd_pid() == pid
         rig.apply("master1", "move")
@@ -27,8 +27,8 @@ def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: 
 
 @pytest.mark.slow
 def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master2 move")
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master2 move")
         one, three = rig["master1"], rig["master3"]
         rig.add_old("master1")
         three.run_or_fail(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
@@ -40,8 +40,8 @@ def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master2 move")
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master2 move")
         one = rig["master1"]
         rig.add_old("master1")
         running = rig.start("master1", "undo", "move")
@@ -51,14 +51,14 @@ def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: P
         ran = running.wait(120)
         assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
         assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
-        assert strange(rig.made.change, "master1", ("undo", "move"), ran) == []
+        assert undeclared_commands(rig.scenario.change, "master1", ("undo", "move"), ran) == []
 
 
 @pytest.mark.slow
 def test_a_rollback_after_finish_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
     """Without a router, the other hosts can no longer reach an old address. RUNBOOK.md mentions this."""
-    with SimulatedChange(scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide=True) as rig:
-        rig.follow_the_order()
+    with SimulatedChange(make_scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide_certificates=True) as rig:
+        rig.run_plan()
         rig.add_old("master2")
         rig.undo("master2", "move", expect=3)
         rig.add_old("master1")

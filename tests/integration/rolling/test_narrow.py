@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.kills import killed_at_every_command
-from harness.scenario import Host, hosts, scenario
+from harness.kills import kill_at_every_command
+from harness.scenario import Host, hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.subnets import add_route_to_new_network
+from tests.support.networks import add_route_to_new_network
 
 MEMBERS = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
 PORTS = (2379, 2380, 6443)
@@ -34,7 +34,7 @@ def next_step(rig: SimulatedChange) -> int:
 
 
 def narrowing(tmp: Path, members: list[Host]) -> SimulatedChange:
-    return SimulatedChange(scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide=True)
+    return SimulatedChange(make_scenario(tmp, members, ca_pem(), certificates="narrow"), "3.5", wide_certificates=True)
 
 
 def certificates(rig: SimulatedChange, host: str) -> list[bytes]:
@@ -47,25 +47,25 @@ def keys(rig: SimulatedChange, host: str) -> list[bytes]:
 
 @pytest.mark.slow
 def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: Path) -> None:
-    made = scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
-    with SimulatedChange(made, "3.5", wide=True) as rig:
+    made = make_scenario(tmp_path, MEMBERS, ca_pem(), certificates="narrow", objects="kubeadm")
+    with SimulatedChange(made, "3.5", wide_certificates=True) as rig:
         add_route_to_new_network(rig)
         own = [line for line in made.change.order if line.host == "master1"]
         steps = {line.phase: [other.line for other in own if other.phase == line.phase] for line in own}
         with rig.writer() as writer:
-            rig.follow_the_order(until="master1 cluster")
+            rig.run_plan(until="master1 cluster")
             assert next_step(rig) == steps["cluster"][0]
-            rig.follow_the_order(start="master1 cluster", until="master2 move")
+            rig.run_plan(start="master1 cluster", until="master2 move")
             assert next_step(rig) == steps["cluster"][1]
-            rig.follow_the_order(start="master2 move", until="master1 finish")
+            rig.run_plan(start="master2 move", until="master1 finish")
             assert next_step(rig) == steps["finish"][0]
             refused = rig.apply("master1", "narrow", expect=3)
             assert "[phase-not-completed]" in refused.text
-            rig.follow_the_order(start="master1 finish", until="master1 narrow")
+            rig.run_plan(start="master1 finish", until="master1 narrow")
             assert "192.168.100.10" in shown(rig, "master1")[6443]
             assert next_step(rig) == steps["narrow"][0]
             pids, secrets = {m.name: rig[m.name].etcd_pid() for m in MEMBERS}, keys(rig, "master1")
-            rig.follow_the_order(start="master1 narrow")
+            rig.run_plan(start="master1 narrow")
         for member in MEMBERS:
             for port, names in shown(rig, member.name).items():
                 assert set(re.findall(r"192\.168\.1[01]0\.1[012]", names)) == {member.new}, (member.name, port)
@@ -79,7 +79,7 @@ def test_every_port_shows_new_addresses_only_and_nothing_is_restarted(tmp_path: 
 @pytest.mark.slow
 def test_a_rollback_begins_with_undo_narrow(tmp_path: Path) -> None:
     with narrowing(tmp_path, hosts(1)) as rig:
-        rig.follow_the_order(until="master1 narrow")
+        rig.run_plan(until="master1 narrow")
         before = certificates(rig, "master1")
         rig.add_old("master1")
         assert "[address-still-present]" in rig.apply("master1", "narrow", expect=3).text
@@ -96,14 +96,14 @@ def test_a_rollback_begins_with_undo_narrow(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["rolling", "bridge"])
 def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str) -> None:
-    made = scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
-    with SimulatedChange(made, "3.5", wide=method == "rolling") as rig:
+    made = make_scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
+    with SimulatedChange(made, "3.5", wide_certificates=method == "rolling") as rig:
         if method == "bridge":
-            rig.everybody_crashes()
-        rig.follow_the_order(until="master1 narrow")
+            rig.crash_all()
+        rig.run_plan(until="master1 narrow")
         before = certificates(rig, "master1")
         for verb, least in (("apply", 12), ("undo", 8), ("apply", 12)):
-            times, _ = killed_at_every_command(rig, "master1", verb, "narrow")
+            times, _ = kill_at_every_command(rig, "master1", verb, "narrow")
             assert times >= least and printed_commands(rig.runbook("master1", verb, "narrow")) == []
             if verb == "undo":
                 assert certificates(rig, "master1") == before
@@ -115,10 +115,10 @@ def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str)
 @pytest.mark.slow
 def test_a_restore_also_ends_with_narrow(tmp_path: Path) -> None:
     with SimulatedChange(
-        scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),
+        make_scenario(tmp_path, hosts(1), ca_pem(), "3.5", method="restore", certificates="narrow", objects="kubeadm"),
         "3.5",
-        wide=True,
+        wide_certificates=True,
     ) as rig:
-        rig.follow_the_order()
+        rig.run_plan()
         for port, names in shown(rig, "master1").items():
             assert "192.168.110.10" in names and "192.168.100" not in names, port

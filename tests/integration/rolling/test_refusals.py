@@ -10,7 +10,7 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.simulated import pki
-from harness.scenario import Host, hosts, manifests, rendered, scenario
+from harness.scenario import Host, hosts, make_scenario, manifests, render_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 ETCD = "/etc/kubernetes/manifests/etcd.yaml"
@@ -38,7 +38,7 @@ def other_text(rig: SimulatedChange, host: str, path: str, text: str) -> Iterato
 
 
 def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3), ca_pem(), "3.5")
+    made = make_scenario(tmp_path, hosts(3), ca_pem(), "3.5")
     with SimulatedChange(made, "3.5") as rig:
         one, two = rig["master1"], rig["master2"]
         two.copy_in(made.host_folder("master1"), "/root/wrong")
@@ -74,13 +74,13 @@ def test_a_host_that_differs_from_the_reviewed_facts_is_refused(tmp_path: Path) 
         holder.kill_all()
 
         one.down()
-        rig.watch.excused.add("master1")
+        rig.bootstrap_watcher.exempt_hosts.add("master1")
         one.run_or_fail(["mv", "/var/lib/etcd/member", "/var/lib/etcd-away"])
         refuses(rig, "master1", "preflight", 4, "etcd-data-missing")
 
 
 def test_a_cluster_or_network_that_is_not_ready_is_refused(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
         one, three = rig["master1"], rig["master3"]
         refuses(rig, "master1", "move", 3, "not-prepared")
         refuses(rig, "master1", "release", 3, "address-still-present", "192.168.100.10")
@@ -128,7 +128,7 @@ def test_a_cluster_or_network_that_is_not_ready_is_refused(tmp_path: Path) -> No
 def the_silent_trap(rig: SimulatedChange) -> None:
     """A member that restarts on its new address without `member update` looks healthy, but no peer can reach it."""
     two = rig["master2"]
-    two.write_text(ETCD, (rig.made.host_folder("master2") / "manifests" / "etcd.yaml").read_text(), 0o600)
+    two.write_text(ETCD, (rig.scenario.host_folder("master2") / "manifests" / "etcd.yaml").read_text(), 0o600)
     two.wait_for(lambda: "192.168.110.11:2380" in two.run_or_fail(["ss", "-Hltn"]), 60, "etcd on the new address")
     two.wait_for(lambda: two.healthy(), 60, "and it says that it is healthy")
     refuses(rig, "master1", "move", 3, "member-unreachable", "192.168.100.11")
@@ -138,7 +138,7 @@ def the_silent_trap(rig: SimulatedChange) -> None:
 def test_an_alarm_fails_the_health_check(tmp_path: Path, version: str) -> None:
     members = hosts(1)
     facts = {m.name: with_quota(m, members) for m in members}
-    with SimulatedChange(rendered(tmp_path, members, facts, ca_pem()), version) as rig:
+    with SimulatedChange(render_scenario(tmp_path, members, facts, ca_pem()), version) as rig:
         value = "x" * 100_000
         for n in range(60):
             if rig["master1"].etcdctl("put", f"k{n}", value).exit != 0:
@@ -158,9 +158,9 @@ exec {real} "$@"
 
 def test_a_failed_command_always_exits_with_status_1_and_the_phase_can_resume(tmp_path: Path) -> None:
     """etcdctl and systemctl can exit with status 3 or 4, which have another meaning in a runbook."""
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         rig.prepare_all()
-        one, ctl = rig["master1"], f"{rig.made.state}/etcdctl"
+        one, ctl = rig["master1"], f"{rig.scenario.state}/etcdctl"
         pid = one.etcd_pid()
         one.run_or_fail(["mv", ctl, "/root/real"])
         one.write_text(ctl, STUB.format(words="member update", real="/root/real"), 0o755)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 
@@ -18,12 +18,12 @@ from harness.simulated_change import SimulatedChange, ca_pem
     ],
 )
 def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
-    made = scenario(tmp_path, hosts(3), ca_pem())
+    made = make_scenario(tmp_path, hosts(3), ca_pem())
     with SimulatedChange(made, version) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         rig["master1"].write_text("/etc/hosts.allow", "ALL: 192.168.100.11\n")
         with rig.writer() as writer:
-            rig.follow_the_order()
+            rig.run_plan()
         for name in before:
             after = rig.members(name)
             assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
@@ -37,4 +37,4 @@ def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, ve
         assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in seen
         assert "Nothing is left to do on master1." in seen
         if version == "3.6":  # in every run of the tests on one host: test_topologies.py
-            rig.everything_again_changes_nothing()
+            rig.assert_idempotent()

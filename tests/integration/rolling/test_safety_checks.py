@@ -9,7 +9,7 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 
 REJECT = ["INPUT", "-d", "192.168.110.10", "-p", "tcp", "--dport", "2380", "-j", "REJECT"]
@@ -19,7 +19,9 @@ OWN_ROUTE = "192.168.100.11 dev eth0 scope link mtu 1400"
 @pytest.mark.slow
 def test_a_taken_address_a_firewall_and_an_existing_route_are_detected(tmp_path: Path) -> None:
     stranger = HostSpec("stranger", addresses=("192.168.100.50/24",))
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True, extra=[stranger]) as rig:
+    with SimulatedChange(
+        make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True, extra_hosts=[stranger]
+    ) as rig:
         one = rig["master1"]
         rig["stranger"].add_address("192.168.110.10/24")
         assert "[address-in-use]" in rig.apply("master1", "preflight", expect=3).text
@@ -47,7 +49,7 @@ def test_a_taken_address_a_firewall_and_an_existing_route_are_detected(tmp_path:
 
 @pytest.mark.slow
 def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.prepare_all()
         rig.apply("master1", "move")
         rig.hand_leadership_to("master2")
@@ -61,9 +63,9 @@ def test_undo_works_if_the_new_address_has_become_unreachable(tmp_path: Path) ->
 
 @pytest.mark.slow
 def test_a_move_continues_if_another_member_fails_while_this_etcd_is_stopped(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.prepare_all()
-        assert rig.killed("master1", "move", before="mv /etc/kubernetes/").exit == 137
+        assert rig.run_and_kill("master1", "move", before="mv /etc/kubernetes/").exit == 137
         rig["master3"].down()
         rig.apply("master1", "move", expect=3)
         rig.apply("master1", "move", "--without", "master3", "--accept-outage")
@@ -71,21 +73,21 @@ def test_a_move_continues_if_another_member_fails_while_this_etcd_is_stopped(tmp
 
 
 def test_the_next_member_takes_over_what_a_lost_first_member_would_do(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.hand_leadership_to("master2")
         rig["master1"].down()
         refused = rig.apply("master2", "prepare", expect=3).text
         assert "--without" in refused and "reconnect.sh" not in refused, "it has not lost its address"
         for name in ("master2", "master3"):
             rig.apply(name, "prepare", "--without", "master1")
-        snapshots = [rig[name].path(f"{rig.made.state}/before.db").exists() for name in ("master2", "master3")]
+        snapshots = [rig[name].path(f"{rig.scenario.state}/before.db").exists() for name in ("master2", "master3")]
         assert snapshots == [True, False]
         rig.apply("master2", "check-balancers", "--without", "master1")
         rig.apply("master3", "check-balancers", "--without", "master1", expect=2)
 
 
 def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
         one, peer = rig["master1"], "/etc/kubernetes/pki/etcd/peer"
         before = one.read_text(f"{peer}.crt")
         rig.apply("master1", "prepare")
@@ -98,7 +100,7 @@ def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_
 
 @pytest.mark.parametrize(("new", "status"), [("192.168.110.{}", 3), ("192.168.100.1{}", 0)])
 def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new: str, status: int) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(1, new=new), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1, new=new), ca_pem()), "3.5", wide_certificates=True) as rig:
         rig.add_new("master1")
         rig["master1"].run_or_fail(["ip", "route", "replace", "default", "via", "192.168.100.1"])
         ran = rig.apply("master1", "check-references", expect=status)
@@ -109,9 +111,9 @@ def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new:
 
 def test_verify_accepts_a_route_that_finish_has_kept(tmp_path: Path) -> None:
     """Without that route, connections to the load balancer would start from another address of the host."""
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide_certificates=True) as rig:
         one = rig["master1"]
-        rig.follow_the_order(until="master1 finish")
+        rig.run_plan(until="master1 finish")
         one.add_address("10.7.0.10/24")
         one.write_text("/etc/kubernetes/scheduler.conf", "server: https://10.7.0.99:6443\n", 0o600)
         assert "KEPT: " in rig.apply("master1", "finish").text
@@ -121,8 +123,8 @@ def test_verify_accepts_a_route_that_finish_has_kept(tmp_path: Path) -> None:
 
 @pytest.mark.slow  # It waits 90 s for kubelet.
 def test_release_fails_if_kubelet_does_not_come_back(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide=True) as rig:
-        rig.follow_the_order(until="master1 release")
+    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5", wide_certificates=True) as rig:
+        rig.run_plan(until="master1 release")
         one = rig["master1"]
         # systemd reports a kubelet that crashes at once as active for a moment.
         one.stop_kubelet()

@@ -11,9 +11,9 @@ import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec, Nic
-from harness.scenario import Host, hosts, manifests, rendered, scenario
+from harness.scenario import Host, hosts, make_scenario, manifests, render_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.subnets import SAME_SUBNET, add_route_to_new_network
+from tests.support.networks import SAME_SUBNET, add_route_to_new_network
 
 ROUTER = HostSpec(
     "router", addresses=("192.168.100.1/24",), extra_nics=(Nic("new", ("192.168.110.1/24",)),), forwards=True
@@ -34,7 +34,7 @@ class Shape:
 
 
 def promote(rig: SimulatedChange) -> None:
-    for member in rig.made.members:
+    for member in rig.scenario.members:
         for device in ("all", "eth0"):
             rig[member.name].sysctl(f"net.ipv4.conf.{device}.promote_secondaries", "1")
 
@@ -61,13 +61,13 @@ MORE = {
 
 
 def carried_out(tmp: Path, shape: Shape) -> None:
-    made = scenario(tmp, shape.members, ca_pem(), **shape.mapping)
-    with SimulatedChange(made, shape.version, bits=shape.bits, wide=shape.wide, **network(shape)) as rig:  # type: ignore[arg-type]
+    made = make_scenario(tmp, shape.members, ca_pem(), **shape.mapping)
+    with SimulatedChange(made, shape.version, bits=shape.bits, wide_certificates=shape.wide, **network(shape)) as rig:  # type: ignore[arg-type]
         shape.before(rig)
         first = made.members[0].name
         before, cluster = rig.members(first), rig.cluster_id(first)
         with rig.writer() as writer:
-            rig.follow_the_order()
+            rig.run_plan()
         after = rig.members(first)
         assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
         assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
@@ -79,7 +79,7 @@ def carried_out(tmp: Path, shape: Shape) -> None:
         print(f"etcd {shape.version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
         assert printed_commands(rig.apply(first, "move" if not made.members[0].stays else "finish")) == []
         if len(made.members) == 1:
-            rig.everything_again_changes_nothing()
+            rig.assert_idempotent()
 
 
 def network(shape: Shape) -> dict[str, object]:
@@ -87,7 +87,7 @@ def network(shape: Shape) -> dict[str, object]:
     if not shape.routed:
         return {}
     legs = {m.name: [Nic("wire", (f"{m.old}/24",), "192.168.100.1"), Nic("new")] for m in shape.members}
-    return {"legs": legs, "extra": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
+    return {"nics": legs, "extra_hosts": [ROUTER], "device": "eth1", "gateway": "192.168.110.1"}
 
 
 @pytest.mark.parametrize("name", SHAPES)
@@ -102,7 +102,9 @@ def test_a_change_completes_in_further_topologies(name: str, tmp_path: Path) -> 
 
 
 def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, hosts(1), ca_pem(), old_stays=["master1"]), "3.5", wide=True) as rig:
+    with SimulatedChange(
+        make_scenario(tmp_path, hosts(1), ca_pem(), old_stays=["master1"]), "3.5", wide_certificates=True
+    ) as rig:
         host, file = rig["master1"], "/var/lib/kubelet/kubeadm-flags.env"
         flags = host.read_text(file)
         for address, exit_code in (("0.0.0.0", 3), ("192.168.100.10", 0)):
@@ -110,13 +112,13 @@ def test_an_old_address_that_stays_must_be_left_by_kubelet_and_by_listeners(tmp_
             host.run_or_fail(["systemctl", "restart", "kubelet"])
             host.wait_for(lambda: bool(host.processes("kubelet")), 30, "kubelet is up")
             assert ("[node-ip-missing]" in rig.apply("master1", "preflight", expect=exit_code).text) == bool(exit_code)
-        rig.follow_the_order(start="master1 prepare", until="master1 release")
+        rig.run_plan(start="master1 prepare", until="master1 release")
         host.run_or_fail(["cp", "/usr/bin/socat", "/root/kube-scheduler"])
         listener = host.start(["/root/kube-scheduler", "TCP-LISTEN:999,bind=192.168.100.10", "PIPE"])
         host.wait_for(lambda: ":999 " in host.run_or_fail(["ss", "-Hltn"]), 10, "it listens")
         assert "[old-listener]" in rig.apply("master1", "release", expect=3).text
         listener.kill_all()
-        rig.follow_the_order(start="master1 release")
+        rig.run_plan(start="master1 release")
 
 
 def test_probes_may_name_their_port_as_from_kubernetes_1_34_on(tmp_path: Path) -> None:
@@ -125,5 +127,5 @@ def test_probes_may_name_their_port_as_from_kubernetes_1_34_on(tmp_path: Path) -
     files["kube-scheduler.yaml"] = text.replace(
         "    image:", "    ports: [{name: probe-port, containerPort: 10259}]\n    image:"
     )
-    with SimulatedChange(rendered(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
+    with SimulatedChange(render_scenario(tmp_path, hosts(1), {"master1": files}, ca_pem()), "3.5") as rig:
         assert "127.0.0.1:10259" in rig["master1"].run_or_fail(["ss", "-Hltn"])

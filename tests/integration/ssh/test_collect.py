@@ -10,11 +10,11 @@ import pytest
 
 from etcd_renumber.inputs.collect import collect_script_text, flags_of_etcd, unpack_archive
 from etcd_renumber.model.host_facts import parse_host_facts
-from harness.scenario import hosts, rendered, scenario
+from harness.scenario import hosts, make_scenario, render_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support import unit_shapes
+from tests.support import etcd_services
 from tests.support.readme_change import follow_readme
-from tests.support.ssh import AS_ROOT, JUMP, at_desk, serve, ssh_config
+from tests.support.ssh import AS_ROOT, JUMP, run_on_workstation, ssh_config, start_sshd
 
 pytestmark = AS_ROOT
 HOOK = """#!/bin/sh
@@ -28,26 +28,28 @@ esac
 
 @pytest.mark.slow
 def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra=[JUMP], wide=True) as rig:
+    with SimulatedChange(
+        make_scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra_hosts=[JUMP], wide_certificates=True
+    ) as rig:
         (keys := tmp_path / "keys").mkdir()
         for host in hosts(3):
-            serve(rig[host.name], keys)
+            start_sshd(rig[host.name], keys)
         config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
         (tmp_path / "hook").write_text(HOOK)
-        follow_readme(rig, partial(at_desk, rig["jump"], config), f"sh {tmp_path}/hook", tmp_path, "review")
+        follow_readme(rig, partial(run_on_workstation, rig["jump"], config), f"sh {tmp_path}/hook", tmp_path, "review")
         assert {name: m[1:] for name, m in rig.members("master1").items()} == rig.urls("new")
         rig["master2"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
         rig["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")
-        said = at_desk(rig["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1)
+        said = run_on_workstation(rig["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1)
         assert "facts/master1: 6 files" in said, "on its new address, by the host key of its old one"
         assert re.search("facts of master2: .*(sudo|reported)", said)
         assert re.search(r"x\.yml .*\[secret-found\]", said)
 
 
-@pytest.mark.parametrize("shape", unit_shapes.SHAPES)
+@pytest.mark.parametrize("shape", etcd_services.SERVICE_LAYOUTS)
 def test_the_files_of_a_stopped_etcd_service_are_collected(shape: str, tmp_path: Path) -> None:
-    facts = unit_shapes.facts(unit_shapes.SHAPES[shape], hosts(1)[0], hosts(1))
-    made = rendered(tmp_path, hosts(1), {"master1": facts}, ca_pem())
+    facts = etcd_services.service_facts(etcd_services.SERVICE_LAYOUTS[shape], hosts(1)[0], hosts(1))
+    made = render_scenario(tmp_path, hosts(1), {"master1": facts}, ca_pem())
     with SimulatedChange(made, "3.5") as rig:
         host = rig["master1"]
         host.stop_unit()

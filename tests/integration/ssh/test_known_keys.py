@@ -12,7 +12,7 @@ import pytest
 
 from etcd_renumber.inputs.collect import SSH
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
-from tests.support.ssh import key
+from tests.support.ssh import key_pair
 
 OLD, NEW = "192.0.2.1", "198.51.100.1"
 
@@ -62,7 +62,7 @@ def test_ssh_accepts_the_key_of_the_old_address_and_no_other(
     # ssh splits an unquoted list of files at spaces.
     (tmp_path / "temporary files").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "temporary files"))
-    own, other = (f"{stored_as} {key(tmp_path, name)[1]}" for name in ("host", "other"))
+    own, other = (f"{stored_as} {key_pair(tmp_path, name)[1]}" for name in ("host", "other"))
     serve_over_a_pipe(tmp_path, port)
 
     for lines, expected in ((own, True), (other, False), (f"{own}@revoked {own}", False)):

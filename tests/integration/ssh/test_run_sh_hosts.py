@@ -8,80 +8,82 @@ import subprocess
 import pytest
 
 from etcd_renumber.model.checksums import sha256
-from tests.support.stub import Stubs, error_code, hash_again, wait_for
+from tests.support.checksums import update_checksums
+from tests.support.fake_runbooks import FakeRunbooks, error_code
+from tests.support.waiting import wait_for
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
-def test_the_reviewed_etcd_manifest_identifies_a_member(three: Stubs) -> None:
-    host = three.bed["master2"]
+def test_the_reviewed_etcd_manifest_identifies_a_member(three_hosts: FakeRunbooks) -> None:
+    host = three_hosts.lab["master2"]
     host.write_text(MANIFEST, host.read_text(MANIFEST).replace("--name=master2", "--name=other"))
-    ran = three.run("apply", "--yes", expect=4)
+    ran = three_hosts.run("apply", "--yes", expect=4)
     assert error_code(ran) == "wrong-host" and "master2      | 192.168.100.11: " in ran.text
-    assert not three.state("master1").exists() and not three.state("master2").exists()
+    assert not three_hosts.state("master1").exists() and not three_hosts.state("master2").exists()
 
 
 @pytest.mark.parametrize("place", ["aside", "backup/manifests"])
-def test_a_manifest_that_was_moved_away_still_identifies_it(three: Stubs, place: str) -> None:
-    three.run("apply", "--yes", "--to", "1")
-    (three.state("master1") / place).mkdir(parents=True)
-    three.bed["master1"].path(MANIFEST).rename(three.state("master1") / place / "etcd.yaml")
-    three.run("apply", "--yes", "--from", "1", "--to", "1")
+def test_a_manifest_that_was_moved_away_still_identifies_it(three_hosts: FakeRunbooks, place: str) -> None:
+    three_hosts.run("apply", "--yes", "--to", "1")
+    (three_hosts.state("master1") / place).mkdir(parents=True)
+    three_hosts.lab["master1"].path(MANIFEST).rename(three_hosts.state("master1") / place / "etcd.yaml")
+    three_hosts.run("apply", "--yes", "--from", "1", "--to", "1")
 
 
-def test_a_folder_is_copied_when_it_differs_and_only_then(three: Stubs) -> None:
-    assert three.apply_through("master3", "preflight").text.count("Copying hosts/") == 3
-    state = three.state("master1")
+def test_a_folder_is_copied_when_it_differs_and_only_then(three_hosts: FakeRunbooks) -> None:
+    assert three_hosts.apply_through("master3", "preflight").text.count("Copying hosts/") == 3
+    state = three_hosts.state("master1")
     assert state.stat().st_mode & 0o777 == 0o700 and (state / "folder").stat().st_mode & 0o777 == 0o700
-    assert "Copying hosts/" not in three.apply_through("master3", "preflight", "--from", "1").text
+    assert "Copying hosts/" not in three_hosts.apply_through("master3", "preflight", "--from", "1").text
     (state / "folder" / "manifests" / "etcd.yaml").write_text("somebody was here")
-    assert three.run("apply", "--yes", "--from", "1", "--to", "1").text.count("Copying hosts/") == 1
+    assert three_hosts.run("apply", "--yes", "--from", "1", "--to", "1").text.count("Copying hosts/") == 1
     subprocess.run(["sha256sum", "--quiet", "--check", "SHA256SUMS"], cwd=state / "folder", check=True)
 
 
 @pytest.mark.parametrize("name", ["hosts/master1/runbook.sh", "change.json", "hosts/master1/manifests/etcd.yaml"])
-def test_a_folder_that_was_edited_after_rendering_runs_nowhere(three: Stubs, name: str) -> None:
-    path = three.made.folder / name
+def test_a_folder_that_was_edited_after_rendering_runs_nowhere(three_hosts: FakeRunbooks, name: str) -> None:
+    path = three_hosts.scenario.folder / name
     path.write_text(path.read_text() + "\n")
-    assert error_code(three.run("apply", "--yes", expect=4)) == "folder-changed"
-    hash_again(three.made.folder)
-    three.run("apply", "--yes", expect=4)
-    hash_again(three.made.folder / "hosts/master1")
-    hash_again(three.made.folder)
-    three.run("apply", "--yes", expect=4)
-    assert three.calls("master1") == []
+    assert error_code(three_hosts.run("apply", "--yes", expect=4)) == "folder-changed"
+    update_checksums(three_hosts.scenario.folder)
+    three_hosts.run("apply", "--yes", expect=4)
+    update_checksums(three_hosts.scenario.folder / "hosts/master1")
+    update_checksums(three_hosts.scenario.folder)
+    three_hosts.run("apply", "--yes", expect=4)
+    assert three_hosts.calls("master1") == []
 
 
-def test_a_killed_phase_exits_with_status_1_and_runs_again(three: Stubs) -> None:
-    three.does("master1", "prepare.1", "kill -KILL $PPID; kill -KILL $(ps -o ppid= -p $PPID)")
-    assert error_code(three.apply_through("master1", "prepare", expect=1)) == "phase-killed"
-    three.apply_through("master1", "prepare")
-    assert three.calls("master1") == ["apply preflight", "apply prepare", "apply prepare"]
+def test_a_killed_phase_exits_with_status_1_and_runs_again(three_hosts: FakeRunbooks) -> None:
+    three_hosts.set_phase("master1", "prepare.1", "kill -KILL $PPID; kill -KILL $(ps -o ppid= -p $PPID)")
+    assert error_code(three_hosts.apply_through("master1", "prepare", expect=1)) == "phase-killed"
+    three_hosts.apply_through("master1", "prepare")
+    assert three_hosts.calls("master1") == ["apply preflight", "apply prepare", "apply prepare"]
 
 
-def test_ctrl_c_ends_run_sh_and_not_the_phase(three: Stubs) -> None:
-    three.does("master1", "prepare", "echo begun; sleep 3; echo ended >/run/ended")
-    running = three.start("apply", "--yes", "--to", str(three.step("master1", "prepare")))
+def test_ctrl_c_ends_run_sh_and_not_the_phase(three_hosts: FakeRunbooks) -> None:
+    three_hosts.set_phase("master1", "prepare", "echo begun; sleep 3; echo ended >/run/ended")
+    running = three_hosts.start("apply", "--yes", "--to", str(three_hosts.step("master1", "prepare")))
     wait_for(lambda: "| begun" in running.text, running.text)
     running.kill_all(signal.SIGINT)
     ran = running.wait(30)
     assert ran.exit == 130 and error_code(ran) == "interrupted"
-    wait_for(lambda: three.bed["master1"].path("/run/ended").exists(), "the phase continues")
+    wait_for(lambda: three_hosts.lab["master1"].path("/run/ended").exists(), "the phase continues")
 
 
-def test_evidence_with_a_link_is_not_unpacked(three: Stubs) -> None:
+def test_evidence_with_a_link_is_not_unpacked(three_hosts: FakeRunbooks) -> None:
     """A link could make tar overwrite the operator's own files."""
-    three.run("apply", "--yes", "--to", "1")
-    evidence = three.made.folder / "evidence" / three.made.change.digest / "master1"
-    (three.state("master1") / "before.txt").symlink_to("/etc/passwd")
-    ran = three.run("collect", expect=255)
+    three_hosts.run("apply", "--yes", "--to", "1")
+    evidence = three_hosts.scenario.folder / "evidence" / three_hosts.scenario.change.digest / "master1"
+    (three_hosts.state("master1") / "before.txt").symlink_to("/etc/passwd")
+    ran = three_hosts.run("collect", expect=255)
     assert error_code(ran) == "unsafe-evidence"
     assert sorted(p.name for p in evidence.iterdir()) == ["journal.jsonl", "output"]
 
 
-def test_the_output_of_a_host_cannot_clear_the_screen(three: Stubs) -> None:
-    three.does("master1", "preflight", "printf 'a\\e[2Jb\\n'; printf 'runbook.sh: c\\ad\\n'; exit 1")
-    ran = three.run("apply", "--yes", "--to", "1", expect=1)
+def test_the_output_of_a_host_cannot_clear_the_screen(three_hosts: FakeRunbooks) -> None:
+    three_hosts.set_phase("master1", "preflight", "printf 'a\\e[2Jb\\n'; printf 'runbook.sh: c\\ad\\n'; exit 1")
+    ran = three_hosts.run("apply", "--yes", "--to", "1", expect=1)
     assert "a?[2Jb" in ran.text and "master1: c?d" in ran.text and not {"\x1b", "\x07"} & {*ran.text}
 
 
@@ -92,55 +94,55 @@ SYSTEMD_RUN = {
 
 
 @pytest.mark.parametrize("case", SYSTEMD_RUN)
-def test_a_phase_is_detached_on_a_host_with_systemd(three: Stubs, case: str) -> None:
+def test_a_phase_is_detached_on_a_host_with_systemd(three_hosts: FakeRunbooks, case: str) -> None:
     """The test hosts have no systemd, so a fake systemd-run records its arguments."""
-    three.bed["master1"].path("/run/systemd/system").mkdir(parents=True)
+    three_hosts.lab["master1"].path("/run/systemd/system").mkdir(parents=True)
     fake = f'#!/bin/bash\necho "$*" >>/run/called\n{SYSTEMD_RUN[case]}'
-    three.bed["master1"].write_text("/usr/local/sbin/systemd-run", fake, 0o755)
-    three.run("apply", "--yes", "--to", "1")
-    words = three.bed["master1"].read_text("/run/called").split()
+    three_hosts.lab["master1"].write_text("/usr/local/sbin/systemd-run", fake, 0o755)
+    three_hosts.run("apply", "--yes", "--to", "1")
+    words = three_hosts.lab["master1"].read_text("/run/called").split()
     assert words[:2] == ["--quiet", "--property=IgnoreSIGPIPE=no"]
     assert words[2].startswith("--unit=etcd-renumber-") and words[3] == "bash"
-    assert three.calls("master1") == ["apply preflight"]
+    assert three_hosts.calls("master1") == ["apply preflight"]
 
 
-RESTORE = pytest.mark.parametrize("three", [{"method": "restore"}], indirect=True, ids=["restore"])
+RESTORE = pytest.mark.parametrize("three_hosts", [{"method": "restore"}], indirect=True, ids=["restore"])
 QUIESCE = 'echo "snapshot {0} revision={1} sha256=$(sha256sum </root/db | cut -c -64) file=/root/db"'
 
 
 @RESTORE
-def test_no_host_is_restored_while_a_revision_is_unknown(three: Stubs) -> None:
-    ran = three.apply_only("master1", "restore", "--confirm", "check-balancers", expect=3)
-    assert error_code(ran) == "revision-unknown" and three.calls("master1") == []
-    three.apply_through("master3", "quiesce")
-    ran = three.apply_only("master1", "restore", expect=3)
+def test_no_host_is_restored_while_a_revision_is_unknown(three_hosts: FakeRunbooks) -> None:
+    ran = three_hosts.apply_only("master1", "restore", "--confirm", "check-balancers", expect=3)
+    assert error_code(ran) == "revision-unknown" and three_hosts.calls("master1") == []
+    three_hosts.apply_through("master3", "quiesce")
+    ran = three_hosts.apply_only("master1", "restore", expect=3)
     assert error_code(ran) == "revision-unknown", "quiesce has printed no snapshot line"
 
 
 @RESTORE
-def test_the_database_with_the_highest_revision_is_restored_unless_one_is_named(three: Stubs) -> None:
+def test_the_database_with_the_highest_revision_is_restored_unless_one_is_named(three_hosts: FakeRunbooks) -> None:
     for name, revision in (("master1", 9), ("master2", 10)):
-        three.bed[name].write_text("/root/db", f"data of {name}")
-        three.does(name, "quiesce", QUIESCE.format(name, revision))
-    three.does("master3", "quiesce", "echo snapshot master3 none")
-    three.apply_through("master3", "quiesce")
-    copy = three.state("master3") / "snapshot.db"
+        three_hosts.lab[name].write_text("/root/db", f"data of {name}")
+        three_hosts.set_phase(name, "quiesce", QUIESCE.format(name, revision))
+    three_hosts.set_phase("master3", "quiesce", "echo snapshot master3 none")
+    three_hosts.apply_through("master3", "quiesce")
+    copy = three_hosts.state("master3") / "snapshot.db"
 
-    three.apply_only("master3", "restore")
+    three_hosts.apply_only("master3", "restore")
     assert copy.read_text() == "data of master2" and copy.stat().st_mode & 0o777 == 0o600
-    assert three.calls("master3")[-1] == f"apply restore {sha256('data of master2')}"
+    assert three_hosts.calls("master3")[-1] == f"apply restore {sha256('data of master2')}"
 
-    ran = three.apply_only("master3", "restore", "--snapshot", "master1:/root/none", expect=3)
+    ran = three_hosts.apply_only("master3", "restore", "--snapshot", "master1:/root/none", expect=3)
     assert error_code(ran) == "snapshot-missing"
-    three.apply_only("master3", "restore", "--snapshot", "master1:/root/db")
+    three_hosts.apply_only("master3", "restore", "--snapshot", "master1:/root/db")
     assert copy.read_text() == "data of master1"
-    assert three.calls("master3")[-1] == f"apply restore {sha256('data of master1')} older"
+    assert three_hosts.calls("master3")[-1] == f"apply restore {sha256('data of master1')} older"
 
     copy.with_suffix(".db.part").mkdir()
-    assert error_code(three.apply_only("master3", "restore", expect=1)) == "snapshot-not-copied"
+    assert error_code(three_hosts.apply_only("master3", "restore", expect=1)) == "snapshot-not-copied"
 
 
 @RESTORE
-def test_a_snapshot_needs_a_host_and_a_file(three: Stubs) -> None:
+def test_a_snapshot_needs_a_host_and_a_file(three_hosts: FakeRunbooks) -> None:
     for words, code in (([], "usage"), (["/root/mine.db"], "usage"), (["master9:/root/mine.db"], "unknown-host")):
-        assert error_code(three.run("apply", "--snapshot", *words, expect=2)) == code
+        assert error_code(three_hosts.run("apply", "--snapshot", *words, expect=2)) == code

@@ -6,39 +6,40 @@ import re
 
 import pytest
 
+from tests.support.fake_runbooks import FakeRunbooks, error_code, next_step, only_step
 from tests.support.run_sh_fakes import CANNOT_CHECK, NAMES, NOT_DONE, events
-from tests.support.stub import Stubs, error_code, next_step, only_step, wait_for
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture
-def moved(three: Stubs) -> Stubs:
+def moved(three_hosts: FakeRunbooks) -> FakeRunbooks:
     """Provide three hosts on which every address step is done."""
     for name in NAMES:
-        three.add_new(name)
-        three.remove_old(name)
-    return three
+        three_hosts.add_new(name)
+        three_hosts.remove_old(name)
+    return three_hosts
 
 
-def steps_with_event(stubs: Stubs, event: str) -> list[object]:
-    return [entry["line"] for entry in events(stubs.made) if entry["event"] == event]
+def steps_with_event(stubs: FakeRunbooks, event: str) -> list[object]:
+    return [entry["line"] for entry in events(stubs.scenario) if entry["event"] == event]
 
 
-def test_the_next_host_does_not_move_until_the_network_plugin_has_restarted(moved: Stubs) -> None:
-    moved.does("master1", "check-network", NOT_DONE)
+def test_the_next_host_does_not_move_until_the_network_plugin_has_restarted(moved: FakeRunbooks) -> None:
+    moved.set_phase("master1", "check-network", NOT_DONE)
     running = moved.start("apply", "--yes", "--to", str(moved.step("master2", "move")))
     wait_for(lambda: moved.calls("master1").count("apply check-network") >= 3, "it checks again")
     assert "apply move" not in moved.calls("master2")
     assert len(re.findall(r"^master1 +\| NOW: .*check-network", running.text, re.M)) == 1
     assert "restart flannel" in running.text.partition("NOW: ")[2]
 
-    moved.bed["master1"].write_text("/run/done", "")
+    moved.lab["master1"].write_text("/run/done", "")
     ran = running.wait(60)
     assert ran.exit == 0, ran.text
     assert "apply move" in moved.calls("master2") and "| all is well" in ran.text
 
 
-def test_a_confirmation_does_not_replace_a_check_that_fails(moved: Stubs) -> None:
-    moved.does("master1", "check-balancers", NOT_DONE)
+def test_a_confirmation_does_not_replace_a_check_that_fails(moved: FakeRunbooks) -> None:
+    moved.set_phase("master1", "check-balancers", NOT_DONE)
     ran = moved.run("apply", "--yes", "--wait", "1", "--confirm", "check-balancers", expect=3)
     assert error_code(ran) == "manual-step-not-done"
     assert {*moved.calls("master1")} == {"apply preflight", "apply prepare", "apply check-balancers"}
@@ -46,9 +47,9 @@ def test_a_confirmation_does_not_replace_a_check_that_fails(moved: Stubs) -> Non
 
 
 @pytest.mark.parametrize("by", ["number", "name"])
-def test_yes_does_not_confirm_a_step_but_confirm_does(moved: Stubs, by: str) -> None:
+def test_yes_does_not_confirm_a_step_but_confirm_does(moved: FakeRunbooks, by: str) -> None:
     step = moved.step("master1", "check-balancers")
-    moved.does("master1", "check-balancers", CANNOT_CHECK)
+    moved.set_phase("master1", "check-balancers", CANNOT_CHECK)
     ran = moved.run("apply", "--yes", "--confirm", "check-network", stdin="y\n", expect=3)
     assert error_code(ran) == "confirmation-required" and f"--confirm {step}" in ran.text
     assert "add the backends" in ran.text.partition("NOW: ")[2] and "apply move" not in moved.calls("master1")
@@ -60,18 +61,18 @@ def test_yes_does_not_confirm_a_step_but_confirm_does(moved: Stubs, by: str) -> 
     assert steps_with_event(moved, "confirmed") == [step]
 
 
-def test_a_phase_that_is_not_manual_can_be_confirmed_by_its_number(moved: Stubs) -> None:
+def test_a_phase_that_is_not_manual_can_be_confirmed_by_its_number(moved: FakeRunbooks) -> None:
     step = moved.step("master1", "preflight")
-    moved.does("master1", "preflight", CANNOT_CHECK)
+    moved.set_phase("master1", "preflight", CANNOT_CHECK)
     ran = moved.run("apply", "--yes", *only_step(step), expect=3)
     assert error_code(ran) == "confirmation-required" and f"--confirm {step}" in ran.text
     moved.run("apply", "--yes", *only_step(step), "--confirm", str(step))
     assert moved.calls("master1") == ["apply preflight", "apply preflight", "apply preflight --confirm"]
 
 
-def test_the_operator_is_asked_if_the_host_cannot_check(moved: Stubs) -> None:
+def test_the_operator_is_asked_if_the_host_cannot_check(moved: FakeRunbooks) -> None:
     step = moved.step("master1", "check-balancers")
-    moved.does("master1", "check-balancers", CANNOT_CHECK)
+    moved.set_phase("master1", "check-balancers", CANNOT_CHECK)
     assert error_code(moved.run("apply", *only_step(step), stdin="y\nn\n", expect=3)) == "confirmation-required"
     assert moved.calls("master1") == ["apply check-balancers"]
     moved.run("apply", *only_step(step), stdin="y\ny\n")
@@ -79,7 +80,7 @@ def test_the_operator_is_asked_if_the_host_cannot_check(moved: Stubs) -> None:
     assert steps_with_event(moved, "confirmed") == [step]
 
 
-def test_from_passes_over_an_open_manual_step_only_with_a_confirmation(moved: Stubs) -> None:
+def test_from_passes_over_an_open_manual_step_only_with_a_confirmation(moved: FakeRunbooks) -> None:
     step = moved.step("master1", "check-balancers")
     assert error_code(moved.apply_only("master1", "move", expect=3)) == "manual-step-skipped"
     assert moved.calls("master1") == []

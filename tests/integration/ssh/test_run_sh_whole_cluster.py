@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.fake_cluster_move import NODES, fake_cluster_move, logging_transport, transport_calls
+from tests.support.fake_runbooks import FakeRunbooks, error_code, next_step, only_step, step_states
 from tests.support.run_sh_fakes import CANNOT_CHECK, REFUSED, ROLLED_BACK, events
-from tests.support.stub import Stubs, error_code, next_step, only_step, step_states, wait_for
-from tests.support.stub_cluster import NODES, logging_transport, stub_cluster, transport_calls
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 WAIT_FOR_GO = "touch /run/waiting; until [[ -e /run/go ]]; do sleep 0.1; done"
@@ -19,26 +20,26 @@ SKIP_MANUAL = ("--confirm", "check-references")
 
 
 @pytest.fixture
-def cluster(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Stubs]:
-    with stub_cluster(tmp_path, **getattr(request, "param", {})) as started:
+def cluster(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[FakeRunbooks]:
+    with fake_cluster_move(tmp_path, **getattr(request, "param", {})) as started:
         yield started
 
 
-def between(cluster: Stubs, first: tuple[str, str], last: tuple[str, str]) -> tuple[str, ...]:
+def between(cluster: FakeRunbooks, first: tuple[str, str], last: tuple[str, str]) -> tuple[str, ...]:
     return "--from", str(cluster.step(*first)), "--to", str(cluster.step(*last))
 
 
-def steps_with(cluster: Stubs, event: str) -> list[object]:
-    return [entry["line"] for entry in events(cluster.made) if entry["event"] == event]
+def steps_with(cluster: FakeRunbooks, event: str) -> list[object]:
+    return [entry["line"] for entry in events(cluster.scenario) if entry["event"] == event]
 
 
-def is_waiting(cluster: Stubs, *names: str) -> bool:
-    return all(cluster.bed[name].path("/run/waiting").exists() for name in names)
+def is_waiting(cluster: FakeRunbooks, *names: str) -> bool:
+    return all(cluster.lab[name].path("/run/waiting").exists() for name in names)
 
 
-def test_the_whole_change_runs_and_is_rolled_back(cluster: Stubs, tmp_path: Path) -> None:
-    order, env = cluster.made.change.order, logging_transport(tmp_path)
-    cluster.does("worker2", "switch", "echo '    WARNING: reload it [reload-due]'")
+def test_the_whole_change_runs_and_is_rolled_back(cluster: FakeRunbooks, tmp_path: Path) -> None:
+    order, env = cluster.scenario.change.order, logging_transport(tmp_path)
+    cluster.set_phase("worker2", "switch", "echo '    WARNING: reload it [reload-due]'")
     summary = cluster.run("apply", "--yes", env=env).out.partition("== Summary")[2]
     assert re.search(r"^worker2 .*\[reload-due\]$", summary, re.M) and re.search(r"^ +switch +\d", summary, re.M)
     for name in NODES:
@@ -57,44 +58,46 @@ def test_the_whole_change_runs_and_is_rolled_back(cluster: Stubs, tmp_path: Path
     assert next_step(cluster.run()) == manual
     cluster.run("undo", "--yes", env=env)
     for name in NODES:
-        rows = re.findall(r"^  '(\d+) bash runbook.sh (undo \S+)'$", (cluster.made.folder / "run.sh").read_text(), re.M)
+        rows = re.findall(
+            r"^  '(\d+) bash runbook.sh (undo \S+)'$", (cluster.scenario.folder / "run.sh").read_text(), re.M
+        )
         expected = [call for number, call in reversed(rows) if order[int(number) - 1].host == name]
         assert "undo switch" in expected and "undo finish" not in expected and expected[-1] == "undo preflight"
         assert [call for call in cluster.calls(name) if call.startswith("undo ")] == expected
     undone = [cluster.step("master1", "move"), cluster.step("worker3", "switch"), cluster.step("master1", "cluster")]
     assert [step for step in steps_with(cluster, "undo-end") if step in undone] == undone
-    before = events(cluster.made)
+    before = events(cluster.scenario)
     cluster.run("undo", "--yes")
-    assert events(cluster.made) == before and next_step(cluster.run()) == 1
+    assert events(cluster.scenario) == before and next_step(cluster.run()) == 1
 
 
-def test_a_batch_runs_at_once_and_every_failure_is_reported(cluster: Stubs) -> None:
+def test_a_batch_runs_at_once_and_every_failure_is_reported(cluster: FakeRunbooks) -> None:
     for name, status in (("master1", 4), ("worker1", 5)):
-        cluster.does(name, "preflight", f"printf 'half a'; {WAIT_FOR_GO}; echo ' line'; {REFUSED.format(status)}")
+        cluster.set_phase(name, "preflight", f"printf 'half a'; {WAIT_FOR_GO}; echo ' line'; {REFUSED.format(status)}")
     running = cluster.start("apply", stdin="y\ny\n")
     wait_for(lambda: is_waiting(cluster, "master1", "worker1"), "both hosts run after one answer")
     for name in ("master1", "worker1"):
-        cluster.bed[name].write_text("/run/go", "")
+        cluster.lab[name].write_text("/run/go", "")
     ran = running.wait(60)
     assert (ran.exit, error_code(ran)) == (5, "no-space") and "apply --from 1" in ran.err
     assert "master1" in ran.err and "worker1" in ran.err and cluster.calls("worker2") == []
     assert sorted(re.findall(r"^(\S+) +\| half a line$", ran.text, re.M)) == ["master1", "worker1"]
-    ends = {entry["host"]: entry["exit"] for entry in events(cluster.made) if entry["event"] == "end"}
+    ends = {entry["host"]: entry["exit"] for entry in events(cluster.scenario) if entry["event"] == "end"}
     assert ends == {"master1": 4, "worker1": 5}
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=lambda number: number.name)
-def test_a_signal_leaves_no_process_and_the_phases_continue(cluster: Stubs, number: signal.Signals) -> None:
+def test_a_signal_leaves_no_process_and_the_phases_continue(cluster: FakeRunbooks, number: signal.Signals) -> None:
     for name in ("master1", "worker1"):
-        cluster.does(name, "preflight", f"{WAIT_FOR_GO}; touch /run/ended")
+        cluster.set_phase(name, "preflight", f"{WAIT_FOR_GO}; touch /run/ended")
     running = cluster.start("apply", "--yes")
     wait_for(lambda: is_waiting(cluster, "master1", "worker1"), "both hosts run")
     running.kill(number)
     ran = running.wait(30)
     assert (ran.exit, error_code(ran)) == (128 + number, "interrupted")
     wait_for(lambda: processes_of_session(running.popen.pid) == [], "no process is left", 5)
-    cluster.bed["worker1"].write_text("/run/go", "")
-    wait_for(cluster.bed["worker1"].path("/run/ended").exists, "the phase continues")
+    cluster.lab["worker1"].write_text("/run/go", "")
+    wait_for(cluster.lab["worker1"].path("/run/ended").exists, "the phase continues")
 
 
 def processes_of_session(session: int) -> list[str]:
@@ -110,12 +113,12 @@ def processes_of_session(session: int) -> list[str]:
     return found
 
 
-def test_one_answer_confirms_a_manual_step_for_the_whole_batch(cluster: Stubs) -> None:
+def test_one_answer_confirms_a_manual_step_for_the_whole_batch(cluster: FakeRunbooks) -> None:
     names = ("master1", "worker1")
     steps = [cluster.step(name, "check-references") for name in names]
     options = ("--from", str(steps[0]), "--to", str(steps[1]))
     for name in names:
-        cluster.does(name, "check-references", CANNOT_CHECK)
+        cluster.set_phase(name, "check-references", CANNOT_CHECK)
     ran = cluster.run("apply", "--yes", *options, expect=3)
     assert error_code(ran) == "confirmation-required" and f"--confirm {steps[0]} --confirm {steps[1]}" in ran.err
     cluster.run("apply", *options, stdin="y\ny\n")
@@ -124,8 +127,8 @@ def test_one_answer_confirms_a_manual_step_for_the_whole_batch(cluster: Stubs) -
     assert sorted(steps_with(cluster, "begin")) == sorted(steps_with(cluster, "end")) == sorted(steps * 2)
 
 
-def test_a_worker_is_identified_by_an_address_too_and_can_be_left_out(cluster: Stubs, tmp_path: Path) -> None:
-    cluster.bed["worker3"].add_address("192.168.100.99/16")
+def test_a_worker_is_identified_by_an_address_too_and_can_be_left_out(cluster: FakeRunbooks, tmp_path: Path) -> None:
+    cluster.lab["worker3"].add_address("192.168.100.99/16")
     cluster.remove_old("worker3")
     (tmp_path / "nat.sh").write_text(f'exec {cluster.env["ETCD_RENUMBER_SSH"]} "${{1/100.53/100.99}}" "$2"\n')
     ran = cluster.run("apply", "--yes", env={"ETCD_RENUMBER_SSH": f"bash {tmp_path}/nat.sh"}, expect=4)
@@ -135,29 +138,29 @@ def test_a_worker_is_identified_by_an_address_too_and_can_be_left_out(cluster: S
     assert [cluster.calls(name) for name in NODES] == [[f"apply preflight {' '.join(options)}"]] * 3 + [[]]
 
 
-def test_a_host_confirms_at_once_and_does_not_wait_for_its_batch(cluster: Stubs) -> None:
+def test_a_host_confirms_at_once_and_does_not_wait_for_its_batch(cluster: FakeRunbooks) -> None:
     for name in ("worker1", "worker2"):
         cluster.add_new(name)
-    cluster.does("worker1", "gateway", WAIT_FOR_GO)
+    cluster.set_phase("worker1", "gateway", WAIT_FOR_GO)
     running = cluster.start("apply", *between(cluster, ("worker1", "gateway"), ("worker2", "gateway")), stdin="y\n")
     wait_for(lambda: cluster.calls("worker2") == ["apply gateway", "apply confirm-gateway"], "it confirms")
-    cluster.bed["worker1"].write_text("/run/go", "")
+    cluster.lab["worker1"].write_text("/run/go", "")
     assert running.wait(60).exit == 0 and cluster.calls("worker1") == cluster.calls("worker2")
 
 
-def test_no_timer_is_armed_while_the_new_address_does_not_answer(cluster: Stubs) -> None:
+def test_no_timer_is_armed_while_the_new_address_does_not_answer(cluster: FakeRunbooks) -> None:
     ran = cluster.apply_only("master1", "gateway", "--wait", "1", expect=255)
     assert error_code(ran) == "unreachable" and cluster.calls("master1") == []
 
 
-def test_a_change_is_never_confirmed_over_the_old_address(cluster: Stubs, tmp_path: Path) -> None:
+def test_a_change_is_never_confirmed_over_the_old_address(cluster: FakeRunbooks, tmp_path: Path) -> None:
     arming = cluster.step("master1", "gateway")
     cluster.run("apply", "--yes", "--to", str(arming - 1))
-    host = cluster.bed["master1"]
+    host = cluster.lab["master1"]
     host.write_text("/usr/local/sbin/systemctl", "#!/bin/sh\necho >>/run/queries\ncat /run/timers\n", 0o755)
     host.write_text("/run/timers", "etcd-renumber-rollback.timer loaded active waiting\n")
-    cluster.does("master1", "gateway", WAIT_FOR_GO)
-    cluster.does("master1", "confirm-gateway", ROLLED_BACK)
+    cluster.set_phase("master1", "gateway", WAIT_FOR_GO)
+    cluster.set_phase("master1", "confirm-gateway", ROLLED_BACK)
 
     running = cluster.start("apply", "--yes", env=logging_transport(tmp_path))
     wait_for(lambda: is_waiting(cluster, "master1"), "the timer is armed")
@@ -172,9 +175,9 @@ def test_a_change_is_never_confirmed_over_the_old_address(cluster: Stubs, tmp_pa
     assert next_step(cluster.run()) == arming and "apply gateway" not in cluster.calls("worker1")
 
 
-def test_undo_includes_a_phase_that_failed_but_not_one_that_was_refused(cluster: Stubs) -> None:
-    cluster.does("worker1", "switch.1", REFUSED.format(1))
-    cluster.does("worker2", "switch.1", REFUSED.format(4))
+def test_undo_includes_a_phase_that_failed_but_not_one_that_was_refused(cluster: FakeRunbooks) -> None:
+    cluster.set_phase("worker1", "switch.1", REFUSED.format(1))
+    cluster.set_phase("worker2", "switch.1", REFUSED.format(4))
     cluster.run("apply", "--yes", *between(cluster, ("worker1", "switch"), ("worker2", "switch")), expect=1)
     cluster.run("undo", "--yes")
     assert [cluster.calls(name) for name in NODES] == [[], ["apply switch", "undo switch"], ["apply switch"], []]
@@ -183,12 +186,12 @@ def test_undo_includes_a_phase_that_failed_but_not_one_that_was_refused(cluster:
 
 
 @pytest.mark.parametrize("cluster", [{"host_network": "manual"}], indirect=True, ids=["manual"])
-def test_the_operator_changes_the_addresses_of_workers_and_changes_them_back(cluster: Stubs) -> None:
+def test_the_operator_changes_the_addresses_of_workers_and_changes_them_back(cluster: FakeRunbooks) -> None:
     def obey(words: tuple[str, ...], *changes: tuple[str, str]) -> None:
         running = cluster.start(*words, "--yes")
         for verb, address in changes:
             wait_for(lambda: f"NOW: {verb} {address}," in running.text, running.text)  # noqa: B023
-            getattr(cluster.bed["worker3"], f"{verb}_address")(f"{address}/24")
+            getattr(cluster.lab["worker3"], f"{verb}_address")(f"{address}/24")
         assert running.wait(60).exit == 0, running.text
 
     old, new = "192.168.100.53", "192.168.110.53"

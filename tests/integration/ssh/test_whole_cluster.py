@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.fake_cluster_move import NODES, fake_cluster_move
+from tests.support.fake_runbooks import FakeRunbooks
 from tests.support.playbooks import ADDRESS_TASKS, PLAY
 from tests.support.run_sh_fakes import ROLLED_BACK
-from tests.support.ssh import AS_ROOT, JUMP, at_desk, serve, ssh_config
-from tests.support.stub import Stubs, wait_for
-from tests.support.stub_cluster import NODES, stub_cluster
+from tests.support.ssh import AS_ROOT, JUMP, run_on_workstation, ssh_config, start_sshd
+from tests.support.waiting import wait_for
 
 pytestmark = [AS_ROOT, pytest.mark.slow]
 # Appends the phase, and both ends of each login that is open while it runs.
@@ -23,74 +24,74 @@ NOTE_LOGINS = """ss -Htn state established 'sport = :22' | awk -v phase="$2" '{ 
 class Desk:
     """The hosts with an sshd each. `run` starts a program that knows their keys only by the old addresses."""
 
-    def __init__(self, cluster: Stubs, keys: Path) -> None:
+    def __init__(self, cluster: FakeRunbooks, keys: Path) -> None:
         keys.mkdir()
         self.cluster = cluster
         for name in NODES:
-            serve(cluster.bed[name], keys)
+            start_sshd(cluster.lab[name], keys)
         known = {str(cluster.addresses(name).old): name for name in NODES}
-        self.run: Callable[..., str] = partial(at_desk, cluster.bed["jump"], ssh_config(keys, known))
+        self.run: Callable[..., str] = partial(run_on_workstation, cluster.lab["jump"], ssh_config(keys, known))
 
     def logins(self, name: str, phase: str) -> set[tuple[str, str]]:
         """Return the server's address and the client's port of each login that was open during a phase."""
-        return {*re.findall(rf"^{phase} (\S+):22 \S+:(\d+)$", self.cluster.bed[name].read_text("/run/logins"), re.M)}
+        return {*re.findall(rf"^{phase} (\S+):22 \S+:(\d+)$", self.cluster.lab[name].read_text("/run/logins"), re.M)}
 
 
 @pytest.fixture
-def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Desk]:
-    with stub_cluster(tmp_path, [JUMP], **getattr(request, "param", {})) as cluster:
+def workstation(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Desk]:
+    with fake_cluster_move(tmp_path, [JUMP], **getattr(request, "param", {})) as cluster:
         yield Desk(cluster, tmp_path / "keys")
 
 
-def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(desk: Desk) -> None:
-    cluster = desk.cluster
+def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(workstation: Desk) -> None:
+    cluster = workstation.cluster
     for phase in ("preflight", "switch", "gateway", "confirm-gateway", "release"):
-        cluster.does("worker1", phase, NOTE_LOGINS)
-    desk.run("bash", cluster.made.folder / "run.sh", "apply", "--yes", "--only", "worker1")
+        cluster.set_phase("worker1", phase, NOTE_LOGINS)
+    workstation.run("bash", cluster.scenario.folder / "run.sh", "apply", "--yes", "--only", "worker1")
 
-    assert desk.logins("worker1", "preflight") == desk.logins("worker1", "switch") != set()
-    timed = [desk.logins("worker1", phase) for phase in ("gateway", "confirm-gateway", "release")]
+    assert workstation.logins("worker1", "preflight") == workstation.logins("worker1", "switch") != set()
+    timed = [workstation.logins("worker1", phase) for phase in ("gateway", "confirm-gateway", "release")]
     assert [[address for address, _ in logins] for logins in timed] == [["192.168.110.51"]] * 3
     assert len(set().union(*timed)) == 3
     wait_for(
-        lambda: not cluster.bed["worker1"].run_or_fail(["ss", "-Htn", "state", "established"]), "no login is left", 5
+        lambda: not cluster.lab["worker1"].run_or_fail(["ss", "-Htn", "state", "established"]), "no login is left", 5
     )
-    desk.run("bash", cluster.made.folder / "run.sh", "undo", "--yes", "--confirm", "check-references")
+    workstation.run("bash", cluster.scenario.folder / "run.sh", "undo", "--yes", "--confirm", "check-references")
     assert cluster.calls("worker1")[-1] == "undo add-address"
 
 
-def test_ansible_confirms_each_host_at_once_over_a_new_login(desk: Desk) -> None:
-    cluster, names = desk.cluster, ("worker1", "worker2")
+def test_ansible_confirms_each_host_at_once_over_a_new_login(workstation: Desk) -> None:
+    cluster, names = workstation.cluster, ("worker1", "worker2")
     for name in names:
         cluster.add_new(name)
         cluster.state(name).mkdir(parents=True)
     for phase in ("gateway", "confirm-gateway"):
-        cluster.does("worker1", phase, NOTE_LOGINS)
-    cluster.does("worker2", "confirm-gateway", ROLLED_BACK)
+        cluster.set_phase("worker1", phase, NOTE_LOGINS)
+    cluster.set_phase("worker2", "confirm-gateway", ROLLED_BACK)
     first, last = (cluster.step(name, "gateway") for name in names)
 
-    desk.run("etcd-renumber", "export", "ansible", cluster.made.folder)
+    workstation.run("etcd-renumber", "export", "ansible", cluster.scenario.folder)
     options = f"cluster=test from_line={first} to_line={last} allow_reference=hosts"
-    output = desk.run(*PLAY, "fleet/hosts.yml", "-e", options, expect=2)
+    output = workstation.run(*PLAY, "fleet/hosts.yml", "-e", options, expect=2)
     assert "[rolled-back]" in output and f"-e from_line={last}" in output
     calls = [f"apply {phase} --allow-reference hosts" for phase in ("gateway", "confirm-gateway")]
     assert [cluster.calls(name) for name in names] == [calls, calls]
     started = [int(number) for number in re.findall(r"TASK \[Run step (\d+),", output)]
     assert started == [cluster.step(name, phase) for name in names for phase in ("gateway", "confirm-gateway")]
-    logins = desk.logins("worker1", "gateway") & desk.logins("worker1", "confirm-gateway")
+    logins = workstation.logins("worker1", "gateway") & workstation.logins("worker1", "confirm-gateway")
     assert "192.168.110.51" not in {address for address, _ in logins}
 
 
-@pytest.mark.parametrize("desk", [{"host_network": "manual"}], indirect=True, ids=["manual"])
-def test_ansible_changes_the_addresses_of_a_worker(desk: Desk, tmp_path: Path) -> None:
-    cluster = desk.cluster
+@pytest.mark.parametrize("workstation", [{"host_network": "manual"}], indirect=True, ids=["manual"])
+def test_ansible_changes_the_addresses_of_a_worker(workstation: Desk, tmp_path: Path) -> None:
+    cluster = workstation.cluster
     cluster.state("worker3").mkdir(parents=True)
-    desk.run("etcd-renumber", "export", "ansible", cluster.made.folder)
+    workstation.run("etcd-renumber", "export", "ansible", cluster.scenario.folder)
     (tmp_path / "fleet/mine.yml").write_text(ADDRESS_TASKS)
     for first, last in (("add", "add"), ("remove", "release")):
         steps = f"from_line={cluster.step('worker3', first)} to_line={cluster.step('worker3', last)}"
-        desk.run(
+        workstation.run(
             *PLAY, "fleet/hosts.yml", "-e", f"cluster=test address_tasks=mine.yml confirm=check-references {steps}"
         )
     assert cluster.calls("worker3") == ["verify check-references", "apply release"]
-    assert [cluster.bed["worker3"].has_address(f"192.168.{net}.53") for net in (100, 110)] == [False, True]
+    assert [cluster.lab["worker3"].has_address(f"192.168.{net}.53") for net in (100, 110)] == [False, True]

@@ -8,33 +8,35 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.scenario import Scenario, hosts, rendered
+from harness.scenario import Scenario, hosts, render_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.rehearsing import rehearse
-from tests.support.unit_shapes import SHAPES, Shape, facts
+from tests.support.etcd_services import SERVICE_LAYOUTS, ServiceLayout, service_facts
+from tests.support.rehearse_command import rehearse
 
 SLOW = pytest.mark.slow
 VERSIONS = {"Kubespray": "3.5", "kubeasz": "3.4", "Debian": "3.4"}
 
 
-def scenario(tmp: Path, shape: Shape, count: int = 3, **mapping: object) -> Scenario:
+def scenario(tmp: Path, shape: ServiceLayout, count: int = 3, **mapping: object) -> Scenario:
     masters = hosts(count)
-    return rendered(tmp, masters, {h.name: facts(shape, h, masters) for h in masters}, ca_pem(), **mapping)
+    return render_scenario(
+        tmp, masters, {h.name: service_facts(shape, h, masters) for h in masters}, ca_pem(), **mapping
+    )
 
 
-def bytes_of(rig: SimulatedChange, shape: Shape, host: str) -> dict[str, tuple[bytes, int]]:
+def bytes_of(rig: SimulatedChange, shape: ServiceLayout, host: str) -> dict[str, tuple[bytes, int]]:
     """Return the contents and the mode of each file of the service."""
-    paths = {path: rig[host].path(path) for path in shape.where.values()}
+    paths = {path: rig[host].path(path) for path in shape.paths.values()}
     return {name: (path.read_bytes(), path.stat().st_mode) for name, path in paths.items()}
 
 
 @SLOW
 @pytest.mark.parametrize("name", ["Kubespray", "kubeasz", "Debian"])
 def test_rolling_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
-    with SimulatedChange(scenario(tmp_path, SHAPES[name]), VERSIONS[name]) as rig:
+    with SimulatedChange(scenario(tmp_path, SERVICE_LAYOUTS[name]), VERSIONS[name]) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
         with rig.writer() as writer:
-            rig.follow_the_order()
+            rig.run_plan()
         after = rig.members("master1")
         assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
         assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
@@ -47,14 +49,14 @@ def test_rolling_completes_for_each_service_layout(name: str, tmp_path: Path) ->
 
 
 @SLOW
-@pytest.mark.parametrize("name", SHAPES)
+@pytest.mark.parametrize("name", SERVICE_LAYOUTS)
 def test_bridge_completes_for_each_service_layout(name: str, tmp_path: Path) -> None:
     """Every address has changed, and systemd keeps restarting etcd on an address that is gone."""
-    made = scenario(tmp_path, SHAPES[name], method="bridge")
-    with SimulatedChange(made, VERSIONS[name], wide=True) as rig:
+    made = scenario(tmp_path, SERVICE_LAYOUTS[name], method="bridge")
+    with SimulatedChange(made, VERSIONS[name], wide_certificates=True) as rig:
         before, cluster = rig.members("master1"), rig.cluster_id("master1")
-        rig.everybody_crashes()
-        rig.follow_the_order()
+        rig.crash_all()
+        rig.run_plan()
         after = rig.members("master1")
         assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
         assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
@@ -65,13 +67,13 @@ def test_bridge_completes_for_each_service_layout(name: str, tmp_path: Path) -> 
 @SLOW
 @pytest.mark.parametrize("name", ["Debian", *(pytest.param(n, marks=SLOW) for n in ("Kubespray", "kubeasz"))])
 def test_undo_move_restores_every_byte(name: str, tmp_path: Path) -> None:
-    shape = SHAPES[name]
-    with SimulatedChange(scenario(tmp_path, shape), VERSIONS[name], wide=True) as rig:
+    shape = SERVICE_LAYOUTS[name]
+    with SimulatedChange(scenario(tmp_path, shape), VERSIONS[name], wide_certificates=True) as rig:
         before = bytes_of(rig, shape, "master1")
         rig.prepare_all()
         rig.apply("master1", "move")
         moved = bytes_of(rig, shape, "master1")
-        assert moved[shape.where[shape.changing]][1] == before[shape.where[shape.changing]][1]
+        assert moved[shape.paths[shape.address_file]][1] == before[shape.paths[shape.address_file]][1]
         rig.undo("master1", "move")
         assert bytes_of(rig, shape, "master1") == before != moved
         assert {n: m[1:] for n, m in rig.members("master2").items()} == rig.urls("old")
@@ -81,16 +83,16 @@ def test_undo_move_restores_every_byte(name: str, tmp_path: Path) -> None:
 @SLOW
 def test_a_unit_and_its_environment_file_are_changed_and_restored_together(tmp_path: Path) -> None:
     """After a kill between the two renames, nothing runs from mixed files. Both apply and undo make them consistent."""
-    shape, masters = SHAPES["Kubespray"], hosts(3)
-    given = {h.name: facts(shape, h, masters) for h in masters}
+    shape, masters = SERVICE_LAYOUTS["Kubespray"], hosts(3)
+    given = {h.name: service_facts(shape, h, masters) for h in masters}
     for h in masters:
         metrics = f"bin/etcd --listen-metrics-urls=http://{h.old}:2381\n"
         given[h.name]["etcd.service"] = given[h.name]["etcd.service"].replace("bin/etcd\n", metrics)
-    with SimulatedChange(rendered(tmp_path, masters, given, ca_pem()), "3.5", wide=True) as rig:
+    with SimulatedChange(render_scenario(tmp_path, masters, given, ca_pem()), "3.5", wide_certificates=True) as rig:
         before = bytes_of(rig, shape, "master1")
         rig.prepare_all()
         second = "mv /etc/systemd/system/.etcd.service.etcd-renumber"
-        assert rig.killed("master1", "move", before=second).exit == 137
+        assert rig.run_and_kill("master1", "move", before=second).exit == 137
         assert rig["master1"].etcd_pid() == 0
         rig.apply("master1", "move")
         assert rig.members("master2")["master1"][1:] == rig.urls("new")["master1"]
@@ -102,7 +104,7 @@ def test_a_unit_and_its_environment_file_are_changed_and_restored_together(tmp_p
 
 def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path) -> None:
     """The same etcd runs from another file, so rewriting the reviewed file would have no effect."""
-    with SimulatedChange(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SERVICE_LAYOUTS["Kubespray"], 1), "3.5", wide_certificates=True) as rig:
         unit, host = "/etc/systemd/system/etcd.service", rig["master1"]
         host.run_or_fail(["cp", "/etc/etcd.env", "/etc/other.env"])
         host.run_or_fail(["sed", "-i", "s#=/etc/etcd.env#=/etc/other.env#", unit])
@@ -121,10 +123,10 @@ BEFORE = (
 
 @pytest.mark.parametrize("before", [*(pytest.param(b, marks=SLOW) for b in BEFORE[:3]), BEFORE[3]])
 def test_a_move_killed_during_the_rewrite_resumes(before: str, tmp_path: Path) -> None:
-    shape = SHAPES["kubeasz"]  # the unit itself changes
-    with SimulatedChange(scenario(tmp_path, shape), "3.4", wide=True) as rig:
+    shape = SERVICE_LAYOUTS["kubeasz"]  # the unit itself changes
+    with SimulatedChange(scenario(tmp_path, shape), "3.4", wide_certificates=True) as rig:
         rig.prepare_all()
-        ran = rig.killed("master1", "move", before=before)
+        ran = rig.run_and_kill("master1", "move", before=before)
         assert ran.exit == 137, ran.text
         rig.apply("master1", "move")
         rig.verify("master1", "move")
@@ -137,7 +139,7 @@ def test_a_move_killed_during_the_rewrite_resumes(before: str, tmp_path: Path) -
 def test_a_move_whose_etcd_cannot_start_fails_and_can_be_undone(tmp_path: Path) -> None:
     """Another program has the client port. Debian's unit does not restart etcd then, and reports that it has failed."""
     tls = "/etc/etcd/pki/server"
-    with SimulatedChange(scenario(tmp_path, SHAPES["Debian"]), "3.4", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SERVICE_LAYOUTS["Debian"]), "3.4", wide_certificates=True) as rig:
         rig.prepare_all()
         listener = ["-accept", "192.168.110.10:2379", "-cert", f"{tls}.pem", "-key", f"{tls}-key.pem", "-quiet"]
         rig["master1"].start(["openssl", "s_server", *listener])
@@ -157,11 +159,13 @@ PAIRS = {
 @pytest.mark.parametrize("name", ["kubeasz", pytest.param("Kubespray", marks=SLOW)])
 def test_narrow_removes_the_old_address_without_a_restart(name: str, tmp_path: Path) -> None:
     cert, key = PAIRS[name]
-    with SimulatedChange(scenario(tmp_path, SHAPES[name], 1, certificates="narrow"), VERSIONS[name], wide=True) as rig:
-        rig.follow_the_order(until="master1 narrow")
+    with SimulatedChange(
+        scenario(tmp_path, SERVICE_LAYOUTS[name], 1, certificates="narrow"), VERSIONS[name], wide_certificates=True
+    ) as rig:
+        rig.run_plan(until="master1 narrow")
         host = rig["master1"]
         pid, secret = host.etcd_pid(), host.path(key).read_bytes()
-        rig.follow_the_order(start="master1 narrow")
+        rig.run_plan(start="master1 narrow")
         for port in (2379, 2380):
             ask = f"openssl s_client -connect 192.168.110.10:{port} -cert {cert} -key {key} </dev/null 2>/dev/null"
             names = host.run_or_fail(["bash", "-c", f"{ask} | openssl x509 -noout -ext subjectAltName"])
@@ -175,7 +179,7 @@ def test_narrow_removes_the_old_address_without_a_restart(name: str, tmp_path: P
 
 def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_path: Path) -> None:
     """A foreign drop-in that has the old address in a comment is not among them."""
-    with SimulatedChange(scenario(tmp_path, SHAPES["Kubespray"], 1), "3.5", wide=True) as rig:
+    with SimulatedChange(scenario(tmp_path, SERVICE_LAYOUTS["Kubespray"], 1), "3.5", wide_certificates=True) as rig:
         drop_in = "/etc/systemd/system/etcd.service.d/own.conf"
         rig["master1"].write_text(drop_in, "# 192.168.100.10\n")
         said = rig.apply("master1", "preflight").text
@@ -185,11 +189,11 @@ def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_pa
 @SLOW
 @pytest.mark.parametrize("name", ["Kubespray", *(pytest.param(n, marks=SLOW) for n in ("kubeasz", "Debian"))])
 def test_a_bridge_can_be_rolled_back(name: str, tmp_path: Path) -> None:
-    shape = SHAPES[name]
-    with SimulatedChange(scenario(tmp_path, shape, 1, method="bridge"), VERSIONS[name], wide=True) as rig:
+    shape = SERVICE_LAYOUTS[name]
+    with SimulatedChange(scenario(tmp_path, shape, 1, method="bridge"), VERSIONS[name], wide_certificates=True) as rig:
         before = bytes_of(rig, shape, "master1")
-        rig.everybody_crashes()
-        rig.follow_the_order(until="master1 release")
+        rig.crash_all()
+        rig.run_plan(until="master1 release")
         rig.undo("master1", "move")
         rig.lab.wait_healthy(60)  # Kubespray's election timeout is 5 s
         assert bytes_of(rig, shape, "master1") == before
@@ -201,10 +205,10 @@ def test_a_bridge_can_be_rolled_back(name: str, tmp_path: Path) -> None:
 def test_a_rehearsal_runs_the_unit_of_the_facts(name: str, tmp_path: Path) -> None:
     """For Kubespray, the facts contain only the environment file."""
     masters = hosts(1)
-    given = facts(SHAPES[name], masters[0], masters)
+    given = service_facts(SERVICE_LAYOUTS[name], masters[0], masters)
     if name == "Kubespray":
         del given["etcd.service"]
-    made = rendered(tmp_path, masters, {"master1": given}, ca_pem(), certificates="narrow")
+    made = render_scenario(tmp_path, masters, {"master1": given}, ca_pem(), certificates="narrow")
     run, _ = rehearse(made.folder, "--etcd", "3.4")
     assert [d.what for d in run.lines][-1] == "narrow"
     assert "kubelet.service and the etcd service" in (made.folder / "rehearsal" / "REPORT.md").read_text()

@@ -58,7 +58,7 @@ def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> Non
     host.start("keepalived", "keepalived", "--dont-fork")
     host.start("kube-proxy", "kube-proxy")
     host.start("etcd", "etcd")
-    about = host.about()
+    about = host.host_facts()
     assert comparable(about) == comparable(parse_host_facts(cluster_facts.host_text("master2")))
     assert all(file.sha256 == sha256(host.path(file.path).read_bytes()).hexdigest() for file in about.files)
 
@@ -126,7 +126,7 @@ def test_only_the_configuration_that_a_service_uses_is_collected(host: FakeHost)
     host.write(KEEPALIVED, 'include conf.d/*.conf\n  script "/bin/bash /etc/keepalived/check.sh"\n! 192.0.2.2\n')
     host.write("/etc/keepalived/check.sh", f"if ! curl -u {SECRET} https://192.0.2.1:6443/; then\n")
     host.write("/run/enabled/keepalived", "")
-    about = host.about()
+    about = host.host_facts()
     assert {file.path for file in about.files} == {*used, "/etc/keepalived/check.sh"}
     assert about.programs == (("haproxy", "service"), ("nginx", "service"), ("keepalived", "service"))
     assert about.vips == ((ip_address("192.0.2.1"), used[2]),) and len(about.virtual) == 2
@@ -137,7 +137,7 @@ def test_installed_packages_and_ingress_controllers_do_not_count(host: FakeHost)
         host.write(path, "virtual_ipaddress { 192.0.2.1 }\n")
     host.start("nginx", "nginx: master process nginx -c /etc/nginx/nginx.conf", in_container=True)
     host.start("haproxy", "haproxy", "-f", HAPROXY, in_container=True)
-    about = host.about()
+    about = host.host_facts()
     assert (about.files, about.vips, about.programs) == ((), (), (("haproxy", "container"),))
 
 
@@ -151,7 +151,7 @@ def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
     for path in (HAPROXY, "/etc/nginx/nginx.conf"):
         host.write(path, "server 192.0.2.1:6443\n")
     host.write(KEEPALIVED, "virtual_router_id 7\nunicast_peer {\nauth_pass 1111\n")
-    about = host.about()
+    about = host.host_facts()
     assert lines_by_file(about) == {
         ("haproxy", HAPROXY): ("server 192.0.2.1:6443",),
         ("nginx", "/etc/nginx/nginx.conf"): ("server 192.0.2.1:6443",),
@@ -196,7 +196,7 @@ def test_only_the_files_of_the_manager_in_charge_are_collected(
         host.write(f"{path}.bak", f"address {OWN}/24\n")
     host.write(INTERFACES, f"address {OWN}/24\nsource-directory interfaces.d\nsource /run/network/ifstate")
     configure_with(host, reported)
-    about = host.about()
+    about = host.host_facts()
     assert about.manager_of(ip_address(OWN)) == manager
     assert list(lines_by_file(about)) == [(manager, path) for path in expected]
 
@@ -204,13 +204,13 @@ def test_only_the_files_of_the_manager_in_charge_are_collected(
 def test_the_default_profile_of_networkmanager_has_spaces_in_its_path(host: FakeHost) -> None:
     path = KEYFILE.replace("eth0", "Wired connection 1")
     configure_with(host, path)
-    assert list(lines_by_file(host.about())) == [("networkmanager", path)]
+    assert list(lines_by_file(host.host_facts())) == [("networkmanager", path)]
 
 
 @pytest.mark.parametrize("name", ["a\tb", "a\x1bb"])
 def test_a_path_with_a_control_character_is_refused(host: FakeHost, name: str) -> None:
     configure_with(host, KEYFILE.replace("eth0", name))
-    about = host.about()
+    about = host.host_facts()
     assert about.files == () and [kind for kind, _ in about.refused_files] == ["networkmanager"]
 
 
@@ -222,13 +222,13 @@ def test_cloud_init_counts_unless_its_network_configuration_is_disabled(host: Fa
     host.program("cloud-init", "true")
     host.write("/etc/cloud/cloud.cfg", "")
     host.write("/etc/cloud/cloud.cfg.d/99-network.cfg", setting)
-    about = host.about()
+    about = host.host_facts()
     assert about.cloud_init_network == ((NETPLAN,) if setting.startswith("#") else ()) and about.cloud_init_hosts
 
 
 def test_the_default_route_is_kept_among_many_routes(host: FakeHost) -> None:
     host.write("/run/routes", "10.0.0.0/24 dev a\n" * 200 + "default via 192.168.100.1 dev eth0\n")
-    assert host.about().gateway_behind(ip_address(OWN)) == ip_address("192.168.100.1")
+    assert host.host_facts().gateway_behind(ip_address(OWN)) == ip_address("192.168.100.1")
 
 
 def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
@@ -281,7 +281,7 @@ def test_without_the_api_nothing_is_checked_and_at_most_one_query_is_made(tmp_pa
     (host.bin / "kubectl").unlink()
     if kubectl:
         host.program("kubectl", kubectl)
-    about = host.about()
+    about = host.host_facts()
     assert about.cluster == ClusterFacts() and [query for query, _ in about.not_checked] == ["api"]
     assert len(host.path("/run/queries").read_text()) <= 1
 
@@ -289,7 +289,7 @@ def test_without_the_api_nothing_is_checked_and_at_most_one_query_is_made(tmp_pa
 def test_a_failed_query_is_not_an_empty_result(tmp_path: Path) -> None:
     host = control_plane_node(tmp_path)
     host.path("/run/api/daemonsets").unlink()
-    about = host.about()
+    about = host.host_facts()
     assert about.cluster.daemon_sets is None and [query for query, _ in about.not_checked] == ["daemonsets"]
     assert about.cluster.pods_with_node_address == ()
 
@@ -297,6 +297,6 @@ def test_a_failed_query_is_not_an_empty_result(tmp_path: Path) -> None:
 def test_in_a_large_cluster_only_labelled_pods_are_listed(tmp_path: Path) -> None:
     nodes = facts(*(f"/w{n} | 10.0.{n // 250}.{n % 250} | True | {{}} |  | linux" for n in range(501)))
     host = control_plane_node(tmp_path, nodes=nodes)
-    cluster = host.about().cluster
+    cluster = host.host_facts().cluster
     assert (cluster.pods_with_node_address, cluster.rook_on_host_network) == (None, ())
     assert "--selector" in host.path("/run/queries").read_text().splitlines()[-1]

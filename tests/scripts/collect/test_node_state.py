@@ -57,7 +57,7 @@ def member(tmp_path: Path) -> FakeHost:
 
 
 def test_a_node_without_findings_reports_only_its_name(host: FakeHost) -> None:
-    assert host.about().state == NodeState(kubelet_name="worker1")
+    assert host.host_facts().state == NodeState(kubelet_name="worker1")
 
 
 def test_the_facts_of_an_older_release_give_the_defaults() -> None:
@@ -94,7 +94,7 @@ def test_malformed_facts_are_skipped() -> None:
 )
 def test_the_flags_of_a_stopped_kubelet_come_from_its_files(host: FakeHost, path: str, text: str) -> None:
     host.write(path, text)
-    state = host.about().state
+    state = host.host_facts().state
     assert state.kubelet_name == "node-7"
     assert state.configured_node_ips == (ip_address("192.0.2.1"), ip_address("2001:db8::1"))
 
@@ -102,9 +102,9 @@ def test_the_flags_of_a_stopped_kubelet_come_from_its_files(host: FakeHost, path
 def test_extra_arguments_override_those_of_kubeadm_and_a_running_kubelet_overrides_both(host: FakeHost) -> None:
     host.write(KUBEADM_FLAGS, 'KUBELET_KUBEADM_ARGS="--node-ip=192.0.2.1"')
     host.write("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--node-ip=192.0.2.2\n# --node-ip=192.0.2.3\n")
-    assert host.about().state.configured_node_ips == (ip_address("192.0.2.2"),)
+    assert host.host_facts().state.configured_node_ips == (ip_address("192.0.2.2"),)
     host.start("kubelet", "kubelet", "--node-ip=192.0.2.4")
-    assert host.about().state.configured_node_ips == (ip_address("192.0.2.4"),)
+    assert host.host_facts().state.configured_node_ips == (ip_address("192.0.2.4"),)
 
 
 # --- The host ---
@@ -134,7 +134,7 @@ def test_the_public_part_of_each_usable_host_key_is_reported(host: FakeHost) -> 
 def test_another_distribution_counts_only_without_kubeadm(host: FakeHost, paths: list[str], distribution: str) -> None:
     for path in paths:
         host.write(path, "")
-    assert host.about().state.distribution == distribution
+    assert host.host_facts().state.distribution == distribution
 
 
 # --- Certificates ---
@@ -172,7 +172,7 @@ def test_a_missing_or_damaged_certificate_has_not_expired(host: FakeHost) -> Non
     host.write(f"{KUBERNETES}/admin.conf", f"    token: {SECRET}\n")
     host.write(f"{KUBERNETES}/scheduler.conf", kubeconfig(b"damaged"))
     host.write(f"{KUBERNETES}/kubelet.conf", f"    client-certificate: {KUBELET_CERTIFICATE}\n")
-    state = host.about().state
+    state = host.host_facts().state
     assert (state.expired, state.cluster_ca) == ((), "")
 
 
@@ -192,13 +192,13 @@ PEER_ROUTE = "192.0.2.2 via 192.168.100.1 dev eth0 metric 4096 \n"
 )
 def test_reconnect_is_recognised_by_its_routes(host: FakeHost, family: int, routes: str, addresses: list[str]) -> None:
     host.write(f"/run/reconnect-{family}", routes)
-    state = host.about().state
+    state = host.host_facts().state
     assert state.is_reconnected and state.reconnect_addresses == tuple(map(ip_address, addresses))
 
 
 def test_a_failed_query_for_these_routes_is_a_warning(host: FakeHost) -> None:
     host.path("/run/reconnect-4").unlink()
-    assert not host.about().state.is_reconnected
+    assert not host.host_facts().state.is_reconnected
     assert "print_reconnect_state [not-checked]" in host.stderr
 
 
@@ -238,20 +238,20 @@ def test_the_members_of_a_stopped_etcd_come_from_its_database(member: FakeHost) 
 def test_a_member_is_listed_with_its_earlier_addresses_unless_it_was_removed(member: FakeHost) -> None:
     earlier = entry(ID1, "master1", URL1) + entry(ID3, "master3", URL3)
     write_database(member, removed(ID3), earlier, entry(ID1, "master1", URL2))
-    assert member.about().state.stored_members == (("master1", URL1), ("master1", URL2))
+    assert member.host_facts().state.stored_members == (("master1", URL1), ("master1", URL2))
 
 
 @pytest.mark.parametrize("ids", [(ID1, ID2), (ID2, ID1)], ids=["removed-first", "removed-last"])
 def test_a_member_that_has_joined_again_is_listed(member: FakeHost, ids: tuple[int, int]) -> None:
     """It has a new ID, with the same name and address. Pages are reused, so their order means nothing."""
     write_database(member, *(entry(member_id, "master1", URL1) for member_id in ids), removed(ID1))
-    assert member.about().state.stored_members == (("master1", URL1),)
+    assert member.host_facts().state.stored_members == (("master1", URL1),)
 
 
 def test_the_database_of_a_running_etcd_is_not_searched(member: FakeHost) -> None:
     write_database(member, entry(ID1, "master1", URL1))
     member.start("etcd", "etcd")
-    assert member.about().state.stored_members == ()
+    assert member.host_facts().state.stored_members == ()
 
 
 @pytest.mark.parametrize("times_out", [False, True])
@@ -260,6 +260,6 @@ def test_a_search_that_times_out_is_not_an_empty_result(member: FakeHost, times_
     if times_out:
         (member.bin / "timeout").unlink()
         member.program("timeout", "exit 124")
-    about = member.about()
+    about = member.host_facts()
     assert about.state.stored_members == ()
     assert ("stored-members" in dict(about.not_checked)) == times_out

@@ -12,7 +12,7 @@ import pytest
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.command_values import is_allowed
 from tests.support import lib_call
-from tests.support.addon_phases import FakeCluster, commands, daemonset, node_objects, plan_with
+from tests.support.addon_phases import FakeCluster, commands_of, daemonset, node_objects, plan_with
 from tests.support.cluster_moves import CALICO
 
 FELIX = "felixconfigurations.crd.projectcalico.org/default"
@@ -61,7 +61,7 @@ def test_a_rollback_restores_everything_after_runs_that_were_killed(
     assert sources_of(cluster) == BOTH | {"10.9.0.0/24"}
 
     assert cluster.run("undo", "widen-addons", kill_after=1).returncode == -9
-    cluster.must("undo", "widen-addons")
+    cluster.run_or_fail("undo", "widen-addons")
     assert cluster.objects == original
 
 
@@ -69,11 +69,11 @@ def test_tunnel_sources_are_removed_at_the_end_and_the_method_stays(tmp_path: Pa
     cluster = cluster_with(tmp_path, change)
     del cluster.objects[FELIX]["spec"]["externalNodesList"]
     assert cluster.run("plan", "widen-addons").stdout.count("would run") == 2 and METHOD not in variables_of(cluster)
-    cluster.must("apply", "widen-addons")
+    cluster.run_or_fail("apply", "widen-addons")
     cluster.serve("nodes", node_objects("new"))
-    cluster.must("apply", "restore-addons")
+    cluster.run_or_fail("apply", "restore-addons")
     assert (cluster.objects[FELIX]["spec"], variables_of(cluster)[METHOD]) == ({}, "kubernetes-internal-ip")
-    cluster.must("undo", "restore-addons")
+    cluster.run_or_fail("undo", "restore-addons")
     assert sources_of(cluster) == BOTH
 
 
@@ -86,7 +86,7 @@ def test_the_method_stays_if_it_does_not_decide_about_a_moving_address(
     for number, node in enumerate(nodes if case == "another network" else [], start=1):
         node["metadata"]["annotations"]["projectcalico.org/IPv4Address"] = f"10.8.0.{number}/24"
     cluster.serve("nodes", nodes)
-    cluster.must("apply", "widen-addons")
+    cluster.run_or_fail("apply", "widen-addons")
     assert METHOD not in variables_of(cluster)
 
 
@@ -123,11 +123,11 @@ def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
         ip() {{ echo '2: eth0    inet 192.168.110.10/23 scope global eth0'; }}
         switch_calico 192.168.100.10 192.168.110.10""",
     )
-    *patches, deletion = commands(ran)
+    *patches, deletion = commands_of(ran)
     assert ran.returncode == 0 and deletion.endswith("/pods/calico-node-x7k2p")
     assert ['IPv4Address":"192.168.110.10/23"' in line for line in patches] == [True] * count
     member = change.cluster.mapping.members[0]
-    assert all(is_allowed(change, member, "apply", "switch", line, completed=True) for line in commands(ran))
+    assert all(is_allowed(change, member, "apply", "switch", line, completed=True) for line in commands_of(ran))
 
 
 @pytest.mark.parametrize(("server", "status"), [("192.168.100.10", 3), ("192.168.110.10", 0)])

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.manifests.kept_values import KEPT_FLAGS
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.lib_call import call
 
 ASK = r"""
@@ -70,7 +70,7 @@ def test_flags_that_are_kept_in_manifests_are_kept_in_configmaps(tmp_path: Path)
 def test_cluster_runs_after_the_first_move_and_before_the_first_finish(
     tmp_path: Path, more: dict[str, str], lines: str
 ) -> None:
-    order = scenario(tmp_path, hosts(3), objects="kubeadm", **more).change.order
+    order = make_scenario(tmp_path, hosts(3), objects="kubeadm", **more).change.order
     assert " ".join(line.phase or line.action for line in order if line.host == "master1" and not line.manual).endswith(
         lines
     )

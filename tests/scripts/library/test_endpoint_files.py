@@ -11,7 +11,7 @@ import yaml
 
 from etcd_renumber.planning.vip import new_vip_of
 from tests.support.lib_call import call
-from tests.support.whole_cluster import HAPROXY, KEEPALIVED, VIP, complete, masters, planned
+from tests.support.whole_cluster import HAPROXY, KEEPALIVED, VIP, masters, plan_complete_move, plan_move
 
 # master1 and master2 move to 192.168.110.0/24, and master3 stays.
 NODES_MOVE = "whole_cluster; API_PORT=6443\n"
@@ -308,7 +308,7 @@ def test_kube_vip_gets_a_second_pod_that_is_never_restarted(tmp_path: Path, serv
 
 
 def test_the_router_id_is_free_on_every_node(tmp_path: Path) -> None:
-    cluster = complete(tmp_path).cluster
+    cluster = plan_complete_move(tmp_path).cluster
     first = new_vip_of(cluster)
     other = replace(KEEPALIVED, lines=(f"virtual_router_id {first.router_id}",))
     nodes = {**cluster.nodes, "master3": replace(cluster.nodes["master3"], files=(other,))}
@@ -319,5 +319,5 @@ def test_the_router_id_is_free_on_every_node(tmp_path: Path) -> None:
 def test_only_a_node_with_its_own_vrrp_source_switches_it(tmp_path: Path) -> None:
     members = masters(3, HAPROXY, KEEPALIVED)
     members[1] = replace(members[1], files=(replace(KEEPALIVED, lines=("unicast_peer {",)),))
-    order = planned(tmp_path, members, [], api_address=VIP).order
+    order = plan_move(tmp_path, members, [], api_address=VIP).order
     assert [line.host for line in order if line.phase == "switch-vrrp"] == ["master2"]

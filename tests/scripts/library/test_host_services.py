@@ -44,7 +44,7 @@ def test_collect_reads_the_drop_ins_of_kubelet(tmp_path: Path) -> None:
     host.write("/var/lib/kubelet/config.yaml", "address: 0.0.0.0\n")
     host.write("/etc/kubernetes/kubelet.conf.d/20-host.conf", f"address: {host.address}\n")
     host.start("kubelet", "kubelet", "--config-dir=/etc/kubernetes/kubelet.conf.d")
-    assert str(host.about().kubelet_address) == host.address
+    assert str(host.host_facts().kubelet_address) == host.address
 
 
 @pytest.mark.parametrize("printed", ["EnvironmentFiles", "EnvironmentFile"], ids=["systemd 238", "systemd 219"])

@@ -94,34 +94,34 @@ def test_kube_proxy_restarts_after_the_addresses_are_added_and_before_any_client
 def test_the_setting_ends_as_it_was_and_each_phase_can_be_undone(tmp_path: Path, change: Change) -> None:
     cluster = cluster_with(tmp_path, change, KUBEADMS)
     original = cluster.objects["configmap/kube-proxy"]
-    assert cluster.must("undo", "restore-addons") == cluster.must("undo", "widen-addons") == []
+    assert cluster.run_or_fail("undo", "restore-addons") == cluster.run_or_fail("undo", "widen-addons") == []
     assert cluster.run("verify", "widen-addons").returncode == 1
 
-    cluster.must("apply", "widen-addons")
-    cluster.must("apply", "open-node-ports")
+    cluster.run_or_fail("apply", "widen-addons")
+    cluster.run_or_fail("apply", "open-node-ports")
     assert in_effect(cluster) == [OLD, NEW]
-    assert cluster.must("apply", "open-node-ports") == []
+    assert cluster.run_or_fail("apply", "open-node-ports") == []
     assert cluster.refusal("apply", "restore-addons") == (3, "node-not-switched")
 
     cluster.serve("nodes", node_objects("new"))
-    cluster.must("apply", "restore-addons")
+    cluster.run_or_fail("apply", "restore-addons")
     assert cluster.objects["started with"] == KUBEADMS
-    cluster.must("verify", "restore-addons")
-    cluster.must("undo", "restore-addons")
+    cluster.run_or_fail("verify", "restore-addons")
+    cluster.run_or_fail("undo", "restore-addons")
     assert in_effect(cluster) == [OLD, NEW]
     assert cluster.refusal("undo", "widen-addons") == (3, "node-not-switched")
 
     cluster.serve("nodes", node_objects("old"))
-    cluster.must("undo", "widen-addons")
+    cluster.run_or_fail("undo", "widen-addons")
     assert (cluster.objects["configmap/kube-proxy"], in_effect(cluster)) == (original, None)
 
 
 def test_a_run_that_is_killed_after_the_edit_still_restarts_kube_proxy(tmp_path: Path, change: Change) -> None:
     cluster = cluster_with(tmp_path, change, KUBEADMS)
-    cluster.must("apply", "open-node-ports")
+    cluster.run_or_fail("apply", "open-node-ports")
     assert cluster.run("undo", "widen-addons", kill_after=2).returncode < 0
     assert in_effect(cluster) == [OLD, NEW]
-    cluster.must("undo", "widen-addons")
+    cluster.run_or_fail("undo", "widen-addons")
     assert in_effect(cluster) is None
 
 
@@ -137,7 +137,7 @@ def test_a_run_that_is_killed_after_the_edit_still_restarts_kube_proxy(tmp_path:
 )
 def test_only_the_setting_changes_however_it_is_written(tmp_path: Path, change: Change, setting: str) -> None:
     cluster = cluster_with(tmp_path, with_setting(change, OLD), HEAD + setting)
-    cluster.must("apply", "open-node-ports")
+    cluster.run_or_fail("apply", "open-node-ports")
     expected = yaml.safe_load(HEAD + setting) | {"nodePortAddresses": [OLD, NEW]}
     assert yaml.safe_load(cluster.objects["started with"]) == expected
     assert yaml.safe_load(cluster.objects["configmap/kube-proxy"]["data"]["kubeconfig.conf"])["users"]
@@ -167,5 +167,5 @@ def test_kube_proxy_restarts_although_a_node_is_lost(tmp_path: Path, change: Cha
     cluster.objects |= {f"configmap/{name}": {"data": {}} for name in ("kubeadm-config", "cluster-info")}
     cluster.serve("pods", [kube_proxy_pod("worker1", ready="False"), kube_proxy_pod("master1")])
     cluster.fakes = "left_out_hosts=(worker1)\nrequire_endpoint() { :; }\n"
-    deleted = [line.rpartition("/")[2] for line in cluster.must(verb, phase) if " DELETE " in line]
+    deleted = [line.rpartition("/")[2] for line in cluster.run_or_fail(verb, phase) if " DELETE " in line]
     assert deleted == ["kube-proxy-master1"]

@@ -11,8 +11,8 @@ import pytest
 
 from etcd_renumber.methods import METHODS
 from etcd_renumber.rehearsal.binaries.etcd_download import _run
-from harness.scenario import hosts, manifests, rendered, scenario
-from tests.support.external import external
+from harness.scenario import hosts, make_scenario, manifests, render_scenario
+from tests.support.external_etcd import external_etcd_scenario
 from tests.support.library_source import SETTINGS, library_source
 
 LIBRARY = library_source()
@@ -35,7 +35,7 @@ SCRIPTS = ("run.sh", "reconnect.sh", "hosts/master1/runbook.sh", "hosts/master1/
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
 def test_every_script_prints_its_usage(method: str, tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3), version="3.5", method=method, workers=[{"name": "worker1"}])
+    made = make_scenario(tmp_path, hosts(3), version="3.5", method=method, workers=[{"name": "worker1"}])
     for name in SCRIPTS:
         if not (made.folder / name).exists():
             assert (method, name) == ("restore", "reconnect.sh")
@@ -45,7 +45,7 @@ def test_every_script_prints_its_usage(method: str, tmp_path: Path) -> None:
 
 
 def test_the_api_server_runbook_prints_its_usage(tmp_path: Path) -> None:
-    script = external(tmp_path).folder / "apiservers/runbook.sh"
+    script = external_etcd_scenario(tmp_path).folder / "apiservers/runbook.sh"
     for word in ("help", "-h", "--help"):
         assert "Usage:  bash runbook.sh" in bash(f"bash {script} {word}", tmp_path)
 
@@ -60,7 +60,7 @@ def test_date_output_without_leading_zeros_is_parsed(tmp_path: Path) -> None:
 
 
 def test_run_sh_parses_date_output_without_leading_zeros(tmp_path: Path) -> None:
-    run_sh = (scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
+    run_sh = (make_scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
     functions = re.findall(r"(?ms)^(timestamp|there_now)(\(\) \{(?:[^\n]*; \}|.*?^\}))", run_sh)
     assert functions
     for name, body in functions:
@@ -174,7 +174,7 @@ def test_the_page_warns_of_etcd_versions_that_lose_new_addresses(tag: str, is_sa
     members = hosts(1)
     facts = {m.name: manifests(m, members) for m in members}
     facts["master1"]["etcd.yaml"] = facts["master1"]["etcd.yaml"].replace("/etcd:mirrored", f"/etcd:{tag or 'own'}")
-    page = (rendered(tmp_path, members, facts).folder / "RUNBOOK.md").read_text()
+    page = (render_scenario(tmp_path, members, facts).folder / "RUNBOOK.md").read_text()
     assert (WORDS in page) == is_said
 
 
@@ -198,7 +198,7 @@ def test_plan_and_ticket_of_a_restore_always_have_the_version_warning(tmp_path: 
 
 def test_programs_in_opt_bin_are_found(tmp_path: Path) -> None:
     """If /usr is read-only, as on Flatcar, kubectl and crictl are in /opt/bin."""
-    folder = scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
+    folder = make_scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}]).folder
     for name in ("hosts/master1/lib/all.sh", "workers/lib/all.sh"):
         assert ":/bin:/opt/bin\n" in (folder / name).read_text()
 

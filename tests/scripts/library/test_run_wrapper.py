@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.bash_tree import BASH, Call, calls, functions, read
+from tests.support.bash_tree import BASH, Call, calls, functions, parse
 
 CHANGES = re.compile(
     r"^(timeout \S+ |nice )?(rm|mv|cp|install|mkdir|mktemp|chmod|chown|ln|touch|tee|sync|kill|pkill|truncate|dd|tar)\b"
@@ -85,7 +85,7 @@ def test_a_failure_ends_the_script_and_not_only_a_subshell() -> None:
     while more := {call.function for call in every if call.name in names} - names - {""}:
         names |= more
     assert {"run", "refuse", "require", "wait_for", "stop_etcd", "install_staged_files"} <= names < functions()
-    assert [(file.name, word) for file in BASH for word in called_in_subshell(read(file)[1], names)] == []
+    assert [(file.name, word) for file in BASH for word in called_in_subshell(parse(file)[1], names)] == []
 
 
 def test_no_command_is_piped_into_grep_q() -> None:

@@ -87,14 +87,18 @@ def test_only_the_request_with_the_nodes_own_names_is_approved(tmp_path: Path, c
         request("good", "worker1", NEW, "2001:db8::51"),
     )
     assert cluster.run("plan", "approve-certificates").stdout.count("would run") == 1
-    cluster.must("apply", "approve-certificates")
+    cluster.run_or_fail("apply", "approve-certificates")
     assert cluster.objects["approved"] == ["good"]
 
 
 def test_nothing_is_left_to_do_after_another_approver(tmp_path: Path, change: Change) -> None:
     cluster = cluster_with(tmp_path, change, "new")
     cluster.objects["approved"] = ["good"]
-    assert cluster.must("apply", "approve-certificates") == cluster.must("verify", "approve-certificates") == []
+    assert (
+        cluster.run_or_fail("apply", "approve-certificates")
+        == cluster.run_or_fail("verify", "approve-certificates")
+        == []
+    )
 
 
 def test_a_request_that_comes_late_is_waited_for(tmp_path: Path, change: Change) -> None:
@@ -102,13 +106,13 @@ def test_a_request_that_comes_late_is_waited_for(tmp_path: Path, change: Change)
     assert cluster.refusal("apply", "approve-certificates") == (5, "serving-certificate")
     cluster.serve("late", [request("good", "worker1", NEW)])
     cluster.fakes += f"sleep() {{ cp {tmp_path}/late.json {tmp_path}/certificatesigningrequests.json; }}\n"
-    assert len(cluster.must("apply", "approve-certificates")) == 1
+    assert len(cluster.run_or_fail("apply", "approve-certificates")) == 1
 
 
 def test_a_rollback_approves_the_old_address_after_the_nodes_have_switched_back(tmp_path: Path, change: Change) -> None:
     phases = [line.phase for line in change.order]
     assert phases.index("widen-addons") < phases.index("switch")
     cluster = cluster_with(tmp_path, change, "old", request("stale", "worker1", NEW), request("good", "worker1", OLD))
-    assert cluster.must("apply", "widen-addons") == []
-    cluster.must("undo", "widen-addons")
+    assert cluster.run_or_fail("apply", "widen-addons") == []
+    cluster.run_or_fail("undo", "widen-addons")
     assert cluster.objects["approved"] == ["good"]

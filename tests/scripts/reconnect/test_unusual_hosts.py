@@ -14,11 +14,11 @@ import pytest
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.planning.reconnect import plan_reconnect
 from etcd_renumber.render.reconnect import render_reconnect_sh
-from harness.scenario import hosts, rendered
-from tests.support.checked_example import EXAMPLE
+from harness.paths import EXAMPLE
+from harness.scenario import hosts, render_scenario
+from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
 from tests.support.fake_host import HOST_PATH
 from tests.support.pki import make_key, openssl
-from tests.support.unit_shapes import SHAPES, facts
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 SCRIPT = render_reconnect_sh(plan_reconnect(load_mapping(EXAMPLE)))
@@ -72,9 +72,9 @@ def test_the_environment_file_of_the_service_is_read(tmp_path: Path, address: st
 
 def test_the_files_in_the_facts_are_read(tmp_path: Path) -> None:
     members = hosts(1)
-    files = facts(SHAPES["Kubespray"], members[0], members)
+    files = service_facts(SERVICE_LAYOUTS["Kubespray"], members[0], members)
     files = {name: text.replace("/etc/etcd.env", "/etc/kv/kv.conf") for name, text in files.items()}
-    made = rendered(tmp_path / "change", members, {"master1": files})
+    made = render_scenario(tmp_path / "change", members, {"master1": files})
     write(tmp_path, "/etc/kv/kv.conf", files["etcd.env"].replace(OLD, NEW))
     assert not listens_on_old(tmp_path, (made.folder / "reconnect.sh").read_text())
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcd_renumber.rehearsal.lab.process import CommandResult, start
 from harness.scenario import Scenario
-from tests.support.stub import error_code
+from tests.support.fake_runbooks import error_code
 
 OLD = {"master1": "192.168.100.10", "master2": "192.168.100.11", "master3": "192.168.100.12"}
 # run.sh sends "bash -c SCRIPT run.sh describe_host NAME ...". The fakes answer in place of that script.
@@ -37,8 +37,8 @@ SETTINGS = "hostname master\nport 22\n"
 class Machine:
     """The machine on which run.sh runs. It is master1."""
 
-    def __init__(self, folder: Path, planned: Scenario) -> None:
-        self.folder, self.script = folder, planned.folder / "run.sh"
+    def __init__(self, folder: Path, three_members: Scenario) -> None:
+        self.folder, self.script = folder, three_members.folder / "run.sh"
         for name, code in PROGRAMS.items():
             (folder / name).write_text(f"#!/bin/bash\n{code}\n")
             (folder / name).chmod(0o755)
@@ -61,8 +61,8 @@ class Machine:
 
 
 @pytest.fixture
-def machine(tmp_path: Path, planned: Scenario) -> Machine:
-    return Machine(tmp_path, planned)
+def machine(tmp_path: Path, three_members: Scenario) -> Machine:
+    return Machine(tmp_path, three_members)
 
 
 def global_files(options: list[str]) -> list[str]:

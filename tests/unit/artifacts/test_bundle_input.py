@@ -14,13 +14,13 @@ from typer.testing import CliRunner
 
 from etcd_renumber.artifacts.bundle import write_bundle
 from etcd_renumber.cli.main import app
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.command_line import codes
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return scenario(tmp_path_factory.mktemp("change"), hosts(1)).folder
+    return make_scenario(tmp_path_factory.mktemp("change"), hosts(1)).folder
 
 
 @pytest.fixture(autouse=True)

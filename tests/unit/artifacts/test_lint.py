@@ -14,8 +14,8 @@ from etcd_renumber.artifacts.lint import lint
 from etcd_renumber.methods import METHODS
 from etcd_renumber.render.bash import command
 from etcd_renumber.render.change_folder import render
-from harness.scenario import hosts, scenario
-from tests.support.external import external
+from harness.scenario import hosts, make_scenario
+from tests.support.external_etcd import external_etcd_scenario
 from tests.support.topologies import TOPOLOGIES, files_of
 
 SCRIPT = """#!/usr/bin/env bash
@@ -194,7 +194,7 @@ def test_shellcheck_does_not_run_again_for_another_cluster(tmp_path: Path, monke
     seen: set[str] = set()
     assert lint(runbooks(files_of("rolling")), seen) == []
     assert len(seen) == 2, "one for the first member, which has the manual steps, and one for the others"
-    other = scenario(tmp_path, hosts(5, "10.0.0.{}", "10.0.1.{}", first=1), cluster="another-name-" * 4 + "x")
+    other = make_scenario(tmp_path, hosts(5, "10.0.0.{}", "10.0.1.{}", first=1), cluster="another-name-" * 4 + "x")
     monkeypatch.setattr(linting, "_run", None)
     assert lint(runbooks(render(other.change)), seen) == []
     assert len(seen) == 2
@@ -207,7 +207,7 @@ def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
 
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
 def test_no_library_file_uses_a_value_from_a_later_file(tmp_path: Path, method: str) -> None:
-    made = scenario(tmp_path, hosts(3), method=method)
+    made = make_scenario(tmp_path, hosts(3), method=method)
     words = ["bash", made.host_folder("master1") / "runbook.sh", "phases"]
     ran = subprocess.run(words, capture_output=True, text=True)
     assert (ran.returncode, ran.stderr) == (0, "")
@@ -216,7 +216,11 @@ def test_no_library_file_uses_a_value_from_a_later_file(tmp_path: Path, method: 
 
 @pytest.mark.parametrize("folder", ["hosts/master1", "workers", "apiservers"])
 def test_environment_variables_of_bash_openssl_and_etcdctl_are_ignored(tmp_path: Path, folder: str) -> None:
-    made = external(tmp_path) if folder == "apiservers" else scenario(tmp_path, hosts(3), workers=[{"name": "worker1"}])
+    made = (
+        external_etcd_scenario(tmp_path)
+        if folder == "apiservers"
+        else make_scenario(tmp_path, hosts(3), workers=[{"name": "worker1"}])
+    )
     (tmp_path / "elsewhere" / folder).mkdir(parents=True)
     names = {"CDPATH": f"{tmp_path}/elsewhere", "POSIXLY_CORRECT": "1", "OPENSSL_CONF": "/x", "OPENSSL_MODULES": "/x"}
     names |= {"https_proxy": "http://192.0.2.1:1", "ETCDCTL_ENDPOINTS": "x"} if folder.startswith("hosts") else {}

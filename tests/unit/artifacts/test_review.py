@@ -21,7 +21,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.library import library_checksum, library_files, release_checksum
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 from tests.support.topologies import TOPOLOGIES
 
 

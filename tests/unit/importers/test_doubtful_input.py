@@ -11,8 +11,8 @@ from etcd_renumber.cli.main import app
 from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
 from etcd_renumber.inputs.mapping import load_mapping
-from tests.support.expected import Expected
-from tests.support.pasted import BOTH, OLD, members, table
+from tests.support.import_samples import MOVES, OLD, imported_members, table
+from tests.support.problem_matcher import Expected
 
 # The header, and the format of a row.
 FORMATS = {
@@ -32,7 +32,7 @@ def test_a_row_with_a_name_and_damaged_addresses_is_an_error(form: str, damaged:
     header, row = FORMATS[form]
     for name in ("cp3", "zeus"):
         for position in range(3):
-            rows = [*BOTH[:position], (name, damaged, damaged), *BOTH[position:]]
+            rows = [*MOVES[:position], (name, damaged, damaged), *MOVES[position:]]
             text = header + "".join(row.format(*cells) for cells in rows)
             line = header.count("\n") + position + 1
             assert f"t:{line}" in [problem.place for problem in read_table(text, "t").problems], text
@@ -43,7 +43,7 @@ def test_a_row_with_a_name_and_damaged_addresses_is_an_error(form: str, damaged:
 )
 def test_a_caption_or_a_comment_is_still_skipped(line: str) -> None:
     csv = table("name,old,new", "now")
-    assert members(f"{line}\n{csv}") == members(f"{csv}\n{line}") == BOTH
+    assert imported_members(f"{line}\n{csv}") == imported_members(f"{csv}\n{line}") == MOVES
 
 
 ALIGNED = "name  old       new\ncp1   10.2.0.1  10.3.0.1\ncp2             10.9.0.2\n"
@@ -92,41 +92,41 @@ def test_an_unknown_word_for_all_members_does_not_turn_the_vip_into_a_member() -
 
 
 READ = {
-    "Jira": ("||Host||New IP||Old IP||\n|cp1|10.3.0.1|10.2.0.1|", BOTH[:1]),
-    "Markdown with emphasis": ("| **Host** | New IP | Old IP |\n|-|-|-|\n| `cp1` | **10.3.0.1** | ~~10.2.0.1~~ |", BOTH[:1]),
+    "Jira": ("||Host||New IP||Old IP||\n|cp1|10.3.0.1|10.2.0.1|", MOVES[:1]),
+    "Markdown with emphasis": ("| **Host** | New IP | Old IP |\n|-|-|-|\n| `cp1` | **10.3.0.1** | ~~10.2.0.1~~ |", MOVES[:1]),
     "gateways and netmasks": (
         "Hostname,Old IP,Old Netmask,Old Gateway,New IP,New Netmask,New Gateway\n"
-        "cp1,10.2.0.1,255.255.255.0,10.2.0.254,10.3.0.1,255.255.255.0,10.3.0.254", BOTH[:1]),
-    "an empty last cell in aligned columns": (ALIGNED.replace("          10.9.0.2", "10.2.0.2"), [BOTH[0], OLD[1]]),
+        "cp1,10.2.0.1,255.255.255.0,10.2.0.254,10.3.0.1,255.255.255.0,10.3.0.254", MOVES[:1]),
+    "an empty last cell in aligned columns": (ALIGNED.replace("          10.9.0.2", "10.2.0.2"), [MOVES[0], OLD[1]]),
     "an empty site in aligned columns": (
-        "name  site  old       new\ncp1   fra   10.2.0.1  10.3.0.1\ncp2         10.2.0.2  10.3.0.2", BOTH),
-    "the same network in both titles": (table("host,Old Mgmt IP,New Management IP", "now"), BOTH),
-    "a quote that is never closed": (table("name,old,new,comment", "nowx").replace("fra0", '"fra0'), BOTH),
+        "name  site  old       new\ncp1   fra   10.2.0.1  10.3.0.1\ncp2         10.2.0.2  10.3.0.2", MOVES),
+    "the same network in both titles": (table("host,Old Mgmt IP,New Management IP", "now"), MOVES),
+    "a quote that is never closed": (table("name,old,new,comment", "nowx").replace("fra0", '"fra0'), MOVES),
     "an IPv6 address in the first column": ("old,new,name\n2001:db8::1,2001:db8:1::1,a", [("a", "2001:db8::1", "2001:db8:1::1")]),
-    "a second line of titles": (table("name,old,new\ntext,IPv4,IPv4", "now"), BOTH),
+    "a second line of titles": (table("name,old,new\ntext,IPv4,IPv4", "now"), MOVES),
     "a heading like the names": ("k8s\nk8s1 10.2.0.1", [("k8s1", "10.2.0.1", None)]),
-    "a title with a remark": (table("host,IP,New IP (VLAN 110)", "now"), BOTH),
-    "one cluster in merged cells": ("cluster,name,old,new\nprod,cp1,10.2.0.1,10.3.0.1\n,cp2,10.2.0.2,10.3.0.2", BOTH),
-    "a comment that mentions a command": (table("name,old,new,comment", "nowx").replace("fra1", "has etcdctl"), BOTH),
+    "a title with a remark": (table("host,IP,New IP (VLAN 110)", "now"), MOVES),
+    "one cluster in merged cells": ("cluster,name,old,new\nprod,cp1,10.2.0.1,10.3.0.1\n,cp2,10.2.0.2,10.3.0.2", MOVES),
+    "a comment that mentions a command": (table("name,old,new,comment", "nowx").replace("fra1", "has etcdctl"), MOVES),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", READ)
 def test_a_clear_table_is_read(case: str) -> None:
     text, rows = READ[case]
-    assert members(text) == rows
+    assert imported_members(text) == rows
 
 
-@pytest.mark.parametrize(("columns", "rows"), [("name,old,-", OLD), ("name,old,new", BOTH), ("new=New iLO IP", BOTH)])
+@pytest.mark.parametrize(("columns", "rows"), [("name,old,-", OLD), ("name,old,new", MOVES), ("new=New iLO IP", MOVES)])
 def test_the_user_decides_about_a_doubtful_column(columns: str, rows: list[tuple[str, str, str | None]]) -> None:
-    assert members(table("Hostname,IP,New iLO IP", "now"), columns) == rows
+    assert imported_members(table("Hostname,IP,New iLO IP", "now"), columns) == rows
 
 
 @pytest.mark.parametrize("columns", [[], ["--columns", "-,name,old,new"]])
 def test_the_option_cluster_selects_the_rows(columns: list[str], tmp_path: Path) -> None:
     words = ["init", str(tmp_path), "--from", "-", "--cluster", "prod-eu", *columns]
     assert CliRunner().invoke(app, words, input=TWO_CLUSTERS).exit_code == 0
-    assert [(m.name, str(m.old), str(m.new)) for m in load_mapping(tmp_path).members] == BOTH[:1]
+    assert [(m.name, str(m.old), str(m.new)) for m in load_mapping(tmp_path).members] == MOVES[:1]
 
 
 def test_the_option_cluster_selects_the_workers_of_an_inventory() -> None:

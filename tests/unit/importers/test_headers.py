@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
 from etcd_renumber.importers.tables.titles import meaning_of
-from tests.support.pasted import BOTH, members, table
+from tests.support.import_samples import MOVES, imported_members, table
 
 TITLES = {
     "name": ("name", "Host", "hostname", "etcd_name", "Node Name", "主机名", "节点", "节点名称", "成员名称", "名称", "服务器"),
@@ -40,14 +40,14 @@ LANGUAGES = {
 @pytest.mark.parametrize("language", LANGUAGES)
 @pytest.mark.parametrize("sign", [" ", ","])
 def test_headers_are_read_in_each_language(language: str, sign: str) -> None:
-    assert members(table(LANGUAGES[language].replace(" ", sign), "nwo", sign)) == BOTH
+    assert imported_members(table(LANGUAGES[language].replace(" ", sign), "nwo", sign)) == MOVES
 
 
 @pytest.mark.parametrize("titles", list(itertools.product(*(TITLES[m][:4] for m in ("name", "old", "new")))))
 def test_headers_assign_the_columns_in_any_order(titles: tuple[str, str, str]) -> None:
     for order in itertools.permutations(range(3)):
-        lines = [titles, *BOTH]
-        assert members("\n".join(",".join(line[n] for n in order) for line in lines)) == BOTH
+        lines = [titles, *MOVES]
+        assert imported_members("\n".join(",".join(line[n] for n in order) for line in lines)) == MOVES
 
 
 @settings(deadline=None)
@@ -57,10 +57,10 @@ def test_headers_assign_the_columns_in_any_order(titles: tuple[str, str, str]) -
     st.sampled_from([",", ";", "\t", " | ", "，", "  "]),
 )
 def test_old_and_new_are_never_swapped(name: str, old: str, new: str, other: str, order: list[int], sign: str) -> None:
-    lines = [(name, old, new, other), *((*row, "fra1") for row in BOTH)]
+    lines = [(name, old, new, other), *((*row, "fra1") for row in MOVES)]
     read = read_table("\n".join(sign.join(line[n] for n in order) for line in lines))
     rows = [(r.name, str(r.old), str(r.new)) for r in read.rows]
-    assert rows == BOTH or (sign == "  " and read.problems)
+    assert rows == MOVES or (sign == "  " and read.problems)
 
 
 WORDS = st.sampled_from(

@@ -3,9 +3,9 @@
 import pytest
 
 from etcd_renumber.importers.reader import read_table
-from tests.support.expected import Expected
+from tests.support.import_samples import MOVES, OLD, imported_members
 from tests.support.installer_files import ETCD, K0SCTL, KUBEASZ, KUBEONE, RKE, STATUS
-from tests.support.pasted import BOTH, OLD, members
+from tests.support.problem_matcher import Expected
 
 CONFIGMAP = (
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kubeadm-config}\ndata:\n  ClusterConfiguration: |\n    a: b\n"
@@ -22,12 +22,12 @@ READ = [
      f"{CONFIGMAP}  ClusterStatus: |\n" + "".join(f"    {line}\n" for line in STATUS.splitlines()), OLD, ""),
     ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
     ("RKE's cluster.yml", RKE, OLD, ""),
-    ("a column role", PLAN, BOTH, ""),
+    ("a column role", PLAN, MOVES, ""),
     ("a column role in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
-     .replace("worker", "工作节点"), BOTH, ""),
-    ("a column role, no titles", PLAN.partition("\n")[2], BOTH, ""),
+     .replace("worker", "工作节点"), MOVES, ""),
+    ("a column role, no titles", PLAN.partition("\n")[2], MOVES, ""),
     ("a column role behind the addresses",
-     "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", BOTH, ""),
+     "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", MOVES, ""),
     ("hosts that are called by their roles", "master 10.2.0.1\nworker 10.2.0.2",
      [("master", "10.2.0.1", None)], "names: worker"),
 ]  # fmt: skip
@@ -37,12 +37,12 @@ READ = [
 def test_members_are_read_from_installer_files(
     name: str, text: str, rows: list[tuple[str, str, str | None]], note: str
 ) -> None:
-    assert members(text) == rows
+    assert imported_members(text) == rows
     assert note in "\n".join(read_table(text).notes)
 
 
 def test_workers_are_excluded_if_the_user_names_the_columns() -> None:
-    assert members(PLAN.replace("old,new", "a,b"), "name,-,old,new") == BOTH
+    assert imported_members(PLAN.replace("old,new", "a,b"), "name,-,old,new") == MOVES
 
 
 REFUSED = [

@@ -6,8 +6,19 @@ from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
 from etcd_renumber.model.problem import Refused
 from tests.support.command_line import cli
-from tests.support.expected import Expected
-from tests.support.pasted import FIELDS, INI, INITIAL, JSON, KUBEKEY, NODES, SIMPLE, TWO, YAML, table
+from tests.support.import_samples import (
+    DUAL_IP_INI,
+    FIELDS,
+    INI,
+    INITIAL_CLUSTER,
+    JSON,
+    KUBEKEY,
+    NODES,
+    SIMPLE,
+    YAML,
+    table,
+)
+from tests.support.problem_matcher import Expected
 
 STATUS = "https://10.2.0.1:2379, 8e9e05c52164694d, 3.5.9, 144 MB, false, false, 17, 38133364, 38133364, \n"
 PEER = "8e9e05c52164694d, started, cp1, {}, https://10.2.0.1:2379, false\n"
@@ -49,19 +60,19 @@ REFUSED = [
      [Expected("several-peer-urls", "cp1", "10.9.0.1", hint="member update")]),
     ("two peer URLs in json", JSON.replace('2380"]', '2380","https://10.9.0.1:2380"]', 1),
      [Expected("several-peer-urls", "cp1", "10.9.0.1")]),
-    ("two peer URLs in --initial-cluster", f"{INITIAL},cp1=https://10.9.0.1:2380",
+    ("two peer URLs in --initial-cluster", f"{INITIAL_CLUSTER},cp1=https://10.9.0.1:2380",
      [Expected("several-peer-urls", "cp1", "10.9.0.1")]),
-    ("a name in --initial-cluster", INITIAL.replace("10.2.0.1", "cp1.example.org"),
+    ("a name in --initial-cluster", INITIAL_CLUSTER.replace("10.2.0.1", "cp1.example.org"),
      [Expected("peer-url-host-name", "cp1.example.org")]),
     ("nodes without addresses", "NAME STATUS ROLES AGE VERSION\ncp1 Ready master 2h v1.18.0",
      [Expected("nodes-without-addresses", hint="-o wide")]),
     ("nodes, workers only", "\n".join(NODES.splitlines()[::3]), [Expected("only-workers")]),
-    ("an inventory, two addresses", TWO,
+    ("an inventory, two addresses", DUAL_IP_INI,
      [Expected("table-addresses-ambiguous", "ip (10.2.0.1)", "ansible_host (203.0.113.1)",
                hint=offer("name=inventory_hostname,old=ip", "cp1 10.2.0.1;"))]),
-    ("an inventory, two addresses of one host", f"cp0 ansible_host=10.2.0.9 ip=10.2.0.9\n{TWO}",
+    ("an inventory, two addresses of one host", f"cp0 ansible_host=10.2.0.9 ip=10.2.0.9\n{DUAL_IP_INI}",
      [Expected("table-addresses-ambiguous", "ip (10.2.0.1)", "ansible_host (203.0.113.1)", place="t:2")]),
-    ("an inventory with names of members", TWO.replace("ip=", "etcd_member_name=e1 ip="),
+    ("an inventory with names of members", DUAL_IP_INI.replace("ip=", "etcd_member_name=e1 ip="),
      [Expected("table-name-ambiguous", "inventory_hostname (cp1)", "etcd_member_name (e1)",
                hint="--columns name=etcd_member_name")]),
     ("an inventory in YAML, two addresses", YAML.replace("ip: 10.2.0.2", "ip: 10.9.0.2"),
@@ -175,7 +186,13 @@ def test_an_empty_option_is_refused(name: str, columns: str, group: str | None, 
 UNFIT = [
     ("columns of a member list", SIMPLE, "name,old", None, Expected("columns-not-applicable")),
     ("columns of an inventory", INI, "name,old", None, Expected("columns-not-applicable")),
-    ("a variable that is not there", TWO, "old=access_ip", None, Expected("columns-title-unknown", "access_ip")),
+    (
+        "a variable that is not there",
+        DUAL_IP_INI,
+        "old=access_ip",
+        None,
+        Expected("columns-title-unknown", "access_ip"),
+    ),
     (
         "another number of columns",
         "cp1 10.2.0.1 10.3.0.1",
@@ -213,13 +230,13 @@ def test_an_option_that_does_not_match_the_input_is_refused(
 
 def test_init_applies_its_table_options(tmp_path) -> None:  # type: ignore[no-untyped-def]
     given_ = "fra1,cp1,10.2.0.1,10.3.0.1\n"
-    code, _, err = cli("init", "c", "--from", "-", cwd=tmp_path, given=given_)
+    code, _, err = cli("init", "c", "--from", "-", cwd=tmp_path, stdin=given_)
     assert code == 2 and "--columns -,name,old,new" in err
-    code, out, _ = cli("init", "c", "--from", "-", "--columns", "-,name,old,new", cwd=tmp_path, given=given_)
+    code, out, _ = cli("init", "c", "--from", "-", "--columns", "-,name,old,new", cwd=tmp_path, stdin=given_)
     assert code == 0 and "  cp1  10.2.0.1 -> 10.3.0.1\n" in out
-    code, out, _ = cli("init", "d", "--from", "-", "--group", "kube_node", cwd=tmp_path, given=INI)
+    code, out, _ = cli("init", "d", "--from", "-", "--group", "kube_node", cwd=tmp_path, stdin=INI)
     assert code == 0 and "  w1  10.2.0.21 -> " in out
-    assert cli("init", "e", "--from", "-", "--columns", "x", cwd=tmp_path, given=given_)[0] == 2
+    assert cli("init", "e", "--from", "-", "--columns", "x", cwd=tmp_path, stdin=given_)[0] == 2
     assert cli("init", "e", "--columns", "name,old", cwd=tmp_path)[0] == 2
     assert cli("init", "e", "--example", "--group", "etcd", cwd=tmp_path)[0] == 2
     assert not (tmp_path / "e").exists()

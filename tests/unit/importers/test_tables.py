@@ -6,7 +6,7 @@ import yaml
 from etcd_renumber.importers.reader import read_table
 from etcd_renumber.importers.results import Row
 from etcd_renumber.inputs.mapping_text import Draft, DraftHost, mapping_text
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 CHINESE_TABLE = """成员名称 旧IP 新IP
 master1 192.168.100.10 192.168.110.10

@@ -17,7 +17,7 @@ from etcd_renumber.importers.reader import read_table
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.inputs.mapping_text import mapping_text
 from etcd_renumber.model.problem import Refused
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 PLAN = """\
 name,role,old,new

@@ -7,7 +7,7 @@ from etcd_renumber.model.problem import Problem
 
 
 @pytest.fixture
-def reported(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
+def reported_problems(monkeypatch: pytest.MonkeyPatch) -> list[Problem]:
     """Record the problems that the command line prints during the test."""
     problems: list[Problem] = []
     format_problem = terminal.format_problem

@@ -19,10 +19,10 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import hosts, rendered, scenario
-from tests.support.expected import Expected
-from tests.support.external import external
-from tests.support.unit_shapes import SHAPES, facts
+from harness.scenario import hosts, make_scenario, render_scenario
+from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
+from tests.support.external_etcd import external_etcd_scenario
+from tests.support.problem_matcher import Expected
 
 HOSTS = hosts(3)
 EACH = 40  # changes of each file
@@ -73,23 +73,25 @@ def taken(mapping: Path) -> list[Problem]:
 
 
 def kubeadm(tmp: Path) -> None:
-    scenario(tmp, HOSTS, snapshots="each", objects="kubeadm", hosts_file=True, endpoint="master1")
+    make_scenario(tmp, HOSTS, snapshots="each", objects="kubeadm", hosts_file=True, endpoint="master1")
 
 
 def restored(tmp: Path) -> None:
-    scenario(tmp, HOSTS, method="restore", accept_loss=False, bump_revision=9, tools=None)
+    make_scenario(tmp, HOSTS, method="restore", accept_loss=False, bump_revision=9, tools=None)
 
 
 def unit(tmp: Path) -> None:
-    rendered(tmp, HOSTS, {h.name: facts(SHAPES["Kubespray"], h, HOSTS) for h in HOSTS}, method="bridge")
+    render_scenario(
+        tmp, HOSTS, {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, HOSTS) for h in HOSTS}, method="bridge"
+    )
 
 
 def bare_unit(tmp: Path) -> None:
-    rendered(tmp, HOSTS, {h.name: facts(SHAPES["kubeasz"], h, HOSTS) for h in HOSTS})
+    render_scenario(tmp, HOSTS, {h.name: service_facts(SERVICE_LAYOUTS["kubeasz"], h, HOSTS) for h in HOSTS})
 
 
 def on_hosts_of_its_own(tmp: Path) -> None:
-    external(tmp)
+    external_etcd_scenario(tmp)
 
 
 PODS = "facts/master1/manifests"
@@ -176,7 +178,7 @@ def slightly_changed(chance: random.Random, text: str) -> str:
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
 def test_a_mutated_manifest_loses_nothing_without_a_report(method: str, tmp_path: Path) -> None:
     """Either a problem is reported, or the rendered file differs from the input only in the planned addresses."""
-    made = scenario(tmp_path, HOSTS, version="3.5", method=method)
+    made = make_scenario(tmp_path, HOSTS, version="3.5", method=method)
     moves, usual = made.change.cluster.mapping.moves(), {p.fact for p in validate_cluster(made.change.cluster)}
     chance = random.Random(method)
     for _ in range(100):

@@ -17,9 +17,9 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
-from harness.scenario import hosts, scenario
-from tests.support.collect_command import files, output_of, refused
-from tests.support.expected import Expected
+from harness.scenario import hosts, make_scenario
+from tests.support.collect_command import files, output_of, problems_of
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = ROOT / "examples" / "three-masters"
 # A fake of `ssh HOST COMMAND`. The folder HOST is that host's /etc/kubernetes. Four special hosts fail in different ways.
@@ -36,7 +36,7 @@ esac
 
 
 @pytest.fixture
-def there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def remote_hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Provide a folder with the example's hosts behind a fake ssh."""
     folder = tmp_path / "hosts"
     shutil.copytree(EXAMPLE / "facts", folder)
@@ -57,11 +57,13 @@ def mapping(folder: Path, **ssh: str) -> Path:
     return folder
 
 
-def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(there: Path, tmp_path: Path) -> None:
+def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(
+    remote_hosts: Path, tmp_path: Path
+) -> None:
     folder = mapping(tmp_path / "prod")
     assert "master3: 6 files, 6 new or changed" in output_of(0, "collect", folder)
     assert files(folder / "facts") == files(EXAMPLE / "facts")
-    (there / "master1/manifests/kube-scheduler.yaml").unlink()
+    (remote_hosts / "master1/manifests/kube-scheduler.yaml").unlink()
     (folder / "facts/master1/notes.txt").write_text("mine")
     out = output_of(0, "collect", folder)
     assert "master1: 5 files, 1 new or changed" in out and "master2: 6 files, 0 new" in out
@@ -79,30 +81,32 @@ def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(the
     ],
 )
 def test_an_unreachable_host_is_reported_and_the_others_are_collected(
-    there: Path, tmp_path: Path, host: str, expected: Expected, reported: list[Problem]
+    remote_hosts: Path, tmp_path: Path, host: str, expected: Expected, reported_problems: list[Problem]
 ) -> None:
     folder = mapping(tmp_path / "prod", master2=host)
     out = output_of(1, "collect", folder)
-    assert reported == [expected] and reported[0].fact in out
+    assert reported_problems == [expected] and reported_problems[0].fact in out
     assert sorted(p.name for p in (folder / "facts").iterdir()) == ["master1", "master3"]
 
 
-def test_collect_writes_a_mapping_if_there_is_none(there: Path, tmp_path: Path) -> None:
+def test_collect_writes_a_mapping_if_there_is_none(remote_hosts: Path, tmp_path: Path) -> None:
     folder = tmp_path / "prod"
     assert "3 members" in output_of(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
     data = yaml.safe_load((folder / "mapping.yaml").read_text())
     assert data["members"][1] == {"name": "master2", "old": "192.168.100.11", "new": None, "ssh": "master2"}
     assert Expected("member-address-missing", "master1", key="members.0.new") in said_by_plan(folder)
-    assert Expected("file-exists", place="mapping.yaml") in refused("collect", folder, "--host", "master1")
+    assert Expected("file-exists", place="mapping.yaml") in problems_of("collect", folder, "--host", "master1")
 
 
-def test_the_member_list_supplies_an_unreachable_host(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
+def test_the_member_list_supplies_an_unreachable_host(
+    remote_hosts: Path, tmp_path: Path, reported_problems: list[Problem]
+) -> None:
     listed = "".join(f"member\tmaster{n + 1}\thttps://192.168.100.1{n}:2380\n" for n in range(3))
-    (there / "master1/host.txt").write_text(OLD + NEW + listed)
-    shutil.rmtree(there / "master2")
+    (remote_hosts / "master1/host.txt").write_text(OLD + NEW + listed)
+    shutil.rmtree(remote_hosts / "master2")
     out = output_of(1, "collect", tmp_path / "prod", "--host", "master1", "--host", "refuses", "--host", "master3")
     assert "Connection refused" in out
-    assert Expected("member-not-collected", "master2", "192.168.100.11", severity="warning") in reported
+    assert Expected("member-not-collected", "master2", "192.168.100.11", severity="warning") in reported_problems
     text = (tmp_path / "prod/mapping.yaml").read_text()
     assert any("ssh: master1}  # TODO" in line and "192.168.110.10" in line for line in text.splitlines())
     assert "{name: master2, old: 192.168.100.11, new: , ssh: 192.168.100.11}" in text
@@ -110,35 +114,41 @@ def test_the_member_list_supplies_an_unreachable_host(there: Path, tmp_path: Pat
 
 
 def test_a_host_of_another_cluster_with_the_same_names_is_excluded(
-    there: Path, tmp_path: Path, reported: list[Problem]
+    remote_hosts: Path, tmp_path: Path, reported_problems: list[Problem]
 ) -> None:
-    (there / "master1/pki/etcd/ca.crt").write_text("-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n")
+    (remote_hosts / "master1/pki/etcd/ca.crt").write_text(
+        "-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n"
+    )
     output_of(1, "collect", mapping(tmp_path / "prod"))
-    assert reported == [Expected("etcd-ca-differs", key="master1")]
+    assert reported_problems == [Expected("etcd-ca-differs", key="master1")]
     assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master2", "master3"]
 
 
-def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(there: Path, tmp_path: Path) -> None:
-    (there / "master1/manifests/etcd (copy).yml~").write_text("kubelet reads it")
+def test_a_host_that_has_moved_is_found_on_its_new_address_with_every_manifest(
+    remote_hosts: Path, tmp_path: Path
+) -> None:
+    (remote_hosts / "master1/manifests/etcd (copy).yml~").write_text("kubelet reads it")
     for n, address in enumerate(("192.168.110.10", "192.168.100.11", "192.168.100.12"), 1):
-        (there / f"master{n}").rename(there / address)
+        (remote_hosts / f"master{n}").rename(remote_hosts / address)
     output_of(0, "collect", shutil.copy(EXAMPLE / "mapping.yaml", tmp_path))
-    assert files(tmp_path / "facts/master1") == files(there / "192.168.110.10")
+    assert files(tmp_path / "facts/master1") == files(remote_hosts / "192.168.110.10")
 
 
-def test_two_hosts_with_the_same_name_are_reported(there: Path, tmp_path: Path, reported: list[Problem]) -> None:
-    shutil.copytree(there / "master1", there / "clone")
+def test_two_hosts_with_the_same_name_are_reported(
+    remote_hosts: Path, tmp_path: Path, reported_problems: list[Problem]
+) -> None:
+    shutil.copytree(remote_hosts / "master1", remote_hosts / "clone")
     output_of(1, "collect", tmp_path / "p", "--host", "master1", "--host", "clone")
-    assert Expected("member-on-two-hosts", "clone", "master1") in reported
+    assert Expected("member-on-two-hosts", "clone", "master1") in reported_problems
 
 
-def test_a_mapping_without_addresses_is_refused(there: Path, tmp_path: Path) -> None:
+def test_a_mapping_without_addresses_is_refused(remote_hosts: Path, tmp_path: Path) -> None:
     output_of(0, "init", tmp_path / "prod")
-    assert Expected("member-address-missing", "master1") in refused("collect", tmp_path / "prod")
+    assert Expected("member-address-missing", "master1") in problems_of("collect", tmp_path / "prod")
 
 
 def said_by_plan(folder: Path) -> tuple[Problem, ...]:
-    return refused("plan", folder)
+    return problems_of("plan", folder)
 
 
 def archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
@@ -214,7 +224,7 @@ SAID = {
 @pytest.mark.parametrize("case", SAID)
 def test_plan_validates_the_state_that_a_host_reports(case: str, tmp_path: Path) -> None:
     text, method, expected = SAID[case]
-    made = scenario(tmp_path, hosts(1), method=method)
+    made = make_scenario(tmp_path, hosts(1), method=method)
     before = {str(p) for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml"))}
     (tmp_path / "facts/master1/host.txt").write_text(text)
     found = [p for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
@@ -222,7 +232,7 @@ def test_plan_validates_the_state_that_a_host_reports(case: str, tmp_path: Path)
 
 
 def test_different_kubelet_versions_are_reported_as_an_unfinished_upgrade(tmp_path: Path) -> None:
-    scenario(tmp_path, hosts(2))
+    make_scenario(tmp_path, hosts(2))
     for name, version in (("master1", "v1.33.1"), ("master2", "v1.34.3")):
         (tmp_path / "facts" / name / "host.txt").write_text(f"kubelet\t{version}\n")
     expected = Expected("versions-differ", "1.33 on master1", "1.34 on master2", key="kubelet", severity="warning")
@@ -230,7 +240,7 @@ def test_different_kubelet_versions_are_reported_as_an_unfinished_upgrade(tmp_pa
 
 
 def test_references_to_an_old_address_outside_the_plan_are_reported(tmp_path: Path) -> None:
-    scenario(tmp_path, hosts(2), ssh={"master2": "ann@m2"})
+    make_scenario(tmp_path, hosts(2), ssh={"master2": "ann@m2"})
     (tmp_path / "facts/master2/host.txt").write_text(
         "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"
     )

@@ -19,8 +19,8 @@ from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import MEMBERS, NETPLAN, NODES, VIP, WORKERS, facts, moved, write_facts
-from tests.support.collect_command import files, output_of, refused
-from tests.support.expected import Expected
+from tests.support.collect_command import files, output_of, problems_of
+from tests.support.problem_matcher import Expected
 
 ONE = "--host=admin@192.168.100.10"
 TO = ("--to=192.168.110.0/24", "--gateway=192.168.110.1", "--change=CHG-1042")
@@ -102,7 +102,7 @@ def test_without_the_option_to_only_members_move_in_the_order_of_earlier_release
     assert cluster.workers.keys() == WORKERS.keys() and ip_address(VIP) in cluster.mapping.all_moves()
 
 
-def test_a_mapping_with_workers_collects_them_again(site: Site, reported: list[Problem]) -> None:
+def test_a_mapping_with_workers_collects_them_again(site: Site, reported_problems: list[Problem]) -> None:
     site.collect(ONE, *TO)
     before = files(site.folder / "facts")
     shutil.rmtree(site.folder / "facts")
@@ -111,13 +111,13 @@ def test_a_mapping_with_workers_collects_them_again(site: Site, reported: list[P
     assert files(site.folder / "facts") == before
     site.replace("node-name\tworker2", "node-name\tother", "worker2")
     site.collect(status=1)
-    assert Expected("worker-name-mismatch", "other", key="worker2") in reported
+    assert Expected("worker-name-mismatch", "other", key="worker2") in reported_problems
 
 
 @pytest.mark.parametrize(("options", "status", "severity"), [(TO, 1, "error"), ((), 0, "warning")])
 def test_hosts_that_cannot_be_reached_are_all_listed(
     site: Site,
-    reported: list[Problem],
+    reported_problems: list[Problem],
     options: tuple[str, ...],
     status: int,
     severity: str,
@@ -127,7 +127,7 @@ def test_hosts_that_cannot_be_reached_are_all_listed(
     changed = "WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED!\nHost key verification failed.\n"
     (site.hosts / "admin@192.168.100.21.error").write_text(changed)
     data = site.collect(ONE, *options, status=status)
-    assert [(problem.code, problem.key, problem.severity) for problem in reported] == [
+    assert [(problem.code, problem.key, problem.severity) for problem in reported_problems] == [
         ("ssh-failed", "master2", severity),
         ("member-not-collected", "master2", severity),
         ("host-key-unknown", "worker1", severity),
@@ -207,13 +207,13 @@ def test_a_network_that_cannot_be_edited_is_left_to_the_operator(site: Site, old
     ],
 )
 def test_a_destination_that_cannot_work_writes_nothing(site: Site, options: tuple[str, ...], code: str) -> None:
-    assert {problem.code for problem in refused("collect", site.folder, ONE, *options)} == {code}
+    assert {problem.code for problem in problems_of("collect", site.folder, ONE, *options)} == {code}
     assert not site.folder.exists()
 
 
 def test_a_failed_query_is_not_treated_as_a_cluster_without_workers(site: Site) -> None:
     site.replace("checked\tnodes", "not-checked\tnodes\tTimed out")
-    assert refused("collect", site.folder, ONE, *TO) == (Expected("cluster-facts-missing", "Timed out"),)
+    assert problems_of("collect", site.folder, ONE, *TO) == (Expected("cluster-facts-missing", "Timed out"),)
     assert not site.folder.exists()
 
 

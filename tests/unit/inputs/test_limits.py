@@ -22,8 +22,8 @@ from etcd_renumber.inputs.scaffold import example_files, write_new_files
 from etcd_renumber.model.problem import Refused
 from harness.paths import ROOT
 from tests.support.command_line import cli, codes
-from tests.support.expected import Expected
-from tests.support.pasted import KUBEKEY, LISTED, NODES_JSON, YAML
+from tests.support.import_samples import INVENTORY_JSON, KUBEKEY, NODES_JSON, YAML
+from tests.support.problem_matcher import Expected
 
 MAPPING = "cluster: prod\nchange: CHG-1\nmembers: [{name: m1, old: 10.2.0.10, new: 10.3.0.10}]\n"
 
@@ -90,7 +90,9 @@ def test_a_node_list_may_be_larger_than_a_table(tmp_path: Path) -> None:
     assert (read.problems, len(read.rows), len(read.workers)) == ((), 1, 149)
 
 
-@pytest.mark.parametrize("text", [NODES_JSON, yaml.safe_dump(json.loads(NODES_JSON)), LISTED, YAML, KUBEKEY], ids=len)
+@pytest.mark.parametrize(
+    "text", [NODES_JSON, yaml.safe_dump(json.loads(NODES_JSON)), INVENTORY_JSON, YAML, KUBEKEY], ids=len
+)
 def test_a_large_document_is_read_like_a_small_one(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     small = read_table(text)
     monkeypatch.setattr(documents, "LARGE_CHARACTERS", 0)

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load, load_mapping
 from etcd_renumber.model.problem import Problem, Refused
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 GOOD = """\

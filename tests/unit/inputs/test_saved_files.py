@@ -14,8 +14,8 @@ from etcd_renumber.importers.reader import read_bytes, read_source
 from etcd_renumber.inputs.located_yaml import read_text
 from etcd_renumber.inputs.mapping import load_mapping
 from etcd_renumber.model.problem import Refused
-from tests.support.expected import Expected
-from tests.support.pasted import BOTH, table
+from tests.support.import_samples import MOVES, table
+from tests.support.problem_matcher import Expected
 
 MAPPING = "cluster: prod\nchange: CHG-1\nmembers:\n  - {name: a, old: 192.0.2.1, new: 192.0.2.2}\n"
 
@@ -43,12 +43,12 @@ SAVED = [
 def test_a_table_is_read_in_the_encoding_in_which_it_was_saved(titles: str, order: str, encoding: str) -> None:
     read = read_bytes(table(titles, order).replace("\n", "\r\n").encode(encoding), "t")
     assert read.problems == ()
-    assert [(r.name, str(r.old), str(r.new)) for r in read.rows] == BOTH
+    assert [(r.name, str(r.old), str(r.new)) for r in read.rows] == MOVES
 
 
 def test_no_encoding_is_required_if_it_makes_no_difference() -> None:
     text = "Name;Standort;Alt;Neu\r\ncp1;München;10.2.0.1;10.3.0.1\r\ncp2;Köln;10.2.0.2;10.3.0.2\r\n"
-    assert [(r.name, str(r.old), str(r.new)) for r in read_bytes(text.encode("cp1252")).rows] == BOTH
+    assert [(r.name, str(r.old), str(r.new)) for r in read_bytes(text.encode("cp1252")).rows] == MOVES
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from etcd_renumber.importers.reader import read_bytes
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 
 EACH = 100  # changes of each file
 HOSTS = hosts(3)
@@ -83,7 +83,7 @@ def test_a_table_with_a_typo_is_read_correctly_or_reported(name: str) -> None:
 
 
 def test_a_mapping_with_a_typo_is_read_correctly_or_refused(tmp_path: Path) -> None:
-    scenario(tmp_path, HOSTS)
+    make_scenario(tmp_path, HOSTS)
     for seed in range(EACH):
         text = changed(seed, MAPPING)
         (tmp_path / "mapping.yaml").write_text(text)

@@ -13,11 +13,12 @@ from etcd_renumber.manifests.pod_schema import check_pod_schema
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import hosts, rendered
-from tests.support.checked_example import EXAMPLE, pod
-from tests.support.expected import Expected
-from tests.support.external import external
-from tests.support.unit_shapes import SHAPES, facts
+from harness.paths import EXAMPLE
+from harness.scenario import hosts, render_scenario
+from tests.support.edited_example import pod
+from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
+from tests.support.external_etcd import external_etcd_scenario
+from tests.support.problem_matcher import Expected
 
 API = "kube-apiserver.yaml"
 
@@ -88,7 +89,7 @@ def test_a_truncated_manifest_is_refused(file: str) -> None:
 
 
 def test_the_manifest_of_a_non_etcd_host_must_also_be_a_pod(tmp_path: Path) -> None:
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     (tmp_path / "facts/master1/manifests" / API).write_text("")
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
@@ -121,14 +122,15 @@ def test_unrelated_unit_files_beside_the_manifests_are_ignored(tmp_path: Path) -
     assert problems_with(tmp_path, {f"master1/{name}": text for name, text in beside.items()}) == []
 
 
-@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize("shape", SERVICE_LAYOUTS)
 def test_unrelated_unit_files_beside_the_etcd_service_are_ignored(shape: str, tmp_path: Path) -> None:
     masters = hosts(3)
-    given = {h.name: facts(SHAPES[shape], h, masters) for h in masters}
-    plain = rendered(tmp_path / "a", masters, given).change.digest
+    given = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, masters) for h in masters}
+    plain = render_scenario(tmp_path / "a", masters, given).change.digest
     more = {"kubelet.service": KUBELET, "kubelet.env": FLAGS, "kubeadm-flags.env": FLAGS}
     assert (
-        rendered(tmp_path / "b", masters, {name: files | more for name, files in given.items()}).change.digest == plain
+        render_scenario(tmp_path / "b", masters, {name: files | more for name, files in given.items()}).change.digest
+        == plain
     )
 
 

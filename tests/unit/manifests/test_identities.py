@@ -18,7 +18,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 OLD, NEW = "192.168.100.10", "192.168.110.10"

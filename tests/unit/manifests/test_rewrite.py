@@ -18,7 +18,7 @@ from etcd_renumber.model.change import Facts
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.render.diffs import diff
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 MOVES: dict[Address, Address] = {
     ip_address("192.168.100.1"): ip_address("192.168.110.1"),

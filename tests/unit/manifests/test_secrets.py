@@ -20,7 +20,7 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.command_values import rules_of
 from etcd_renumber.render.change_folder import render
-from tests.support.checked_example import EXAMPLE
+from harness.paths import EXAMPLE
 from tests.support.cluster_facts import VIP, facts, write_cluster
 from tests.support.lib_call import call
 

@@ -18,7 +18,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 Edit = Callable[[str], str]

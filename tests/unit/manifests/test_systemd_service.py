@@ -5,26 +5,30 @@ from __future__ import annotations
 import pytest
 
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, process_of_unit, unit_of
-from tests.support.expected import Expected
-from tests.support.unit_shapes import MASTERS, SHAPES, facts
+from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
+from tests.support.problem_matcher import Expected
 
 
 def files(shape: str) -> dict[str, str]:
     """Return the files of master1's etcd service."""
-    return {n: t for n, t in facts(SHAPES[shape], MASTERS[0], MASTERS).items() if n.endswith((".env", ".service"))}
+    return {
+        n: t
+        for n, t in service_facts(SERVICE_LAYOUTS[shape], MASTERS[0], MASTERS).items()
+        if n.endswith((".env", ".service"))
+    }
 
 
-@pytest.mark.parametrize("name", SHAPES)
+@pytest.mark.parametrize("name", SERVICE_LAYOUTS)
 def test_the_member_is_read_from_flags_or_variables(name: str) -> None:
-    shape = SHAPES[name]
+    shape = SERVICE_LAYOUTS[name]
     etcd, problems = etcd_of_unit(files(name), "facts/master1")
     assert problems == [] and etcd and etcd.unit
     assert (etcd.name, etcd.peer_port, etcd.client_port) == ("master1", 2380, 2379)
     assert etcd.data_dir == {"Debian": "/var/lib/etcd/master1"}.get(name, "/var/lib/etcd")
     assert etcd.trusted_ca_file == shape.ca
     assert etcd.unit.name == "etcd.service"
-    assert dict(etcd.unit.paths) == shape.where
-    assert next(iter(etcd.unit.paths)) == shape.changing
+    assert dict(etcd.unit.paths) == shape.paths
+    assert next(iter(etcd.unit.paths)) == shape.address_file
 
 
 def test_the_process_is_identified_by_its_arguments_and_sorted_variables() -> None:

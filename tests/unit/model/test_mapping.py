@@ -25,7 +25,7 @@ from etcd_renumber.model.mapping_keys import key_at, keys_of
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.change_json import read_change
 from harness.paths import ROOT
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 SMALL = """\
 cluster: prod

@@ -17,8 +17,8 @@ from etcd_renumber.manifests.apiserver import rewrite_etcd_servers, servers_of, 
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.expected import Expected
-from tests.support.external import apis, external, members
+from tests.support.external_etcd import apiserver_hosts, external_etcd_scenario, members
+from tests.support.problem_matcher import Expected
 
 OLDS = [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
 NEWS = [f"https://192.168.110.{n}:2379" for n in (10, 11, 12)]
@@ -36,19 +36,21 @@ Change = Callable[[dict[str, object]], None]
 
 
 def test_apiservers_widen_before_the_first_member_moves_and_switch_after_the_last(tmp_path: Path) -> None:
-    made = external(tmp_path)
+    made = external_etcd_scenario(tmp_path)
     assert [f"{n.host} {n.phase or n.action}" for n in made.change.order] == ORDER
     assert f"{ORDER.index('master1 widen') + 1}  master1  bash runbook.sh apply widen" in format_steps(made.change)
 
 
 def test_if_an_address_is_replaced_apiservers_widen_before_the_first_leave(tmp_path: Path) -> None:
-    lines = [f"{n.host} {n.phase or n.action}" for n in external(tmp_path, addresses="replace").change.order]
+    lines = [
+        f"{n.host} {n.phase or n.action}" for n in external_etcd_scenario(tmp_path, addresses="replace").change.order
+    ]
     assert lines.index("master2 widen") == lines.index("etcd1 leave") - 1
     assert lines.index("master1 switch") == lines.index("etcd3 release") + 1
 
 
 def test_the_manifests_differ_only_in_the_etcd_addresses(tmp_path: Path) -> None:
-    made = external(tmp_path)
+    made = external_etcd_scenario(tmp_path)
     old = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     wide, new = (
         (made.folder / f"apiservers/master1/kube-apiserver.{stage}.yaml").read_text()
@@ -61,7 +63,7 @@ def test_the_manifests_differ_only_in_the_etcd_addresses(tmp_path: Path) -> None
 
 
 def test_a_member_that_stays_and_one_that_has_moved_are_listed_once(tmp_path: Path) -> None:
-    old = external(tmp_path).change.apiservers["master1"].old
+    old = external_etcd_scenario(tmp_path).change.apiservers["master1"].old
     moves = {m.old: m.new for m in load(tmp_path / "mapping.yaml").mapping.members[1:]}
     once = rewrite_etcd_servers(old, moves)
     assert servers_of(once.switched) == [OLDS[0], *NEWS[1:]] and servers_of(once.widened) == [*OLDS, *NEWS[1:]]
@@ -70,14 +72,14 @@ def test_a_member_that_stays_and_one_that_has_moved_are_listed_once(tmp_path: Pa
 
 
 def test_another_change_in_the_manifest_fails_verification(tmp_path: Path) -> None:
-    made = external(tmp_path).change.apiservers["master1"]
+    made = external_etcd_scenario(tmp_path).change.apiservers["master1"]
     assert verify_etcd_servers(made.old, made.switched, "x") == []
     assert verify_etcd_servers(made.old, made.switched.replace("6443", "6444"), "x")
     assert verify_etcd_servers(made.old.replace("--etcd-servers=", "--etcd-servers= "), made.switched, "x")
 
 
 def test_the_change_survives_a_json_round_trip(tmp_path: Path) -> None:
-    made = external(tmp_path)
+    made = external_etcd_scenario(tmp_path)
     assert from_json(made.change.json).digest == made.change.digest
     assert json.loads(made.change.json)["mapping"]["apiservers"][0] == {
         "name": "master1", "address": "192.168.100.30", "ssh": [],
@@ -86,14 +88,14 @@ def test_the_change_survives_a_json_round_trip(tmp_path: Path) -> None:
 
 
 def test_review_detects_an_edited_address_in_an_api_server_manifest(tmp_path: Path) -> None:
-    made = external(tmp_path)
+    made = external_etcd_scenario(tmp_path)
     file = made.folder / "apiservers/master2/kube-apiserver.widened.yaml"
     file.write_text(file.read_text().replace(NEWS[1], "https://192.168.110.99:2379"))
     assert {"unplanned-etcd-servers", "apiserver-checksum-mismatch"} <= {p.code for p in review(made.folder)}
 
 
 def test_the_pages_and_run_sh_include_the_apiservers(tmp_path: Path) -> None:
-    made = external(tmp_path)
+    made = external_etcd_scenario(tmp_path)
     page, run_sh = ((made.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
     for words in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |"):
         assert words in page
@@ -108,14 +110,14 @@ def test_the_pages_and_run_sh_include_the_apiservers(tmp_path: Path) -> None:
 
 def test_an_apiserver_may_connect_from_additional_addresses(tmp_path: Path) -> None:
     lines = [{"name": "master1", "address": "192.168.100.30", "calls_from": ["192.168.110.30"]}]
-    made = external(tmp_path, masters=1, apiservers=lines)
+    made = external_etcd_scenario(tmp_path, masters=1, apiservers=lines)
     assert from_json(made.change.json).digest == made.change.digest
     runbook = (made.host_folder("etcd1") / "runbook.sh").read_text()
     assert "\napi_client master1 192.168.100.30 192.168.110.30\n" in runbook
 
 
 def test_an_empty_list_of_apiservers_is_accepted(tmp_path: Path) -> None:
-    made = external(tmp_path, masters=0)
+    made = external_etcd_scenario(tmp_path, masters=0)
     assert made.change.cluster.mapping.apiservers == () and not (made.folder / "apiservers").exists()
     assert "api_client" not in (made.host_folder("etcd1") / "runbook.sh").read_text()
     assert [p for p in review(made.folder) if p.severity != "note"] == []
@@ -144,7 +146,7 @@ WRONG: dict[str, tuple[dict[str, object], Expected]] = {
 
 def faults(tmp: Path, **keys: object) -> list[Problem]:
     """Return the problems from loading and validating the mapping with these keys."""
-    external(tmp)
+    external_etcd_scenario(tmp)
     return faults_of(tmp, **keys)
 
 
@@ -154,7 +156,7 @@ def faults_of(tmp: Path, **keys: object) -> list[Problem]:
     data = yaml.safe_load(path.read_text()) | keys
     path.write_text(yaml.safe_dump({k: v for k, v in data.items() if v is not None}))
     named = [a["name"] for a in data["apiservers"] or ()]
-    for name, _ in apis():
+    for name, _ in apiserver_hosts():
         if name not in named and (tmp / "facts" / name).exists():
             (tmp / "facts" / name).rename(tmp / name)
     for name in set(named) & {m.name for m in members()}:
@@ -175,7 +177,7 @@ def test_an_inconsistent_mapping_is_refused(case: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
 def test_no_phase_waits_for_an_api_server_on_an_etcd_host(method: str, tmp_path: Path) -> None:
-    made = external(tmp_path, masters=0, method=method, certificates="narrow")
+    made = external_etcd_scenario(tmp_path, masters=0, method=method, certificates="narrow")
     page = (made.folder / "RUNBOOK.md").read_text()
     assert "`bash runbook.sh apply narrow`" in page
     for kubernetes_only in ("wait_for_kubernetes", "require_other_api_servers_ready", "stage_kubeconfigs"):
@@ -193,7 +195,7 @@ def test_other_methods_also_need_apiservers_and_accept_an_empty_list(method: str
 
 
 def test_apiservers_must_be_declared_if_kubeadm_did_not_write_the_manifest(tmp_path: Path) -> None:
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     for path in (tmp_path / "facts").glob("etcd*/manifests/etcd.yaml"):
         path.write_text(path.read_text().replace("kubeadm.kubernetes.io", "example.org"))
     for keys, times in (({"apiservers": None}, 1), ({"apiservers": []}, 0)):
@@ -224,7 +226,7 @@ TEXTS = {
 @pytest.mark.parametrize("case", TEXTS)
 def test_a_manifest_that_connects_to_another_etcd_is_refused(case: str, tmp_path: Path) -> None:
     before, after, expected = TEXTS[case]
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     path = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     assert before in path.read_text()
     path.write_text(path.read_text().replace(before, after))
@@ -232,7 +234,7 @@ def test_a_manifest_that_connects_to_another_etcd_is_refused(case: str, tmp_path
 
 
 def test_a_missing_manifest_is_reported_with_its_expected_path(tmp_path: Path) -> None:
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     (tmp_path / "facts/master2/manifests/kube-apiserver.yaml").unlink()
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
@@ -242,7 +244,7 @@ def test_a_missing_manifest_is_reported_with_its_expected_path(tmp_path: Path) -
 
 
 def test_mixing_stacked_and_external_apiservers_is_not_supported(tmp_path: Path) -> None:
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     text = (tmp_path / "facts/master1/manifests/kube-apiserver.yaml").read_text()
     (tmp_path / "facts/etcd2/manifests/kube-apiserver.yaml").write_text(text)
     assert Expected("apiservers-with-stacked-etcd", "etcd2") in validate_cluster(load(tmp_path / "mapping.yaml"))

@@ -10,7 +10,7 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.library_source import SETTINGS, library_source
 
 OLD, NEW, NAME = "192.168.100.10", "192.168.110.10", "lb.kubesphere.local"
@@ -35,7 +35,7 @@ def run(root: Path, code: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_an_address_that_the_host_already_has_is_neither_added_nor_deleted_in_a_rollback(tmp_path: Path) -> None:
-    scenario(tmp_path, hosts(2))
+    make_scenario(tmp_path, hosts(2))
     (tmp_path / "facts/master1/host.txt").write_text(
         f"address\t{OLD}/24\teth0\tstays\naddress\t{NEW}/24\teth1\tstays\n"
     )
@@ -81,7 +81,7 @@ def test_kube_proxy_must_follow_a_name_in_the_hosts_file(
 
 @pytest.mark.parametrize("method", ["rolling", "bridge"])
 def test_members_and_workers_check_kube_proxy(tmp_path: Path, method: str) -> None:
-    made = scenario(tmp_path, hosts(1), method=method, hosts_file=True, workers=[{"name": "worker1"}])
+    made = make_scenario(tmp_path, hosts(1), method=method, hosts_file=True, workers=[{"name": "worker1"}])
     for folder, phase in (("hosts/master1", "check_references"), ("workers", "move")):
         body = (made.folder / folder / "runbook.sh").read_text().partition(f"\n{phase}() {{")[2].partition("\n}")[0]
         assert "require_kube_proxy_follows_hosts_file" in body.split()

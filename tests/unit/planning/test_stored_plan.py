@@ -15,11 +15,11 @@ def with_empty_flag(change, flag):
 
 
 @pytest.mark.parametrize("flag", ["trusted-ca-file", "peer-trusted-ca-file"])
-def test_an_etcd_without_a_ca_is_refused(planned, flag):
+def test_an_etcd_without_a_ca_is_refused(three_members, flag):
     with pytest.raises(Refused):
-        from_json(with_empty_flag(planned.change, flag))
+        from_json(with_empty_flag(three_members.change, flag))
 
 
-def test_an_empty_client_ca_of_the_api_server_counts_as_not_set(planned):
-    change = from_json(with_empty_flag(planned.change, "client-ca-file"))
-    assert change.member_plans["master1"].layout == planned.change.member_plans["master1"].layout
+def test_an_empty_client_ca_of_the_api_server_counts_as_not_set(three_members):
+    change = from_json(with_empty_flag(three_members.change, "client-ca-file"))
+    assert change.member_plans["master1"].layout == three_members.change.member_plans["master1"].layout

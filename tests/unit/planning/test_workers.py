@@ -16,8 +16,8 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import Scenario, hosts, scenario
-from tests.support.expected import Expected
+from harness.scenario import Scenario, hosts, make_scenario
+from tests.support.problem_matcher import Expected
 
 TWO = [{"name": "worker1"}, {"name": "worker2", "calls": "master2", "ssh": ["admin@worker2.mgmt", "10.0.0.7"]}]
 PREFLIGHTS = ["master3 preflight", "worker1 preflight", "worker2 preflight", "master1 prepare"]
@@ -38,7 +38,7 @@ def step_number(made: Scenario, host: str, phase: str) -> int:
 
 
 def with_two(tmp: Path, **mapping: object) -> Scenario:
-    return scenario(tmp, hosts(3), workers=TWO, **mapping)
+    return make_scenario(tmp, hosts(3), workers=TWO, **mapping)
 
 
 @pytest.mark.parametrize("case", ORDERS)
@@ -72,13 +72,13 @@ def test_the_pages_and_run_sh_include_the_workers(tmp_path: Path) -> None:
 
 
 def test_workers_are_not_mentioned_if_there_are_none(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3))
+    made = make_scenario(tmp_path, hosts(3))
     assert not (made.folder / "workers").exists() and "workers" not in json.loads(made.change.json)["mapping"]
     assert "workers/" not in (made.folder / "RUNBOOK.md").read_text()
 
 
 def test_review_reports_a_missing_or_extra_worker_folder(tmp_path: Path) -> None:
-    made, plain = with_two(tmp_path / "a"), scenario(tmp_path / "b", hosts(3))
+    made, plain = with_two(tmp_path / "a"), make_scenario(tmp_path / "b", hosts(3))
     shutil.copytree(made.folder / "workers", plain.folder / "workers")
     (made.folder / "workers" / "runbook.sh").unlink()
     assert "host-file-missing" in [p.code for p in review(made.folder)]

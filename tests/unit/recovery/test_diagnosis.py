@@ -128,7 +128,9 @@ def test_a_recovered_cluster_has_nothing_to_repair() -> None:
 def test_a_cluster_in_which_a_worker_has_the_members_former_address_is_healthy() -> None:
     addresses = {"master1": NEW, "worker1": OLD}
     more = {"master1": tuple(file_facts("nginx", "/etc/nginx/nginx.conf", f"server {OLD}:30080;").splitlines())}
-    cluster = MovedCluster(("master1", "worker1"), present=addresses, configured=addresses, is_up=True, more=more)
+    cluster = MovedCluster(
+        ("master1", "worker1"), present=addresses, configured=addresses, is_up=True, extra_facts=more
+    )
     assert found(cluster) == {}
 
 
@@ -143,14 +145,14 @@ def test_public_addresses_that_are_on_no_interface_are_not_former_ones() -> None
 
 def test_a_tunnel_shows_the_old_address_of_a_worker_without_node_ip() -> None:
     cluster = recovered(
-        more={"master1": (f"tunnel | worker1 | {NODES['worker1']}",), "worker1": ("configured-node-ip | ",)}
+        extra_facts={"master1": (f"tunnel | worker1 | {NODES['worker1']}",), "worker1": ("configured-node-ip | ",)}
     )
     assert found(cluster) == usual("worker1")
 
 
 def test_the_address_added_by_reconnect_is_not_treated_as_the_hosts_own() -> None:
     lines = (f"address | {OLD}/32 | lo | stays", "reconnect | on", f"reconnect-address | {OLD}")
-    assert found(MovedCluster(ALONE, more={"master1": lines}, is_up=True)) == usual("master1")
+    assert found(MovedCluster(ALONE, extra_facts={"master1": lines}, is_up=True)) == usual("master1")
 
 
 @pytest.mark.parametrize(
@@ -163,7 +165,7 @@ def test_the_address_added_by_reconnect_is_not_treated_as_the_hosts_own() -> Non
     ],
 )
 def test_several_candidate_addresses_require_a_choice(lines: tuple[str, ...], count: int) -> None:
-    survey = MovedCluster(ALONE, more={"master1": lines}).survey()
+    survey = MovedCluster(ALONE, extra_facts={"master1": lines}).survey()
     assert len(candidate_addresses(survey, survey.hosts[0])) == count
 
 
@@ -177,7 +179,9 @@ def test_one_of_three_members_is_not_a_quorum(gone: list[str], codes: list[str])
 @pytest.mark.parametrize(("hosts_line", "codes"), [("", ["api-name-has-old-address"]), (f"{OLD} lb.local", [])])
 def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, codes: list[str]) -> None:
     lines = ("server | /etc/kubernetes/admin.conf | https://lb.local:6443", f"server-name | lb.local | {OLD}")
-    cluster = MovedCluster(ALONE, more={"master1": (*lines, f"line | /etc/hosts | {hosts_line or '::1 localhost'}")})
+    cluster = MovedCluster(
+        ALONE, extra_facts={"master1": (*lines, f"line | /etc/hosts | {hosts_line or '::1 localhost'}")}
+    )
     assert [p.code for p in obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), [])] == codes
 
 
@@ -190,7 +194,7 @@ def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, 
     ],
 )
 def test_a_cluster_without_old_addresses_can_have_other_faults(line: str, code: str) -> None:
-    survey = recovered(more={"master1": (line,)}).survey()
+    survey = recovered(extra_facts={"master1": (line,)}).survey()
     assert [problem.code for problem in obstacles.find_other_faults(survey)] == [code]
 
 

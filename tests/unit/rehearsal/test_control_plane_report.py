@@ -27,11 +27,11 @@ from etcd_renumber.rehearsal.progress import format_bar
 from etcd_renumber.rehearsal.runner import StatusChecks
 from etcd_renumber.reports.run_report import api_figures, rehearsal_verdict, render_rehearsal_pages
 from harness.scenario import Scenario, hosts
-from tests.support.rehearsal_records import LINE, PLANE, made_up
+from tests.support.rehearsal_records import CONTROL_PLANE, MOVE_STEP, sample_run
 
 
 def test_a_report_includes_the_control_plane_results(tmp_path: Path) -> None:
-    run = made_up(control_plane=PLANE, lines=(LINE,))
+    run = sample_run(control_plane=CONTROL_PLANE, lines=(MOVE_STEP,))
     assert from_json(to_json(run)) == run
     pages = render_rehearsal_pages(run)
     assert "| 10 | master1 | move | 9.0 | 0 | 0.40 | 0.21 | 8.5 | 3 |  |" in pages["REPORT.md"]
@@ -39,33 +39,39 @@ def test_a_report_includes_the_control_plane_results(tmp_path: Path) -> None:
     assert "| master1 | 9 | 10.1 | NO |" in pages["REPORT.md"]
     assert re.findall(r"\d[\d,.]+", rehearsal_verdict(run))[-3:] == ["1.24.3", "9,000", "0.21"]
     assert rehearsal_verdict(run) in pages["REPORT.md"]
-    for value in (*PLANE.left, *PLANE.unlike, *dict(api_figures(PLANE))):
+    for value in (*CONTROL_PLANE.left, *CONTROL_PLANE.unlike, *dict(api_figures(CONTROL_PLANE))):
         assert value in pages["REPORT.md"] and value in pages["REPORT.html"]
     assert "not its files" not in pages["REPORT.md"]
 
 
 def test_a_report_of_a_second_rendering_does_not_claim_that_the_original_files_ran(tmp_path: Path) -> None:
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
-    run = made_up(control_plane=replace(PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
+    run = sample_run(control_plane=replace(CONTROL_PLANE, own_bytes=False), folder_sha256=sha256("x  y\n"))
     text, html = render_rehearsal_pages(run)["REPORT.md"], render_rehearsal_pages(run)["REPORT.html"]
     assert "files that were run" not in text and "**not its files**" in text and "not its files" in html
     assert check_rehearsal(run, tmp_path).code == "rehearsal-passed-with-other-files"
-    assert rehearsal_verdict(run) != rehearsal_verdict(replace(run, control_plane=PLANE))
+    assert rehearsal_verdict(run) != rehearsal_verdict(replace(run, control_plane=CONTROL_PLANE))
 
 
-def test_differences_from_the_users_cluster_are_listed_most_important_first(planned: Scenario) -> None:
+def test_differences_from_the_users_cluster_are_listed_most_important_first(three_members: Scenario) -> None:
     want = LabPlan(ClusterSpec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
-    version, files, reason, flag, *_ = describe_differences(want, False, ["a reason"], planned.change, planned.change)
+    version, files, reason, flag, *_ = describe_differences(
+        want, False, ["a reason"], three_members.change, three_members.change
+    )
     assert version == "Kubernetes 1.24.3: the nearest one"
     assert "NOT" in files and reason.endswith("a reason") and flag == "a flag"
     own = describe_differences(
-        LabPlan(ClusterSpec("1.24.3"), "yours", (), (), same_minor=True), True, [], planned.change, planned.change
+        LabPlan(ClusterSpec("1.24.3"), "yours", (), (), same_minor=True),
+        True,
+        [],
+        three_members.change,
+        three_members.change,
     )
     assert "unmodified" in own[0] and not any("1.24.3" in text or "NOT" in text for text in own)
 
 
-def test_a_simulated_rehearsal_lists_what_it_did_not_test(planned: Scenario) -> None:
-    assert describe_simulation(planned.change, None)[-1] == NOT_TESTED and "--control-plane" in NOT_TESTED
+def test_a_simulated_rehearsal_lists_what_it_did_not_test(three_members: Scenario) -> None:
+    assert describe_simulation(three_members.change, None)[-1] == NOT_TESTED and "--control-plane" in NOT_TESTED
 
 
 def test_a_servers_end_of_a_dead_connection_is_not_a_remaining_reference() -> None:

@@ -17,13 +17,13 @@ from etcd_renumber.rehearsal.control_plane.lab_plan import (
     refuse_unsupported_cluster,
     version_of,
 )
-from tests.support.external import external
+from tests.support.external_etcd import external_etcd_scenario
 
 MEMBERS = ["etcd1", "etcd2", "etcd3"]
 
 
 def test_apiservers_are_the_nodes_and_keep_their_addresses(tmp_path: Path) -> None:
-    change = external(tmp_path).change
+    change = external_etcd_scenario(tmp_path).change
     refuse_unsupported_cluster(change)
     assert [node.name for node in members(change)] == MEMBERS
     assert [(n.name, str(n.old), str(n.new)) for n in nodes(change)] == [
@@ -34,7 +34,7 @@ def test_apiservers_are_the_nodes_and_keep_their_addresses(tmp_path: Path) -> No
 
 
 def test_no_load_balancer_shares_a_name_with_any_host(tmp_path: Path) -> None:
-    change = external(tmp_path).change
+    change = external_etcd_scenario(tmp_path).change
     for name in ("etcd2", "master2"):
         with pytest.raises(Refused) as refused:
             endpoint(f"{name}:6443", change)
@@ -42,11 +42,11 @@ def test_no_load_balancer_shares_a_name_with_any_host(tmp_path: Path) -> None:
     with pytest.raises(Refused, match=r"\b2\b") as refused:
         endpoint("none", change)
     assert [p.code for p in refused.value.problems] == ["endpoint-required"]
-    assert endpoint("none", external(tmp_path / "one", masters=1).change) == {"endpoint": "none"}
+    assert endpoint("none", external_etcd_scenario(tmp_path / "one", masters=1).change) == {"endpoint": "none"}
 
 
 def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) -> None:
-    change = external(tmp_path).change
+    change = external_etcd_scenario(tmp_path).change
     every = SupportedFlags(
         frozenset({"enable-admission-plugins", "kubelet-preferred-address-types"}), "NodeRestriction"
     )
@@ -56,13 +56,13 @@ def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) ->
 
 
 def test_the_original_files_cannot_run_and_the_reason_is_reported(tmp_path: Path) -> None:
-    change = external(tmp_path).change
+    change = external_etcd_scenario(tmp_path).change
     topology, version = find_incompatibilities(change, "1.20.9", images_of(change), {}, "3.4")
     assert "external" in topology and "3.4" in version and "k8s.gcr.io/etcd:mirrored" in version
 
 
 def test_without_any_apiserver_there_is_no_control_plane_to_rehearse(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
-        refuse_unsupported_cluster(external(tmp_path, masters=0).change)
+        refuse_unsupported_cluster(external_etcd_scenario(tmp_path, masters=0).change)
     found = [(p.code, p.fact.split()[0]) for p in refused.value.problems]
     assert found == [("control-plane-needs-apiserver", name) for name in MEMBERS]

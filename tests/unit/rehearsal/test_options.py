@@ -20,14 +20,14 @@ from etcd_renumber.rehearsal.requirements import find_restriction
 from etcd_renumber.rehearsal.simulated.bootstrap import last_log_lines
 from etcd_renumber.rehearsal.simulated_rehearsal import rehearse_on_fakes as rehearse_of
 from etcd_renumber.rehearsal.subnets import prefix_length_of, subnets_of
-from harness.scenario import Scenario, hosts, manifests, rendered, scenario
+from harness.scenario import Scenario, hosts, make_scenario, manifests, render_scenario
 
 METHODS = ("rolling", "bridge", "restore")
 
 
 @pytest.fixture(scope="module")
-def made(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
-    return {m: scenario(tmp_path_factory.mktemp(m), hosts(3), version="3.4", method=m) for m in METHODS}
+def scenarios(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
+    return {m: make_scenario(tmp_path_factory.mktemp(m), hosts(3), version="3.4", method=m) for m in METHODS}
 
 
 def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
@@ -37,19 +37,21 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 # --- drills ---
 
 
-def test_a_drill_selects_a_step_of_the_plan(made: dict[str, Scenario]) -> None:
-    asked = parse_drills(["master2:move:3", "master3:down"], made["rolling"].change)
+def test_a_drill_selects_a_step_of_the_plan(scenarios: dict[str, Scenario]) -> None:
+    asked = parse_drills(["master2:move:3", "master3:down"], scenarios["rolling"].change)
     assert asked.kills == (KillDrill("master2", "move", 3),)
     assert asked.downs == (
-        DownDrill("master3", next(n.line for n in made["rolling"].change.order if n.phase == "move")),
+        DownDrill("master3", next(n.line for n in scenarios["rolling"].change.order if n.phase == "move")),
     )
-    move = next(n for n in made["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
+    move = next(n for n in scenarios["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
     assert asked.kill_for(move) == asked.kills[0]
     assert asked.kill_for(PlanStep(1, "master2", "phase", "preflight")) is None
 
 
-def test_a_drill_on_the_source_needs_no_host_name(made: dict[str, Scenario]) -> None:
-    assert parse_drills(["master2:restore:1"], made["restore"].change).kills == (KillDrill("master2", "restore", 1),)
+def test_a_drill_on_the_source_needs_no_host_name(scenarios: dict[str, Scenario]) -> None:
+    assert parse_drills(["master2:restore:1"], scenarios["restore"].change).kills == (
+        KillDrill("master2", "restore", 1),
+    )
 
 
 WRONG = {
@@ -61,9 +63,9 @@ WRONG = {
 }
 
 
-def test_all_invalid_drills_are_reported_together(made: dict[str, Scenario]) -> None:
+def test_all_invalid_drills_are_reported_together(scenarios: dict[str, Scenario]) -> None:
     with pytest.raises(Refused) as refused:
-        parse_drills(list(WRONG), made["rolling"].change)
+        parse_drills(list(WRONG), scenarios["rolling"].change)
     for problem, (text, (code, value)) in zip(refused.value.problems, WRONG.items(), strict=True):
         assert problem.code == code and f"--fail {text}:" in problem.fact and value in problem.fact
 
@@ -72,7 +74,7 @@ def test_all_invalid_drills_are_reported_together(made: dict[str, Scenario]) -> 
 
 
 def test_only_a_folder_with_matching_checksums_is_rehearsed(tmp_path: Path) -> None:
-    folder = scenario(tmp_path, hosts(1)).folder
+    folder = make_scenario(tmp_path, hosts(1)).folder
     assert [n.phase for n in open_change_folder(folder).order if n.kind == "phase"][:2] == ["preflight", "prepare"]
     with (folder / "hosts" / "master1" / "runbook.sh").open("a") as runbook:
         runbook.write("# one more line\n")
@@ -93,12 +95,12 @@ IMPOSSIBLE: dict[str, tuple[str, Options, str]] = {
 
 
 @pytest.mark.parametrize("case", IMPOSSIBLE)
-def test_invalid_options_are_refused_before_anything_is_built(made: dict[str, Scenario], case: str) -> None:
+def test_invalid_options_are_refused_before_anything_is_built(scenarios: dict[str, Scenario], case: str) -> None:
     method, options, code = IMPOSSIBLE[case]
     with pytest.raises(Refused) as refused:
-        rehearse_of(made[method].folder, options, lambda progress: None)
+        rehearse_of(scenarios[method].folder, options, lambda progress: None)
     assert code in codes(refused)
-    assert not (made[method].folder / "rehearsal").exists()
+    assert not (scenarios[method].folder / "rehearsal").exists()
 
 
 # --- etcd ---
@@ -143,8 +145,8 @@ def test_a_host_address_is_never_the_network_address(address: str) -> None:
     assert prefix_length_of(ip_address(address)) == LENGTHS[address]
 
 
-def test_each_subnet_is_listed_once_old_ones_first(made: dict[str, Scenario]) -> None:
-    assert subnets_of(made["rolling"].change) == ["192.168.100.0/24", "192.168.110.0/24"]
+def test_each_subnet_is_listed_once_old_ones_first(scenarios: dict[str, Scenario]) -> None:
+    assert subnets_of(scenarios["rolling"].change) == ["192.168.100.0/24", "192.168.110.0/24"]
 
 
 # --- restrictions of the machine ---
@@ -197,7 +199,7 @@ def test_a_folder_is_locked_during_a_rehearsal_and_an_aborted_one_leaves_no_file
 
 
 def test_the_checksums_do_not_cover_the_rehearsal(tmp_path: Path) -> None:
-    made = rendered(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
+    made = render_scenario(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
     (made.folder / "rehearsal").mkdir()
     (made.folder / "rehearsal" / "run.json").write_text("{}")
     assert open_change_folder(made.folder).digest == made.change.digest

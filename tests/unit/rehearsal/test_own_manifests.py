@@ -11,7 +11,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibilities
 from etcd_renumber.rehearsal.control_plane.flags import (
     COMPONENTS,
-    OF_KUBEADM,
+    KUBEADM_FLAGS,
     SupportedFlags,
     flags,
     manifests_of,
@@ -23,7 +23,7 @@ from etcd_renumber.rehearsal.control_plane.lab_rendering import (
     refuse_other_templates,
     render_for_lab,
 )
-from harness.scenario import Scenario, hosts, manifests, rendered
+from harness.scenario import Scenario, hosts, manifests, render_scenario
 
 AUDIT_POLICY = "--audit-policy-file=/etc/audit/policy.yaml"
 
@@ -51,7 +51,7 @@ def with_flags(
         lines = "".join(f"    - {flag}\n" for flag in more)
         of[f"{component}.yaml"] = of[f"{component}.yaml"].replace("    image:", f"{lines}    image:", 1)
         found[m.name] = of | {f"{name}.yaml": text for name, text in other.items()}
-    return rendered(tmp_path, members, found)
+    return render_scenario(tmp_path, members, found)
 
 
 def test_standard_manifests_of_a_supported_version_run_unchanged(tmp_path: Path) -> None:
@@ -123,19 +123,21 @@ def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path
 
 
 def test_flags_that_kubeadm_generates_are_not_passed_to_it() -> None:
-    assert not OF_KUBEADM["etcd"] & {"quota-backend-bytes"} and "etcd-servers" in OF_KUBEADM["kube-apiserver"]
+    assert not KUBEADM_FLAGS["etcd"] & {"quota-backend-bytes"} and "etcd-servers" in KUBEADM_FLAGS["kube-apiserver"]
 
 
-def test_the_runbooks_of_a_second_rendering_differ_only_in_their_values(planned: Scenario, tmp_path: Path) -> None:
+def test_the_runbooks_of_a_second_rendering_differ_only_in_their_values(
+    three_members: Scenario, tmp_path: Path
+) -> None:
     members = hosts(3)
     other = {m.name: manifests(m, members, ("--quota-backend-bytes=1",), "3.5") for m in members}
     for name, files in other.items():
         (tmp_path / "facts" / name / "manifests").mkdir(parents=True)
         for file, text in files.items():
             (tmp_path / "facts" / name / "manifests" / file).write_text(text)
-    ours, folder = render_for_lab(planned.change, tmp_path / "facts", tmp_path / "out")
-    assert ours.digest != planned.change.digest
-    one, two = (top / "hosts" / "master2" / "runbook.sh" for top in (planned.folder, folder))
+    ours, folder = render_for_lab(three_members.change, tmp_path / "facts", tmp_path / "out")
+    assert ours.digest != three_members.change.digest
+    one, two = (top / "hosts" / "master2" / "runbook.sh" for top in (three_members.folder, folder))
     assert one.read_text() != two.read_text()
     assert call_same_functions(one, two)
     with two.open("a") as runbook:
@@ -143,9 +145,9 @@ def test_the_runbooks_of_a_second_rendering_differ_only_in_their_values(planned:
     assert not call_same_functions(one, two)
 
 
-def test_a_folder_of_another_release_is_not_rendered_again(planned: Scenario, tmp_path: Path) -> None:
-    refuse_other_templates(planned.change, planned.folder)
-    text = (planned.folder / "change.json").read_text()
+def test_a_folder_of_another_release_is_not_rendered_again(three_members: Scenario, tmp_path: Path) -> None:
+    refuse_other_templates(three_members.change, three_members.folder)
+    text = (three_members.folder / "change.json").read_text()
     (tmp_path / "change.json").write_text(text.replace('"templates_sha256": "', '"templates_sha256": "0'))
     with pytest.raises(Refused, match="rendered by another release"):
-        refuse_other_templates(planned.change, tmp_path)
+        refuse_other_templates(three_members.change, tmp_path)

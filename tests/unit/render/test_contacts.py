@@ -14,7 +14,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
 from harness.paths import ROOT
-from harness.scenario import Scenario, hosts, scenario
+from harness.scenario import Scenario, hosts, make_scenario
 
 PAGES = {"the short runbook": {}, "another runbook": {"objects": "kubeadm"}, "a bridge": {"method": "bridge"}}
 every_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
@@ -48,7 +48,7 @@ WORDS = {
 @every_page
 @pytest.mark.parametrize("text", WORDS.values(), ids=WORDS.keys())
 def test_contacts_are_shown_unchanged(tmp_path: Path, keys: dict[str, str], text: str) -> None:
-    made = scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
+    made = make_scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
     assert [text_beside(made, t) for t in ("When", "Decides on a rollback", "On call")] == [
         text.strip(),
         text.strip(),
@@ -62,7 +62,7 @@ def test_contacts_are_shown_unchanged(tmp_path: Path, keys: dict[str, str], text
 
 @every_page
 def test_without_contacts_the_page_names_the_key_to_add_and_has_no_blanks(tmp_path: Path, keys: dict[str, str]) -> None:
-    made = scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
+    made = make_scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
     assert "<code>window</code>" in text_beside(made, "When")
     assert "<code>contacts.decides</code>" in text_beside(made, "Decides on a rollback")
     assert text_beside(made, "On call") == "Ben"
@@ -70,8 +70,8 @@ def test_without_contacts_the_page_names_the_key_to_add_and_has_no_blanks(tmp_pa
 
 
 def test_change_json_has_the_keys_only_if_the_mapping_has_them(tmp_path: Path) -> None:
-    without = json.loads(scenario(tmp_path / "a", hosts(1)).change.json)
-    with_both = json.loads(scenario(tmp_path / "b", hosts(1), contacts={"decides": "A"}, window="now").change.json)
+    without = json.loads(make_scenario(tmp_path / "a", hosts(1)).change.json)
+    with_both = json.loads(make_scenario(tmp_path / "b", hosts(1), contacts={"decides": "A"}, window="now").change.json)
     assert not {"contacts", "window"} & without["mapping"].keys() and without["format"] == 1
     assert (with_both["mapping"].pop("contacts"), with_both["mapping"].pop("window")) == ({"decides": "A"}, "now")
     assert with_both["mapping"] == without["mapping"]
@@ -104,6 +104,6 @@ def test_a_change_json_of_the_first_release_is_still_read(tmp_path: Path) -> Non
 
 
 def test_each_step_shows_its_command(tmp_path: Path) -> None:
-    order = json.loads(scenario(tmp_path, hosts(2)).change.json)["order"]
+    order = json.loads(make_scenario(tmp_path, hosts(2)).change.json)["order"]
     assert {line["command"] for line in order if line["kind"] == "address"} == {""}
     assert {line["command"] for line in order if line["phase"] == "move"} == {"bash runbook.sh apply move"}

@@ -17,10 +17,9 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.bash import command
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.library import library_files, release_checksum
-from harness.paths import TEMPLATES
-from harness.scenario import hosts, manifests, rendered, scenario
+from harness.paths import EXAMPLE, TEMPLATES
+from harness.scenario import hosts, make_scenario, manifests, render_scenario
 from tests.support.bash_tree import BASH, calls, functions, references
-from tests.support.checked_example import EXAMPLE
 from tests.support.topologies import TOPOLOGIES, files_of, runbooks_of
 
 # These run the command that follows their first N arguments.
@@ -208,7 +207,7 @@ def test_a_rendered_command_passes_each_value_as_one_word(tmp_path: Path) -> Non
 # The mapping's reader refuses a line separator.
 @pytest.mark.parametrize("value", [value.replace("\u2028", "") for value in UNUSUAL])
 def test_a_value_of_the_mapping_reaches_the_library_as_one_word(tmp_path: Path, value: str) -> None:
-    made = scenario(tmp_path, hosts(1), tools=f"/opt/{value}.d")
+    made = make_scenario(tmp_path, hosts(1), tools=f"/opt/{value}.d")
     assert variable(made.host_folder("master1"), "TOOLS_DIR") == f"/opt/{value}.d"
     assert lint(render(made.change)) == []
     assert not list(tmp_path.rglob("ran"))
@@ -219,7 +218,7 @@ def test_a_value_of_the_facts_reaches_the_library_as_one_word(tmp_path: Path) ->
     directory = "/var/lib/etcd it's `touch ran`;*"
     files = manifests(host, [host])
     files["etcd.yaml"] = files["etcd.yaml"].replace("/var/lib/etcd", directory)
-    made = rendered(tmp_path, [host], {host.name: files})
+    made = render_scenario(tmp_path, [host], {host.name: files})
     assert variable(made.host_folder(host.name), "DATA_DIR") == directory
     assert lint(render(made.change)) == []
     assert not list(tmp_path.rglob("ran"))

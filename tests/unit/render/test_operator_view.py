@@ -11,8 +11,8 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
-from harness.scenario import hosts, scenario
-from tests.support.checked_example import EXAMPLE
+from harness.paths import EXAMPLE
+from harness.scenario import hosts, make_scenario
 from tests.support.topologies import TOPOLOGIES, files_of
 
 
@@ -26,7 +26,7 @@ def summary(page: str) -> dict[str, str]:
 
 
 def test_the_page_counts_the_workers_and_their_time_and_names_their_folder(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3), workers=[{"name": f"worker{n}"} for n in range(40)])
+    made = make_scenario(tmp_path, hosts(3), workers=[{"name": f"worker{n}"} for n in range(40)])
     page, without = (made.folder / "RUNBOOK.md").read_text(), files_of("rolling")["RUNBOOK.md"]
     assert "40 workers" in page.partition("## Before you begin")[0]
     assert "NotReady" in summary(page)["Impact on workers"]
@@ -48,7 +48,7 @@ def test_load_balancers_and_references_are_rows_before_the_steps_that_depend_on_
 
 
 def test_the_page_shows_the_address_command_and_has_a_place_to_sign(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(3), address_command="/opt/ipam --vlan 0110")
+    made = make_scenario(tmp_path, hosts(3), address_command="/opt/ipam --vlan 0110")
     page = (made.folder / "RUNBOOK.md").read_text()
     commands = {int(row[0]): row[3] for row in steps(page)}
     members = {member.name: member for member in made.members}
@@ -62,7 +62,7 @@ def test_the_page_shows_the_address_command_and_has_a_place_to_sign(tmp_path: Pa
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
 def test_the_help_of_a_runbook_has_the_options_of_its_method(tmp_path: Path, method: str) -> None:
-    script = scenario(tmp_path, hosts(3), method=method).host_folder("master1") / "runbook.sh"
+    script = make_scenario(tmp_path, hosts(3), method=method).host_folder("master1") / "runbook.sh"
     text = subprocess.run(["bash", script, "--help"], capture_output=True, text=True, check=True).stdout
     status = subprocess.run(["bash", script, "phases", "--accept-outage"], capture_output=True, check=False).returncode
     restores = method == "restore"

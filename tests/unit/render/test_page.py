@@ -11,7 +11,7 @@ import pytest
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.model.checksums import sha256
 from harness.paths import ROOT
-from harness.scenario import Host, Scenario, hosts, scenario
+from harness.scenario import Host, Scenario, hosts, make_scenario
 from tests.support.markdown_tables import table, tables
 
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
@@ -25,18 +25,18 @@ VARIANTS = {
 every_variant = pytest.mark.parametrize("name", VARIANTS)
 
 
-@pytest.fixture(scope="module", name="made")
+@pytest.fixture(scope="module", name="scenarios")
 def made_of_all(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
-    return {name: scenario(tmp_path_factory.mktemp("page"), members) for name, members in VARIANTS.items()}
+    return {name: make_scenario(tmp_path_factory.mktemp("page"), members) for name, members in VARIANTS.items()}
 
 
-def page_of(made: Scenario) -> str:
-    return (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+def page_of(scenarios: Scenario) -> str:
+    return (scenarios.folder / "RUNBOOK.md").read_text(encoding="utf-8")
 
 
 @every_variant
-def test_every_table_is_complete_and_no_template_syntax_remains(made: dict[str, Scenario], name: str) -> None:
-    text = page_of(made[name])
+def test_every_table_is_complete_and_no_template_syntax_remains(scenarios: dict[str, Scenario], name: str) -> None:
+    text = page_of(scenarios[name])
     for rows in tables(text):
         assert {len(row) for row in rows} == {len(rows[0])}, rows[0]
     assert not re.search(r"None|\{\w*\}|\n\n\n", text)
@@ -44,20 +44,20 @@ def test_every_table_is_complete_and_no_template_syntax_remains(made: dict[str, 
 
 @every_variant
 def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
-    made: dict[str, Scenario], name: str
+    scenarios: dict[str, Scenario], name: str
 ) -> None:
-    order, rows = made[name].change.order, table(page_of(made[name]), "Step", "Host")
+    order, rows = scenarios[name].change.order, table(page_of(scenarios[name]), "Step", "Host")
     assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
     for row, line in zip(rows, order, strict=True):
-        member = next(m for m in made[name].members if m.name == line.host)
+        member = next(m for m in scenarios[name].members if m.name == line.host)
         typed = {"add": f"ip address add {member.new}/", "remove": f"verify move && ip address del {member.old}/"}
         assert (line.command or typed[line.action]) in row[3] and row[2] and row[4] and row[5:] == [""]
 
 
 @every_variant
-def test_the_checksums_match_the_files(made: dict[str, Scenario], name: str) -> None:
-    for file, sha in table(page_of(made[name]), "File", "SHA-256")[1:]:
-        assert sha == f"`{sha256((made[name].folder / file).read_text(encoding='utf-8'))}`", file
+def test_the_checksums_match_the_files(scenarios: dict[str, Scenario], name: str) -> None:
+    for file, sha in table(page_of(scenarios[name]), "File", "SHA-256")[1:]:
+        assert sha == f"`{sha256((scenarios[name].folder / file).read_text(encoding='utf-8'))}`", file
 
 
 DOWN = {
@@ -69,24 +69,24 @@ DOWN = {
 
 
 @pytest.mark.parametrize("name", DOWN)
-def test_the_summary_states_the_api_downtime(made: dict[str, Scenario], name: str) -> None:
-    impact = dict(row[:2] for row in tables(page_of(made[name]))[0])["**Impact on the API**"]
-    assert DOWN[name] in impact and ("stays available" in impact) == (len(made[name].members) > 2)
+def test_the_summary_states_the_api_downtime(scenarios: dict[str, Scenario], name: str) -> None:
+    impact = dict(row[:2] for row in tables(page_of(scenarios[name]))[0])["**Impact on the API**"]
+    assert DOWN[name] in impact and ("stays available" in impact) == (len(scenarios[name].members) > 2)
 
 
-def test_the_page_shows_the_phases_of_the_script(made: dict[str, Scenario]) -> None:
-    script = (made["three hosts"].host_folder("master1") / "runbook.sh").read_text()
+def test_the_page_shows_the_phases_of_the_script(scenarios: dict[str, Scenario]) -> None:
+    script = (scenarios["three hosts"].host_folder("master1") / "runbook.sh").read_text()
     move = script[script.index("\nmove() {") : script.index("\nundo_move")]
-    assert textwrap.indent(move, "    ") in page_of(made["three hosts"])
+    assert textwrap.indent(move, "    ") in page_of(scenarios["three hosts"])
 
 
-def test_the_ports_of_kubelet_the_network_plugin_and_ssh_are_listed(made: dict[str, Scenario]) -> None:
-    ports = " ".join(row[2] for row in table(page_of(made["three hosts"]), "Source", "Destination"))
+def test_the_ports_of_kubelet_the_network_plugin_and_ssh_are_listed(scenarios: dict[str, Scenario]) -> None:
+    ports = " ".join(row[2] for row in table(page_of(scenarios["three hosts"]), "Source", "Destination"))
     assert all(port in ports for port in ("2379", "2380", "6443", "10250", "8472/udp", "179/tcp", "ssh"))
 
 
-def test_manual_work_is_a_numbered_step_at_the_right_place(made: dict[str, Scenario]) -> None:
-    steps = [line.phase or line.action for line in made["three hosts"].change.order if line.host == "master1"]
+def test_manual_work_is_a_numbered_step_at_the_right_place(scenarios: dict[str, Scenario]) -> None:
+    steps = [line.phase or line.action for line in scenarios["three hosts"].change.order if line.host == "master1"]
     assert steps[3:-1] == ["check-balancers", "move", "check-references", "remove", "release", "check-network"]
 
 
@@ -94,25 +94,25 @@ def test_the_notes_and_the_endpoint_are_on_the_page_and_survive_a_review(tmp_pat
     about = tmp_path / "facts/master1/host.txt"
     about.parent.mkdir(parents=True)
     about.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
-    made = scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
+    made = make_scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
     rows = dict(tables(page_of(made))[2])
     assert rows["**Notes by the requester**"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
     assert rows["**API servers in the kubeconfigs**"] == "https://api.example.com:6443"
     assert [problem for problem in review(made.folder) if problem.severity == "error"] == []
 
 
-def test_a_host_that_stays_has_no_address_to_add(made: dict[str, Scenario]) -> None:
-    rows = [row for row in table(page_of(made["one of three stays"]), "Step", "Host") if row[1] == "master3"]
+def test_a_host_that_stays_has_no_address_to_add(scenarios: dict[str, Scenario]) -> None:
+    rows = [row for row in table(page_of(scenarios["one of three stays"]), "Step", "Host") if row[1] == "master3"]
     assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
     assert ["master3", "192.168.100.12", "unchanged"] in table(
-        page_of(made["one of three stays"]), "Host", "Old address"
+        page_of(scenarios["one of three stays"]), "Host", "Old address"
     )
 
 
-def test_every_link_of_the_page_has_a_target(made: dict[str, Scenario]) -> None:
-    text = page_of(made["three hosts"])
+def test_every_link_of_the_page_has_a_target(scenarios: dict[str, Scenario]) -> None:
+    text = page_of(scenarios["three hosts"])
     assert "docs/" not in text, "its readers have this folder alone"
-    page = (made["three hosts"].folder / "RUNBOOK.html").read_text()
+    page = (scenarios["three hosts"].folder / "RUNBOOK.html").read_text()
     links = set(re.findall(r'href="#([^"]+)"', page))
     assert len(links) > 8 and links <= set(re.findall(r' id="([^"]+)"', page))
 

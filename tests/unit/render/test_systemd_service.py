@@ -14,24 +14,24 @@ from etcd_renumber.artifacts.review import review
 from etcd_renumber.cli.main import app
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
-from harness.scenario import manifests, rendered
-from tests.support.unit_shapes import MASTERS, SHAPES, facts
+from harness.scenario import manifests, render_scenario
+from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
 
 
-@pytest.mark.parametrize("name", SHAPES)
+@pytest.mark.parametrize("name", SERVICE_LAYOUTS)
 def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path: Path) -> None:
-    shape = SHAPES[name]
-    made = rendered(tmp_path, MASTERS, {h.name: facts(shape, h, MASTERS) for h in MASTERS})
-    old = made.facts["master1"][shape.changing]
-    name = Path(shape.where[shape.changing]).name
+    shape = SERVICE_LAYOUTS[name]
+    made = render_scenario(tmp_path, MASTERS, {h.name: service_facts(shape, h, MASTERS) for h in MASTERS})
+    old = made.facts["master1"][shape.address_file]
+    name = Path(shape.paths[shape.address_file]).name
     new = (made.host_folder("master1") / "manifests" / name).read_text()
     assert new == re.sub(r"192\.168\.100\.(1[012])", r"192.168.110.\1", old) != old
     runbook = (made.host_folder("master1") / "runbook.sh").read_text()
     assert "\netcd_service etcd.service\n" in runbook
     staged = re.findall(r"stage_copy \S+\s+(?:\\\s+)?(\S+)", runbook)
-    assert staged[-1] == shape.where[shape.changing], "etcd's own file is installed last"
+    assert staged[-1] == shape.paths[shape.address_file], "etcd's own file is installed last"
     assert render(from_json(made.change.json)) == render(made.change)
-    assert json.loads(made.change.json)["members"][0]["manifests"][name]["path"] == shape.where[shape.changing]
+    assert json.loads(made.change.json)["members"][0]["manifests"][name]["path"] == shape.paths[shape.address_file]
 
 
 @pytest.mark.parametrize(
@@ -51,11 +51,11 @@ def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path:
 def test_an_address_in_a_path_or_name_of_a_unit_is_kept_and_reported(
     shape: str, old: str, own: str, tmp_path: Path
 ) -> None:
-    every = {h.name: facts(SHAPES[shape], h, MASTERS) for h in MASTERS}
-    file = SHAPES[shape].changing
+    every = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, MASTERS) for h in MASTERS}
+    file = SERVICE_LAYOUTS[shape].address_file
     assert old in every["master1"][file]
     every["master1"][file] = every["master1"][file].replace(old, own)
-    made = rendered(tmp_path, MASTERS, every)
+    made = render_scenario(tmp_path, MASTERS, every)
     new = (made.host_folder("master1") / "manifests" / file).read_text()
     assert own in new and "https://192.168.110.10:2380" in new
     assert (
@@ -65,18 +65,18 @@ def test_an_address_in_a_path_or_name_of_a_unit_is_kept_and_reported(
 
 
 def test_plan_lists_the_hosts_with_a_systemd_service(tmp_path: Path) -> None:
-    rendered(tmp_path, MASTERS, {h.name: facts(SHAPES["Debian"], h, MASTERS) for h in MASTERS})
+    render_scenario(tmp_path, MASTERS, {h.name: service_facts(SERVICE_LAYOUTS["Debian"], h, MASTERS) for h in MASTERS})
     said = CliRunner().invoke(app, ["plan", str(tmp_path / "mapping.yaml")]).output
     values = ("master2", "etcd.service", "/etc/default/etcd")
     assert any(all(value in line for value in values) for line in said.splitlines())
 
 
 def test_a_cluster_of_pods_and_units_renders(tmp_path: Path) -> None:
-    given = {h.name: facts(SHAPES["Kubespray"], h, MASTERS) for h in MASTERS}
+    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
     given["master1"] = manifests(MASTERS[0], MASTERS, ("--initial-cluster-token=k8s_etcd",))
     for host in MASTERS[1:]:
         text = given[host.name]["etcd.env"]
         given[host.name]["etcd.env"] = text.replace("PEER_CLIENT_CERT_AUTH=True", "PEER_CLIENT_CERT_AUTH=true")
-    made = rendered(tmp_path, MASTERS, given)
+    made = render_scenario(tmp_path, MASTERS, given)
     assert lint(render(made.change)) == []
     assert "etcd_service" not in (made.host_folder("master1") / "runbook.sh").read_text()

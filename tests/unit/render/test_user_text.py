@@ -12,15 +12,15 @@ import pytest
 import yaml
 
 from etcd_renumber.export.ansible import export_fleet
-from harness.scenario import hosts, manifests, rendered, scenario
-from tests.support.checked_example import pod
-from tests.support.paper import Paper, report
+from harness.scenario import hosts, make_scenario, manifests, render_scenario
+from tests.support.edited_example import pod
+from tests.support.fake_evidence import FakeEvidence, report_of
 
 WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
 
 
 def exported(tmp: Path) -> Path:
-    export_fleet([scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+    export_fleet([make_scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 
@@ -44,7 +44,9 @@ def test_a_file_name_and_a_value_of_the_facts_stay_text(tmp_path: Path) -> None:
     (host,) = hosts(1)
     file, image = "x <script>.yaml", f"{host.old}/a`b`*c*|d:1"
     text = pod("x", "x").replace("'x:1'", json.dumps(image))
-    page = as_github_shows_it(rendered(tmp_path, [host], {host.name: manifests(host, [host]) | {file: text}}).folder)
+    page = as_github_shows_it(
+        render_scenario(tmp_path, [host], {host.name: manifests(host, [host]) | {file: text}}).folder
+    )
     assert file in page and image in page
 
 
@@ -54,12 +56,12 @@ def test_a_path_of_the_facts_stays_text_and_one_word_of_a_command(method: str, c
     facts = {host.name: manifests(host, members) for host in members}
     for files in facts.values():
         files["etcd.yaml"] = files["etcd.yaml"].replace("path: /var/lib/etcd", f"path: {path}")
-    page = as_github_shows_it(rendered(tmp_path, members, facts, method=method).folder)
+    page = as_github_shows_it(render_scenario(tmp_path, members, facts, method=method).folder)
     assert (f"{path}/.etcd-renumber-" if method == "restore" else f"mv {shlex.quote(path)} ") in page
 
 
-def test_the_name_of_an_operator_stays_text_in_the_report(paper: Paper) -> None:
+def test_the_name_of_an_operator_stays_text_in_the_report(fake_evidence: FakeEvidence) -> None:
     name = "_ann_*ops*@jump"
-    for path in (paper.top / "run.jsonl", *paper.top.rglob("*.run")):
+    for path in (fake_evidence.directory / "run.jsonl", *fake_evidence.directory.rglob("*.run")):
         path.write_text(path.read_text().replace("ann@jump", name))
-    assert name in cmarkgfm.markdown_to_html_with_extensions(report(paper), extensions=["table"])
+    assert name in cmarkgfm.markdown_to_html_with_extensions(report_of(fake_evidence), extensions=["table"])

@@ -19,12 +19,12 @@ from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.page_batches import batch_rows
 from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import ROOT
-from harness.scenario import hosts, scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import PLANS
 from tests.support.markdown_tables import table, tables
 from tests.support.topologies import files_of
-from tests.support.whole_cluster import CHECKSUM, LINK, masters, node, planned
+from tests.support.whole_cluster import CHECKSUM, LINK, masters, node, plan_move
 
 
 def page_of(topology: str) -> str:
@@ -47,7 +47,7 @@ def with_many_workers(tmp: Path, count: int) -> Change:
         netplan = ConfigFile("netplan", "/etc/netplan/50.yaml", CHECKSUM, (f"- {old}/24",))
         return replace(node(f"w{number}", 1, netplan), old=old, new=new)
 
-    return planned(tmp, masters(1), [worker(number) for number in range(count)])
+    return plan_move(tmp, masters(1), [worker(number) for number in range(count)])
 
 
 @pytest.mark.parametrize("topology", PLANS)
@@ -116,7 +116,7 @@ def test_pods_with_the_nodes_address_are_named() -> None:
 def test_a_file_has_its_lines_before_and_after_and_they_stay_text(tmp_path: Path) -> None:
     lines = ("- 192.168.100.10/24", "via: 192.168.100.1 <b>\x1b[2J\u2028# x", "to: 192.168.100.100")
     netplan = ConfigFile("netplan", "/etc/netplan/`<i>.yaml", CHECKSUM, lines)
-    files = render(planned(tmp_path, [node("master1", 10, netplan, new_link=Link(22, LINK.interface))], []))
+    files = render(plan_move(tmp_path, [node("master1", 10, netplan, new_link=Link(22, LINK.interface))], []))
     assert re.findall(r"(?m)^    after: +(.*)", files["RUNBOOK.md"]) == [
         "- 192.168.110.10/22",
         "via: 192.168.110.1 <b> [2J # x",
@@ -128,7 +128,7 @@ def page_with_server(tmp: Path, server: str, **keys: object) -> str:
     about = tmp / "facts/master1/host.txt"
     about.parent.mkdir(parents=True)
     about.write_text(f"server\t/etc/kubernetes/kubelet.conf\thttps://{server}:6443\n")
-    return (scenario(tmp, hosts(1), **keys).folder / "RUNBOOK.md").read_text()
+    return (make_scenario(tmp, hosts(1), **keys).folder / "RUNBOOK.md").read_text()
 
 
 @pytest.mark.parametrize(

@@ -11,82 +11,94 @@ import pytest
 
 from etcd_renumber.planning.command_values import values_of
 from etcd_renumber.reports.change_report import render_change_report
-from harness.scenario import hosts, scenario
-from tests.support.paper import NAMES, START, Paper, add, report, serious, stamp
+from harness.scenario import hosts, make_scenario
+from tests.support.fake_evidence import (
+    NAMES,
+    START,
+    FakeEvidence,
+    append_line,
+    report_of,
+    timestamp,
+    warnings_and_errors,
+)
 
 EXACTLY = "The hosts ran exactly the commands that RUNBOOK.md lists."
 ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
 KNOWN = {"DIR": "/etc/kubernetes", "FILE": "admin.conf", "FOLDER": "/root/CHG-1", "PIDS": "479 490", "HEX": "8e9e05c5"}
 
 
-@pytest.fixture(name="paper")
-def plain_paper(tmp_path: Path) -> Paper:
-    return Paper(scenario(tmp_path, hosts(3)))
+@pytest.fixture(name="fake_evidence")
+def plain_paper(tmp_path: Path) -> FakeEvidence:
+    return FakeEvidence(make_scenario(tmp_path, hosts(3)))
 
 
-def ran(p: Paper, host: str, phase: str, line: str, verb: str = "apply") -> None:
+def ran(p: FakeEvidence, host: str, phase: str, line: str, verb: str = "apply") -> None:
     """Add a command to a host's journal, in the format of runbook.sh."""
-    data = {"at": stamp(START + timedelta(hours=1)), "event": "run", "verb": verb, "phase": phase, "step": line}
-    add(p.top / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
+    data = {"at": timestamp(START + timedelta(hours=1)), "event": "run", "verb": verb, "phase": phase, "step": line}
+    append_line(p.directory / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
 
 
-def undone(p: Paper, *ends: int | None) -> None:
+def undone(p: FakeEvidence, *ends: int | None) -> None:
     """Record runs of `undo move` on master1 with these exit statuses.
 
     None means that the run was killed. The first run sets a route from the new address.
     """
     for number, code in enumerate(ends):
         for event in ("begin", "run", "end"):
-            data = {"at": stamp(START + timedelta(hours=1)), "event": event, "verb": "undo", "phase": "move"}
+            data = {"at": timestamp(START + timedelta(hours=1)), "event": event, "verb": "undo", "phase": "move"}
             if event == "run" and number == 0:
                 ran(p, "master1", "move", ROUTE, "undo")
             elif event == "begin" or (event == "end" and code is not None):
                 said = {"step": "", "result": "", "exit": code if event == "end" else 0}
-                add(p.top / "master1" / "journal.jsonl", json.dumps(data | said))
+                append_line(p.directory / "master1" / "journal.jsonl", json.dumps(data | said))
 
 
-def line_of(p: Paper, host: str, line: str) -> str:
+def line_of(p: FakeEvidence, host: str, line: str) -> str:
     """Return a planned command with sample values for the parts that are known only on the host."""
-    member = next(m for m in p.made.change.cluster.mapping.members if m.name == host)
-    values = values_of(p.made.change, member)
+    member = next(m for m in p.scenario.change.cluster.mapping.members if m.name == host)
+    values = values_of(p.scenario.change, member)
     ctl = "timeout 10 {state}/etcdctl --endpoints=https://x:2379 --cacert={ca} --cert={cert} --key={key}"
     for name, word in {**KNOWN, "ETCDCTL": ctl}.items():
         line = line.replace(name, word)
     return line.format_map(values)
 
 
-def everything(p: Paper) -> None:
+def everything(p: FakeEvidence) -> None:
     for host in NAMES:
-        for phase in p.made.change.phases_of(host):
+        for phase in p.scenario.change.phases_of(host):
             for command in phase.commands:
-                if command.required and command.when(p.made.change.topology):
+                if command.required and command.when(p.scenario.change.topology):
                     ran(p, host, phase.name, line_of(p, host, command.pattern))
 
 
-def test_matching_commands_are_summarised_in_one_sentence(paper: Paper) -> None:
-    everything(paper)
-    assert serious(paper) == [] and EXACTLY in report(paper)
+def test_matching_commands_are_summarised_in_one_sentence(fake_evidence: FakeEvidence) -> None:
+    everything(fake_evidence)
+    assert warnings_and_errors(fake_evidence) == [] and EXACTLY in report_of(fake_evidence)
 
 
-def test_journals_without_commands_get_no_command_audit(paper: Paper) -> None:
-    assert serious(paper) == [] and EXACTLY not in report(paper) and "command of" not in report(paper)
+def test_journals_without_commands_get_no_command_audit(fake_evidence: FakeEvidence) -> None:
+    assert (
+        warnings_and_errors(fake_evidence) == []
+        and EXACTLY not in report_of(fake_evidence)
+        and "command of" not in report_of(fake_evidence)
+    )
 
 
 @pytest.mark.parametrize(("ends", "named"), [((0,), True), ((0, 3), True), ((3, 0), False), ((None, 0), False)])
 def test_only_a_failed_undo_may_set_routes_from_the_new_address(
-    paper: Paper, ends: tuple[int | None, ...], named: bool
+    fake_evidence: FakeEvidence, ends: tuple[int | None, ...], named: bool
 ) -> None:
-    everything(paper)
-    undone(paper, *ends)
-    assert any(ROUTE in fact for fact in serious(paper)) is named
+    everything(fake_evidence)
+    undone(fake_evidence, *ends)
+    assert any(ROUTE in fact for fact in warnings_and_errors(fake_evidence)) is named
 
 
-def less(p: Paper, host: str, line: str) -> None:
-    path = p.top / host / "journal.jsonl"
+def less(p: FakeEvidence, host: str, line: str) -> None:
+    path = p.directory / host / "journal.jsonl"
     path.write_text("".join(f"{row}\n" for row in path.read_text().splitlines() if line not in row))
 
 
-FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
+FOUND: dict[str, tuple[Callable[[FakeEvidence], None], str, str, str]] = {
     "a command that is not on the page": (
         lambda p: ran(p, "master2", "move", "rm -rf /var/lib/etcd"),
         "unexpected-command",
@@ -115,10 +127,12 @@ FOUND: dict[str, tuple[Callable[[Paper], None], str, str, str]] = {
 
 
 @pytest.mark.parametrize("case", FOUND)
-def test_a_command_that_deviates_from_the_plan_is_reported(paper: Paper, case: str) -> None:
-    everything(paper)
+def test_a_command_that_deviates_from_the_plan_is_reported(fake_evidence: FakeEvidence, case: str) -> None:
+    everything(fake_evidence)
     change, code, host, line = FOUND[case]
-    change(paper)
-    (problem,) = (problem for problem in render_change_report(paper.made.folder)[1] if problem.severity != "note")
+    change(fake_evidence)
+    (problem,) = (
+        problem for problem in render_change_report(fake_evidence.scenario.folder)[1] if problem.severity != "note"
+    )
     assert problem.code == code and problem.fact.startswith(host) and problem.fact.endswith(line)
-    assert EXACTLY not in report(paper)
+    assert EXACTLY not in report_of(fake_evidence)

@@ -11,7 +11,7 @@ from etcd_renumber.methods import ALL_ORDERS
 from etcd_renumber.model.command_pattern import PLACEHOLDERS
 from etcd_renumber.model.method import Phase
 from etcd_renumber.planning.command_values import is_allowed
-from harness.scenario import Host, scenario
+from harness.scenario import Host, make_scenario
 from tests.support.bash_tree import BASH, calls
 
 # The tests replace this word with the state directory of their change.
@@ -58,7 +58,7 @@ PLANNED = {
 
 def checker(factory: pytest.TempPathFactory, old: str, new: str) -> Callable[..., bool]:
     """Return a function that checks whether the only member of such a change may run a line in a phase."""
-    change = scenario(factory.mktemp("commands"), [Host("a", old, new)]).change
+    change = make_scenario(factory.mktemp("commands"), [Host("a", old, new)]).change
 
     def allowed(phase: str, line: str, verb: str = "apply") -> bool:
         line = line.replace(STATE, change.state_directory)

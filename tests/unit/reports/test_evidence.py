@@ -14,16 +14,16 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.reports.change_report import change_verdict, render_change_report
 from etcd_renumber.reports.evidence.reader import read_evidence
-from harness.scenario import hosts, scenario
-from tests.support.paper import NAMES, START, Paper, add, report, serious
+from harness.scenario import hosts, make_scenario
+from tests.support.fake_evidence import NAMES, START, FakeEvidence, append_line, report_of, warnings_and_errors
 
 
-def test_complete_evidence_gives_operators_times_durations_and_changes(paper: Paper) -> None:
-    files, problems = render_change_report(paper.made.folder)
+def test_complete_evidence_gives_operators_times_durations_and_changes(fake_evidence: FakeEvidence) -> None:
+    files, problems = render_change_report(fake_evidence.scenario.folder)
     text = files["REPORT.md"]
     assert problems == []
     assert f"**{change_verdict([])}.**" in text
-    order = paper.made.change.order
+    order = fake_evidence.scenario.change.order
     move = next(n.line for n in order if (n.host, n.phase) == ("master1", "move"))
     assert f"| {move} | master1 | move | ann@jump | 2030-01-02 03:{move:02}:00 | 29.8 | 0 | 7 | 1 |" in text
     removal = next(n for n in order if (n.host, n.action) == ("master1", "remove"))
@@ -34,37 +34,39 @@ def test_complete_evidence_gives_operators_times_durations_and_changes(paper: Pa
     assert row in text
     assert text.count("6bd655b0e74c0eaf") == 2
     assert "| master1 | 3.5.16 | 300 | 300 | 2 | 2 | [] |" in text
-    assert render_change_report(paper.made.folder)[0] == files, "the same evidence, the same bytes"
+    assert render_change_report(fake_evidence.scenario.folder)[0] == files, "the same evidence, the same bytes"
 
 
-def by_hand(p: Paper) -> None:
+def by_hand(p: FakeEvidence) -> None:
     p.run("master1", "move", START + timedelta(hours=1), by_hand=True)
 
 
-def tried_twice(p: Paper) -> None:
+def tried_twice(p: FakeEvidence) -> None:
     p.run("master3", "finish", START + timedelta(hours=1), 3)
 
 
-QUIET: dict[str, tuple[Callable[[Paper], None], str]] = {
+QUIET: dict[str, tuple[Callable[[FakeEvidence], None], str]] = {
     "a line that was run by hand once more": (by_hand, "| by hand | 1 |"),
     "a run that was refused": (tried_twice, "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):"),
 }
 
 
 @pytest.mark.parametrize("case", QUIET)
-def test_harmless_deviations_are_not_faults(paper: Paper, case: str) -> None:
+def test_harmless_deviations_are_not_faults(fake_evidence: FakeEvidence, case: str) -> None:
     change, said = QUIET[case]
-    change(paper)
-    assert serious(paper) == []
-    assert said in report(paper)
+    change(fake_evidence)
+    assert warnings_and_errors(fake_evidence) == []
+    assert said in report_of(fake_evidence)
 
 
-def test_consecutive_identical_failures_are_one_entry_with_a_count(paper: Paper) -> None:
+def test_consecutive_identical_failures_are_one_entry_with_a_count(fake_evidence: FakeEvidence) -> None:
     attempts = [("master3", 3)] * 3 + [("master3", 0), ("master3", 3), ("master3", 4), ("master2", 4), ("master2", 4)]
     for minute, (host, status) in enumerate(attempts):
-        paper.run(host, "finish", START + timedelta(hours=1, minutes=minute), status)
-    paper.edit(f"master2/output/{paper.numbers['master2']:03}-apply-finish.err", "no disk", "no route")
-    text = report(paper)
+        fake_evidence.run(host, "finish", START + timedelta(hours=1, minutes=minute), status)
+    fake_evidence.edit(
+        f"master2/output/{fake_evidence.run_counts['master2']:03}-apply-finish.err", "no disk", "no route"
+    )
+    text = report_of(fake_evidence)
     assert re.findall(r"(?m)^(master\d): apply finish, exit status (\d), (?:(\d+) attempts)?", text) == [
         ("master3", "3", "3"),
         ("master3", "3", ""),
@@ -77,67 +79,71 @@ def test_consecutive_identical_failures_are_one_entry_with_a_count(paper: Paper)
 
 
 @pytest.mark.parametrize("summary", ["commands run", "commands carried out"])
-def test_a_phase_with_a_hyphen_is_read_with_either_summary_line(paper: Paper, summary: str) -> None:
-    paper.run("master1", "check-network", START + timedelta(hours=1))
-    paper.edit(f"master1/output/{paper.numbers['master1']:03}-apply-check-network.out", "commands run", summary)
-    last = read_evidence(paper.made.folder, paper.made.change.digest, list(NAMES)).attempts[-1]
+def test_a_phase_with_a_hyphen_is_read_with_either_summary_line(fake_evidence: FakeEvidence, summary: str) -> None:
+    fake_evidence.run("master1", "check-network", START + timedelta(hours=1))
+    fake_evidence.edit(
+        f"master1/output/{fake_evidence.run_counts['master1']:03}-apply-check-network.out", "commands run", summary
+    )
+    last = read_evidence(fake_evidence.scenario.folder, fake_evidence.scenario.change.digest, list(NAMES)).attempts[-1]
     assert (last.phase, last.commands, last.by) == ("check-network", 7, "ann@jump")
 
 
-def test_the_ticket_with_the_highest_number_is_the_latest(paper: Paper) -> None:
-    paper.numbers["master3"] = 998
+def test_the_ticket_with_the_highest_number_is_the_latest(fake_evidence: FakeEvidence) -> None:
+    fake_evidence.run_counts["master3"] = 998
     for hour in (1, 2):
-        paper.run("master3", "finish", START + timedelta(hours=hour))
-    paper.edit("master3/output/1000-apply-finish.out", "digest ", "the last: digest ")
-    ticket = read_evidence(paper.made.folder, paper.made.change.digest, ["master3"]).hosts[0].ticket
+        fake_evidence.run("master3", "finish", START + timedelta(hours=hour))
+    fake_evidence.edit("master3/output/1000-apply-finish.out", "digest ", "the last: digest ")
+    ticket = (
+        read_evidence(fake_evidence.scenario.folder, fake_evidence.scenario.change.digest, ["master3"]).hosts[0].ticket
+    )
     assert ticket.startswith("the last: ")
 
 
-def remove(p: Paper, name: str) -> None:
-    for path in [*(p.top / name).rglob("*")]:
+def remove(p: FakeEvidence, name: str) -> None:
+    for path in [*(p.directory / name).rglob("*")]:
         if path.is_file():
             path.unlink()
 
 
-def undone(p: Paper) -> None:
+def undone(p: FakeEvidence) -> None:
     p.run("master3", "move", START + timedelta(hours=1), verb="undo")
 
 
-def killed(p: Paper) -> None:
+def killed(p: FakeEvidence) -> None:
     p.journal("master2", "begin", "apply", "finish", START + timedelta(hours=1), 0)
 
 
-def other_order(p: Paper) -> None:
+def other_order(p: FakeEvidence) -> None:
     p.edit("master2/journal.jsonl", f"2030-01-02T03:{p.step('master2', 'move')}:00.200Z", "2030-01-02T03:09:00.200Z")
 
 
-def only_run_sh(p: Paper) -> None:
+def only_run_sh(p: FakeEvidence) -> None:
     p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"')
-    for path in p.top.glob(p.output("master1", "release") + ".*"):
+    for path in p.directory.glob(p.output("master1", "release") + ".*"):
         path.unlink()
 
 
-def stranger(p: Paper) -> None:
-    (p.top / "master9").mkdir()
+def stranger(p: FakeEvidence) -> None:
+    (p.directory / "master9").mkdir()
 
 
-def other_plan(p: Paper) -> None:
-    (p.top.parent / "0123456789ab").mkdir()
+def other_plan(p: FakeEvidence) -> None:
+    (p.directory.parent / "0123456789ab").mkdir()
 
 
 # Each case has the code of the problem, and a value that the problem must contain.
-FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
+FAULTS: dict[str, tuple[Callable[[FakeEvidence], object], str, str]] = {
     "a host without any": (lambda p: remove(p, "master2"), "host-without-evidence", "master2"),
     "a phase that was taken back": (undone, "step-not-completed", "master3: move"),
     "a run without an end": (killed, "run-without-end", "2030-01-02T04:00:00.000Z"),
     "half a line of a journal": (
-        lambda p: add(p.top / "master1" / "journal.jsonl", '{"at":"20'), "invalid-journal-entry", "journal.jsonl",
+        lambda p: append_line(p.directory / "master1" / "journal.jsonl", '{"at":"20'), "invalid-journal-entry", "journal.jsonl",
     ),
     "an impossible time": (
         lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "invalid-journal-entry", "run.jsonl",
     ),
     "an exit that the journal does not know": (
-        lambda p: (p.top / f"{p.output('master1', 'move')}.exit").write_text("5\n") and None,
+        lambda p: (p.directory / f"{p.output('master1', 'move')}.exit").write_text("5\n") and None,
         "exit-status-mismatch", "-apply-move",
     ),
     "an output that the journal does not know": (
@@ -158,7 +164,7 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
         "ids-changed", "",
     ),
     "another folder on the host": (
-        lambda p: (p.made.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n") and None,
+        lambda p: (p.scenario.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n") and None,
         "host-folder-differs", "hosts/master1",
     ),
     "a host that is no member": (stranger, "evidence-of-unknown-host", "master9"),
@@ -167,101 +173,103 @@ FAULTS: dict[str, tuple[Callable[[Paper], object], str, str]] = {
 
 
 @pytest.mark.parametrize("case", FAULTS)
-def test_incomplete_or_contradictory_evidence_is_reported(paper: Paper, case: str) -> None:
+def test_incomplete_or_contradictory_evidence_is_reported(fake_evidence: FakeEvidence, case: str) -> None:
     change, code, value = FAULTS[case]
-    change(paper)
-    files, problems = render_change_report(paper.made.folder)
+    change(fake_evidence)
+    files, problems = render_change_report(fake_evidence.scenario.folder)
     found = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
     assert found, problems
     assert found[0].fact in files["REPORT.md"] and change_verdict([]) not in files["REPORT.md"]
 
 
-def codes(paper: Paper) -> list[str]:
-    return [p.code for p in render_change_report(paper.made.folder)[1]]
+def codes(fake_evidence: FakeEvidence) -> list[str]:
+    return [p.code for p in render_change_report(fake_evidence.scenario.folder)[1]]
 
 
-def test_a_member_that_rejoin_has_added_may_have_another_id(paper: Paper) -> None:
+def test_a_member_that_rejoin_has_added_may_have_another_id(fake_evidence: FakeEvidence) -> None:
     for name in NAMES:
-        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
-    assert "ids-changed" in codes(paper)
-    paper.run("master2", "rejoin", START + timedelta(hours=1), 3, by_hand=True)
-    assert "ids-changed" in codes(paper), "a refusal adds no member"
-    paper.run("master2", "rejoin", START + timedelta(hours=2), by_hand=True)
-    problems = render_change_report(paper.made.folder)[1]
+        fake_evidence.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
+    assert "ids-changed" in codes(fake_evidence)
+    fake_evidence.run("master2", "rejoin", START + timedelta(hours=1), 3, by_hand=True)
+    assert "ids-changed" in codes(fake_evidence), "a refusal adds no member"
+    fake_evidence.run("master2", "rejoin", START + timedelta(hours=2), by_hand=True)
+    problems = render_change_report(fake_evidence.scenario.folder)[1]
     assert [(p.code, p.severity, p.fact.split()[0]) for p in problems] == [("member-rejoined", "note", "master2")]
 
 
-def test_changed_ids_of_a_majority_or_a_missing_member_are_reported(paper: Paper) -> None:
+def test_changed_ids_of_a_majority_or_a_missing_member_are_reported(fake_evidence: FakeEvidence) -> None:
     for name in ("master2", "master3"):
-        paper.run(name, "rejoin", START + timedelta(hours=1), by_hand=True)
-    assert "ids-changed" not in codes(paper)
+        fake_evidence.run(name, "rejoin", START + timedelta(hours=1), by_hand=True)
+    assert "ids-changed" not in codes(fake_evidence)
     for name in NAMES:
-        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
-        paper.edit(f"{name}/before.txt", "member c2bde6fe848e75b2 master3", "member eeee master3")
-    assert "ids-changed" in codes(paper)
+        fake_evidence.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")
+        fake_evidence.edit(f"{name}/before.txt", "member c2bde6fe848e75b2 master3", "member eeee master3")
+    assert "ids-changed" in codes(fake_evidence)
 
 
-def test_host_output_is_escaped(paper: Paper) -> None:
+def test_host_output_is_escaped(fake_evidence: FakeEvidence) -> None:
     at = START + timedelta(hours=1)
-    paper.run("master1", "finish", at, 1)
-    paper.edit(paper.output("master1", "finish") + ".err", "no disk", "<script>|\x1b[2Jx|")
-    text = report(paper)
+    fake_evidence.run("master1", "finish", at, 1)
+    fake_evidence.edit(fake_evidence.output("master1", "finish") + ".err", "no disk", "<script>|\x1b[2Jx|")
+    text = report_of(fake_evidence)
     assert "<script>" not in text and "\x1b" not in text and "&lt;script>" in text
 
 
 def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
-    made = scenario(tmp_path, hosts(1))
+    made = make_scenario(tmp_path, hosts(1))
     with pytest.raises(Refused) as refused:
         render_change_report(made.folder)
     assert [p.code for p in refused.value.problems] == ["no-evidence"]
 
 
-def test_a_bundle_is_reproducible_and_complete(paper: Paper, tmp_path: Path) -> None:
+def test_a_bundle_is_reproducible_and_complete(fake_evidence: FakeEvidence, tmp_path: Path) -> None:
     import tarfile
 
-    (paper.made.folder / "signatures").mkdir()
-    (paper.made.folder / "signatures" / "ann.sig").write_text("sig\n")
+    (fake_evidence.scenario.folder / "signatures").mkdir()
+    (fake_evidence.scenario.folder / "signatures" / "ann.sig").write_text("sig\n")
     first, second = tmp_path / "a.tar.gz", tmp_path / "b.tar.gz"
-    digest = write_bundle(paper.made.folder, first)
-    (paper.made.folder / "RUNBOOK.md").touch()
-    assert write_bundle(paper.made.folder, second) == digest == sha256(second.read_bytes())
+    digest = write_bundle(fake_evidence.scenario.folder, first)
+    (fake_evidence.scenario.folder / "RUNBOOK.md").touch()
+    assert write_bundle(fake_evidence.scenario.folder, second) == digest == sha256(second.read_bytes())
     with tarfile.open(first) as archive:
         names, entries = archive.getnames(), archive.getmembers()
     assert names == sorted(names) and "test/run.sh" in names and "test/signatures/ann.sig" in names
-    assert f"test/evidence/{paper.made.change.digest}/master1/journal.jsonl" in names
+    assert f"test/evidence/{fake_evidence.scenario.change.digest}/master1/journal.jsonl" in names
     assert {(e.mtime, e.uid, e.gid, e.uname) for e in entries} == {(0, 0, 0, "")}
     assert {e.name: e.mode for e in entries if e.name.endswith(".sh")}["test/run.sh"] == 0o755
 
 
-def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(paper: Paper, tmp_path: Path) -> None:
+def test_a_bundle_is_written_beside_its_folder_and_follows_no_link(fake_evidence: FakeEvidence, tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
-        write_bundle(paper.made.folder, paper.made.folder / "x.tar.gz")
+        write_bundle(fake_evidence.scenario.folder, fake_evidence.scenario.folder / "x.tar.gz")
     assert [p.code for p in refused.value.problems] == ["bundle-inside-folder"]
     (tmp_path / "outside").write_text("x")
-    (paper.made.folder / "evidence" / "link").symlink_to(tmp_path / "outside")
+    (fake_evidence.scenario.folder / "evidence" / "link").symlink_to(tmp_path / "outside")
     with pytest.raises(Refused) as refused:
-        write_bundle(paper.made.folder, tmp_path / "x.tar.gz")
+        write_bundle(fake_evidence.scenario.folder, tmp_path / "x.tar.gz")
     assert [p.code for p in refused.value.problems] == ["symbolic-link"]
     assert not re.search("x.tar.gz", " ".join(p.name for p in tmp_path.iterdir()))
 
 
-def test_a_phase_that_is_planned_twice_needs_a_run_for_each_step(paper: Paper) -> None:
+def test_a_phase_that_is_planned_twice_needs_a_run_for_each_step(fake_evidence: FakeEvidence) -> None:
     """The first run belongs to the first step, whatever follows it. With only one run, the second step has none."""
-    first, second = (line.line for line in paper.made.change.order if line.phase == "cluster")
+    first, second = (line.line for line in fake_evidence.scenario.change.order if line.phase == "cluster")
     for step in (first, second):
-        assert f"| {step} | master1 | cluster | ann@jump | 2030-01-02 03:{step}:00 |" in report(paper)
-    journal = paper.top / "master1" / "journal.jsonl"
+        assert f"| {step} | master1 | cluster | ann@jump | 2030-01-02 03:{step}:00 |" in report_of(fake_evidence)
+    journal = fake_evidence.directory / "master1" / "journal.jsonl"
     kept = [line for line in journal.read_text().splitlines() if f"T03:{second}:" not in line]
     journal.write_text("\n".join(kept) + "\n")
-    for path in paper.top.glob(paper.output("master1", "cluster") + ".*"):
+    for path in fake_evidence.directory.glob(fake_evidence.output("master1", "cluster") + ".*"):
         path.unlink()
-    incomplete = [p.fact for p in render_change_report(paper.made.folder)[1] if p.code == "step-not-completed"]
+    incomplete = [
+        p.fact for p in render_change_report(fake_evidence.scenario.folder)[1] if p.code == "step-not-completed"
+    ]
     assert len(incomplete) == 1 and f"{second}, master1: cluster" in incomplete[0]
 
 
-def test_a_manual_step_that_was_only_confirmed_is_a_note(paper: Paper) -> None:
-    step = paper.step("master1", "check-balancers")
-    paper.entry(step, "master1", "check-balancers", START + timedelta(minutes=step), "confirmed")
-    (note,) = render_change_report(paper.made.folder)[1]
+def test_a_manual_step_that_was_only_confirmed_is_a_note(fake_evidence: FakeEvidence) -> None:
+    step = fake_evidence.step("master1", "check-balancers")
+    fake_evidence.log_event(step, "master1", "check-balancers", START + timedelta(minutes=step), "confirmed")
+    (note,) = render_change_report(fake_evidence.scenario.folder)[1]
     assert (note.code, note.severity) == ("step-confirmed", "note")
-    assert "ann@jump" in note.fact and note.fact in report(paper)
+    assert "ann@jump" in note.fact and note.fact in report_of(fake_evidence)

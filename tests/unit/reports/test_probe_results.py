@@ -15,7 +15,7 @@ from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec, worker
 from etcd_renumber.reports import traffic
 from etcd_renumber.reports.chart import build_timeline
 from etcd_renumber.reports.run_report import render_rehearsal_pages
-from tests.support.rehearsal_records import LINE, PLANE, made_up
+from tests.support.rehearsal_records import CONTROL_PLANE, MOVE_STEP, sample_run
 
 ROUTE = Route("pod", "master1", "worker1")
 TRAFFIC = Traffic(
@@ -55,7 +55,7 @@ def test_outages_run_from_a_failure_or_a_silence_to_the_next_success(log: str, f
 
 
 def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged() -> None:
-    run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
+    run = sample_run(control_plane=replace(CONTROL_PLANE, traffic=TRAFFIC), lines=(MOVE_STEP,))
     assert traffic.lanes(run) == {"pod to pod": [Outage(10.0, 15.0), Outage(1000.0, 2.0)], "NodePort": []}
     drawn = build_timeline(run, 960)
     lanes = {name: y for y, name in drawn.lanes}
@@ -65,7 +65,7 @@ def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged()
 
 
 def test_the_report_lists_totals_and_every_path_with_an_outage() -> None:
-    run = made_up(control_plane=replace(PLANE, traffic=TRAFFIC), lines=(LINE,))
+    run = sample_run(control_plane=replace(CONTROL_PLANE, traffic=TRAFFIC), lines=(MOVE_STEP,))
     pages = render_rehearsal_pages(run)
     assert "| pod to pod | all | all | 1,500 | 110 | 10.0 |" in pages["REPORT.md"]
     assert "| pod to pod | worker1 | master1 | 500 | 60 | 10.0 |" in pages["REPORT.md"]
@@ -75,12 +75,12 @@ def test_the_report_lists_totals_and_every_path_with_an_outage() -> None:
 
 @pytest.mark.parametrize("restarted", [None, (), ("lab/probe",)])
 def test_the_record_keeps_the_probes(restarted: tuple[str, ...] | None) -> None:
-    run = made_up(control_plane=replace(PLANE, traffic=replace(TRAFFIC, restarted=restarted)))
+    run = sample_run(control_plane=replace(CONTROL_PLANE, traffic=replace(TRAFFIC, restarted=restarted)))
     assert from_json(to_json(run)) == run
 
 
 def test_a_record_of_a_release_without_probes_still_opens() -> None:
-    run = made_up(control_plane=PLANE)
+    run = sample_run(control_plane=CONTROL_PLANE)
     older = json.loads(to_json(run))
     del older["control_plane"]["traffic"]
     assert from_json(json.dumps(older)) == run

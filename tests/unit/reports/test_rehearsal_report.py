@@ -21,15 +21,15 @@ from etcd_renumber.reports.run_report import (
     render_html_report,
     render_rehearsal_pages,
 )
-from harness.scenario import Scenario, hosts, scenario
-from tests.support.paper import Paper
-from tests.support.rehearsal_records import FAILED, LOAD, made_up
+from harness.scenario import Scenario, hosts, make_scenario
+from tests.support.fake_evidence import FakeEvidence
+from tests.support.rehearsal_records import FAILED, LOAD, sample_run
 
 
 def test_a_run_survives_a_json_round_trip() -> None:
-    for run in (made_up(), FAILED, made_up(options=("--crash",), load=None)):
+    for run in (sample_run(), FAILED, sample_run(options=("--crash",), load=None)):
         assert from_json(to_json(run)) == run
-    for text in ("", "[]", "{}", '{"format": 2}', to_json(made_up()).replace('"acked"', '"asked"')):
+    for text in ("", "[]", "{}", '{"format": 2}', to_json(sample_run()).replace('"acked"', '"asked"')):
         with pytest.raises(ValueError):
             from_json(text)
 
@@ -41,27 +41,34 @@ def test_every_command_is_listed_below_its_step_as_it_was_printed() -> None:
         StepRecord(8, "master2", "phase", "move", 20.0, 9.0, ran=(stop, kill)),
         StepRecord(9, "master2", "phase", "release", 30.0, 2.0),
     )
-    text = render_rehearsal_pages(made_up(lines=moves))["COMMANDS.md"]
+    text = render_rehearsal_pages(sample_run(lines=moves))["COMMANDS.md"]
     first, second = text.partition("## Step 8: master2, move (drill: killed)\n\n")[2].split(
         "## Step 8: master2, move\n\n"
     )
     assert first == f"    {stop}\n\n" and second == f"    {stop}\n    {kill}\n"
-    assert "release" not in text and from_json(to_json(made_up(lines=moves))).lines == moves
+    assert "release" not in text and from_json(to_json(sample_run(lines=moves))).lines == moves
 
 
 def test_the_pages_contain_the_results_that_a_ticket_needs() -> None:
-    pages = render_rehearsal_pages(made_up())
+    pages = render_rehearsal_pages(sample_run())
     text, html = pages["REPORT.md"], pages["REPORT.html"]
-    for said in ("2,400", "0.42 s", "ab" * 32, "0123456789ab", "3.4.23: asked for", *dict(headline_figures(made_up()))):
+    for said in (
+        "2,400",
+        "0.42 s",
+        "ab" * 32,
+        "0123456789ab",
+        "3.4.23: asked for",
+        *dict(headline_figures(sample_run())),
+    ):
         assert said in text and said in html
-    assert re.findall(r"^\w+|\d[\d,.]+", rehearsal_verdict(made_up())) == ["passed", "2,400", "0.42"]
-    assert rehearsal_verdict(made_up()) in text
+    assert re.findall(r"^\w+|\d[\d,.]+", rehearsal_verdict(sample_run())) == ["passed", "2,400", "0.42"]
+    assert rehearsal_verdict(sample_run()) in text
     assert "| 7 | master1 | move | 9.0 | 0 | 0.42 | 90 | 3 |  |" in text
     assert "| master1 | 192.168.100.10 → 192.168.110.10 | https://192.168.100.10:2380 |" in text
 
 
 def test_a_page_is_self_contained() -> None:
-    html = render_rehearsal_pages(made_up())["REPORT.html"]
+    html = render_rehearsal_pages(sample_run())["REPORT.html"]
     assert re.findall(r"(?:src|href)=|url\(|@import|<script|https?://(?!192\.168\.)", html) == []
 
 
@@ -74,7 +81,7 @@ def test_runbook_output_is_escaped() -> None:
 
 @pytest.mark.parametrize("width", [960.0, 358.0])
 def test_all_chart_elements_are_within_its_bounds(width: float) -> None:
-    drawn = build_timeline(made_up(), width)
+    drawn = build_timeline(sample_run(), width)
     assert len(drawn.blocks) == 6 and len(drawn.marks) == 3 and len(drawn.lanes) == 3
     assert all(drawn.left <= b.x and b.x + b.width <= width for b in drawn.blocks)
     assert all(b.y + drawn.lane <= drawn.height for b in drawn.blocks)
@@ -85,17 +92,19 @@ def test_all_chart_elements_are_within_its_bounds(width: float) -> None:
 
 def test_a_drill_and_a_failure_have_distinct_colours() -> None:
     drill = StepRecord(7, "master1", "phase", "move", 1.0, 1.0, exit=137, expected=137)
-    kinds = [b.kind for b in build_timeline(made_up(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks]
+    kinds = [
+        b.kind for b in build_timeline(sample_run(lines=(drill, replace(drill, exit=5, expected=0))), 960.0).blocks
+    ]
     assert kinds == ["drill", "bad"]
 
 
 def test_a_step_that_no_host_has_started_is_not_drawn() -> None:
     open_line = StepRecord(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
-    assert build_timeline(made_up(lines=(open_line,)), 960.0).blocks == ()
+    assert build_timeline(sample_run(lines=(open_line,)), 960.0).blocks == ()
 
 
 def test_the_text_chart_has_one_row_per_host() -> None:
-    rows = text_timeline(made_up(), LOAD, columns=40)
+    rows = text_timeline(sample_run(), LOAD, columns=40)
     assert rows[0] == "writes   " + "█" * 40
     assert rows[1] == "master1  aa        bbbbbbbbb"
     assert rows[-1] == "one column is 1.0 s; a preflight, b move"
@@ -109,9 +118,9 @@ def about(run: Run | None, tmp_path: Path) -> Problem:
 def test_review_reports_whether_these_files_were_rehearsed_and_the_result(tmp_path: Path) -> None:
     these = sha256("x  y\n")
     assert about(None, tmp_path).code == "not-rehearsed"
-    stale = about(made_up(), tmp_path)
+    stale = about(sample_run(), tmp_path)
     assert stale.code == "rehearsal-outdated" and stale.severity == "note" and "etcd-renumber rehearse" in stale.hint
-    passed = about(made_up(folder_sha256=these, options=("--crash",)), tmp_path)
+    passed = about(sample_run(folder_sha256=these, options=("--crash",)), tmp_path)
     assert (passed.code, passed.severity) == ("rehearsal-passed", "note")
     assert all(value in passed.fact for value in ("2030-01-02T03:04:05Z", "--crash", "2,400"))
     failed = about(replace(FAILED, folder_sha256=these), tmp_path)
@@ -122,15 +131,15 @@ def test_review_reports_whether_these_files_were_rehearsed_and_the_result(tmp_pa
 
 
 @pytest.fixture
-def made(tmp_path: Path) -> Scenario:
-    made = scenario(tmp_path, hosts(3))
-    Paper(made)
+def scenario(tmp_path: Path) -> Scenario:
+    made = make_scenario(tmp_path, hosts(3))
+    FakeEvidence(made)
     return made
 
 
-def record(made: Scenario, run: Run) -> None:
-    (made.folder / "rehearsal").mkdir()
-    (made.folder / "rehearsal" / "run.json").write_text(to_json(run))
+def record(scenario: Scenario, run: Run) -> None:
+    (scenario.folder / "rehearsal").mkdir()
+    (scenario.folder / "rehearsal" / "run.json").write_text(to_json(run))
 
 
 def rows(html: str) -> list[list[str]]:
@@ -140,36 +149,38 @@ def rows(html: str) -> list[list[str]]:
     return [[cell.text or "" for cell in row] for row in ET.fromstring(table).iter("tr")]
 
 
-def test_real_steps_are_shown_beside_the_rehearsed_ones(made: Scenario) -> None:
-    these = sha256((made.folder / "SHA256SUMS").read_text())
+def test_real_steps_are_shown_beside_the_rehearsed_ones(scenario: Scenario) -> None:
+    these = sha256((scenario.folder / "SHA256SUMS").read_text())
     lines = (StepRecord(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
-    record(made, made_up(folder_sha256=these, lines=lines))
-    files, _ = render_change_report(made.folder)
+    record(scenario, sample_run(folder_sha256=these, lines=lines))
+    files, _ = render_change_report(scenario.folder)
     move = next(r for r in rows(files["REPORT.html"]) if r[0] == "11")
     assert move == [
         "11", "master1", "move", "ann@jump", "2030-01-02 03:11:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
     ]  # fmt: skip
     assert files["REPORT.html"].count("<figure>") == 2
-    assert f"2030-01-02T03:04:05Z: {rehearsal_verdict(made_up())}" in files["REPORT.md"]
+    assert f"2030-01-02T03:04:05Z: {rehearsal_verdict(sample_run())}" in files["REPORT.md"]
 
 
-def test_a_rehearsal_of_other_files_does_not_count(made: Scenario) -> None:
-    record(made, made_up())
-    files, _ = render_change_report(made.folder)
-    assert files["REPORT.html"].count("<figure>") == 1 and rehearsal_verdict(made_up()) not in files["REPORT.md"]
+def test_a_rehearsal_of_other_files_does_not_count(scenario: Scenario) -> None:
+    record(scenario, sample_run())
+    files, _ = render_change_report(scenario.folder)
+    assert files["REPORT.html"].count("<figure>") == 1 and rehearsal_verdict(sample_run()) not in files["REPORT.md"]
     assert "not rehearsed" in files["REPORT.html"] and "not rehearsed" in files["REPORT.md"]
 
 
-def test_a_change_without_load_has_a_chart_of_its_phases(made: Scenario) -> None:
-    html = render_change_report(made.folder)[0]["REPORT.html"]
-    phases = sum(line.kind == "phase" for line in made.change.order)
+def test_a_change_without_load_has_a_chart_of_its_phases(scenario: Scenario) -> None:
+    html = render_change_report(scenario.folder)[0]["REPORT.html"]
+    phases = sum(line.kind == "phase" for line in scenario.change.order)
     assert html.count("<svg") == 2 and html.count('class="block') == 2 * phases and 'class="area"' not in html
-    assert render_html_report(made_up(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
+    assert (
+        render_html_report(sample_run(kind="change", load=None, faults=("x",))).count('<section class="faults">') == 1
+    )
 
 
 def test_a_narrow_block_shows_its_step_number_and_the_legend_its_phase() -> None:
-    assert [b.label for b in build_timeline(made_up(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
+    assert [b.label for b in build_timeline(sample_run(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
     assert (
         '<span class="key reads">checks and cleanup: preflight</span> <span class="key changes">changes: move</span>'
-        in render_html_report(made_up())
+        in render_html_report(sample_run())
     )

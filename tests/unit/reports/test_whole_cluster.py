@@ -19,14 +19,14 @@ from etcd_renumber.render.change_folder import render
 from etcd_renumber.reports.change_report import audit_change, render_change_report
 from harness.scenario import Host, Scenario
 from tests.support import lib_call
-from tests.support.paper import START, Paper, add, stamp
-from tests.support.whole_cluster import HAPROXY, KEEPALIVED, VIP, complete, masters, planned, workers
+from tests.support.fake_evidence import START, FakeEvidence, append_line, timestamp
+from tests.support.whole_cluster import HAPROXY, KEEPALIVED, VIP, masters, plan_complete_move, plan_move, workers
 
 PLANS: dict[str, Callable[[Path], Change]] = {
-    "everything": complete,
-    "addresses by hand": lambda tmp: complete(tmp, host_network="manual", batch_size=2),
-    "only workers": lambda tmp: planned(tmp, masters(3, moves=False), workers()),
-    "only the VIP": lambda tmp: planned(
+    "everything": plan_complete_move,
+    "addresses by hand": lambda tmp: plan_complete_move(tmp, host_network="manual", batch_size=2),
+    "only workers": lambda tmp: plan_move(tmp, masters(3, moves=False), workers()),
+    "only the VIP": lambda tmp: plan_move(
         tmp, masters(3, HAPROXY, KEEPALIVED, moves=False), workers(moves=False), api_address=VIP
     ),
 }
@@ -40,25 +40,25 @@ def folder_of(tmp: Path, change: Change) -> Scenario:
 
 @pytest.fixture(scope="module")
 def change(tmp_path_factory: pytest.TempPathFactory) -> Change:
-    return complete(tmp_path_factory.mktemp("plan"))
+    return plan_complete_move(tmp_path_factory.mktemp("plan"))
 
 
 @pytest.fixture
-def paper(tmp_path: Path, change: Change) -> Paper:
-    return Paper(folder_of(tmp_path, change))
+def fake_evidence(tmp_path: Path, change: Change) -> FakeEvidence:
+    return FakeEvidence(folder_of(tmp_path, change))
 
 
-def codes(paper: Paper) -> list[str]:
+def codes(fake_evidence: FakeEvidence) -> list[str]:
     return [
         problem.code
-        for problem in render_change_report(paper.made.folder)[1]
+        for problem in render_change_report(fake_evidence.scenario.folder)[1]
         if problem.code != "no-commands-journalled"
     ]
 
 
-def journal_command(paper: Paper, host: str, verb: str, phase: str, line: str) -> None:
-    data = {"at": stamp(START + timedelta(hours=3)), "event": "run", "verb": verb, "phase": phase, "step": line}
-    add(paper.top / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
+def journal_command(fake_evidence: FakeEvidence, host: str, verb: str, phase: str, line: str) -> None:
+    data = {"at": timestamp(START + timedelta(hours=3)), "event": "run", "verb": verb, "phase": phase, "step": line}
+    append_line(fake_evidence.directory / host / "journal.jsonl", json.dumps({**data, "result": "", "exit": 0}))
 
 
 def allows(change: Change, host: str, verb: str, phase: str, line: str) -> bool:
@@ -68,69 +68,71 @@ def allows(change: Change, host: str, verb: str, phase: str, line: str) -> bool:
 
 @pytest.mark.parametrize("plan", PLANS)
 def test_complete_evidence_has_no_finding(tmp_path: Path, plan: str) -> None:
-    paper = Paper(folder_of(tmp_path, PLANS[plan](tmp_path)))
+    paper = FakeEvidence(folder_of(tmp_path, PLANS[plan](tmp_path)))
     journal_command(paper, "worker1", "apply", "switch", "systemctl restart kubelet")
-    steps = [(line.host, line.phase or line.action) for line in paper.made.change.order]
+    steps = [(line.host, line.phase or line.action) for line in paper.scenario.change.order]
 
     assert len(steps) == len(set(steps)), "the audit relies on each host having each phase once"
-    assert any(line.batch for line in paper.made.change.order)
+    assert any(line.batch for line in paper.scenario.change.order)
     assert codes(paper) == []
-    assert audit_change(paper.made.folder).run.passed
+    assert audit_change(paper.scenario.folder).run.passed
 
 
-def test_the_report_lists_the_addresses_of_workers_and_of_the_api(paper: Paper) -> None:
-    page = render_change_report(paper.made.folder)[0]["REPORT.md"]
+def test_the_report_lists_the_addresses_of_workers_and_of_the_api(fake_evidence: FakeEvidence) -> None:
+    page = render_change_report(fake_evidence.scenario.folder)[0]["REPORT.md"]
     assert "| worker2 | 192.168.100.52 | 192.168.110.52 |" in page and "| 192.168.100.5 | 192.168.110.5 |" in page
 
 
-def test_a_step_must_wait_for_the_slowest_host_of_the_previous_batch(paper: Paper) -> None:
+def test_a_step_must_wait_for_the_slowest_host_of_the_previous_batch(fake_evidence: FakeEvidence) -> None:
     # The first host of the batch ends after the next step has started.
     begun = START + timedelta(minutes=1)
-    paper.edit("master1/journal.jsonl", stamp(begun + timedelta(seconds=30)), stamp(begun + timedelta(seconds=310)))
-    assert codes(paper) == ["steps-out-of-order"]
+    fake_evidence.edit(
+        "master1/journal.jsonl", timestamp(begun + timedelta(seconds=30)), timestamp(begun + timedelta(seconds=310))
+    )
+    assert codes(fake_evidence) == ["steps-out-of-order"]
 
 
 def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Path) -> None:
-    paper = Paper(folder_of(tmp_path, complete(tmp_path, batch_size=2)))
+    paper = FakeEvidence(folder_of(tmp_path, plan_complete_move(tmp_path, batch_size=2)))
     begun = START + timedelta(minutes=paper.step("worker1", "confirm-gateway"), milliseconds=200)
     # worker1 confirms while worker2 still switches its gateway. worker2 must wait for its own step.
     gateway = START + timedelta(minutes=paper.step("worker1", "gateway"), seconds=30)
-    paper.edit("worker2/journal.jsonl", stamp(gateway), stamp(begun + timedelta(seconds=1)))
-    facts = [p.fact for p in render_change_report(paper.made.folder)[1] if p.code == "steps-out-of-order"]
+    paper.edit("worker2/journal.jsonl", timestamp(gateway), timestamp(begun + timedelta(seconds=1)))
+    facts = [p.fact for p in render_change_report(paper.scenario.folder)[1] if p.code == "steps-out-of-order"]
     assert len(facts) == 1 and "confirm-gateway on worker2" in facts[0]
 
 
 def test_an_address_step_that_was_reversed_is_not_complete(tmp_path: Path) -> None:
-    paper = Paper(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
-    line = next(line for line in paper.made.change.order if line.action == "remove")
-    paper.entry(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
+    paper = FakeEvidence(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
+    line = next(line for line in paper.scenario.change.order if line.action == "remove")
+    paper.log_event(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
     assert codes(paper) == ["step-not-completed"]
-    paper.entry(line.line, line.host, "remove", START + timedelta(hours=4), "end")
+    paper.log_event(line.line, line.host, "remove", START + timedelta(hours=4), "end")
     assert codes(paper) == []
 
 
-def test_an_unplanned_command_on_a_worker_is_found(paper: Paper) -> None:
-    journal_command(paper, "worker2", "undo", "switch", "systemctl restart containerd")
-    assert codes(paper) == ["unexpected-command"]
+def test_an_unplanned_command_on_a_worker_is_found(fake_evidence: FakeEvidence) -> None:
+    journal_command(fake_evidence, "worker2", "undo", "switch", "systemctl restart containerd")
+    assert codes(fake_evidence) == ["unexpected-command"]
 
 
-def test_a_step_that_was_rolled_back_on_a_worker_is_not_complete(paper: Paper) -> None:
-    paper.run("worker1", "switch", START + timedelta(hours=3), verb="undo")
-    assert codes(paper) == ["step-not-completed"]
+def test_a_step_that_was_rolled_back_on_a_worker_is_not_complete(fake_evidence: FakeEvidence) -> None:
+    fake_evidence.run("worker1", "switch", START + timedelta(hours=3), verb="undo")
+    assert codes(fake_evidence) == ["step-not-completed"]
 
 
-def test_an_allowed_reference_is_reported_with_its_id(paper: Paper, tmp_path: Path) -> None:
+def test_an_allowed_reference_is_reported_with_its_id(fake_evidence: FakeEvidence, tmp_path: Path) -> None:
     ran = lib_call.call(tmp_path, "allowed_references=(hosts); blocking_reference hosts 'an entry remains'")
-    add(paper.top / f"{paper.output('worker1', 'check-references')}.out", ran.stdout)
-    (problem,) = render_change_report(paper.made.folder)[1]
+    append_line(fake_evidence.directory / f"{fake_evidence.output('worker1', 'check-references')}.out", ran.stdout)
+    (problem,) = render_change_report(fake_evidence.scenario.folder)[1]
     assert (problem.code, problem.severity) == ("reference-allowed", "note") and problem.fact.endswith("[hosts]")
 
 
-def test_an_override_in_a_run_by_hand_is_reported(paper: Paper) -> None:
-    paper.run("worker1", "check-references", START + timedelta(hours=3), by_hand=True)
-    journal = paper.top / "worker1/journal.jsonl"
+def test_an_override_in_a_run_by_hand_is_reported(fake_evidence: FakeEvidence) -> None:
+    fake_evidence.run("worker1", "check-references", START + timedelta(hours=3), by_hand=True)
+    journal = fake_evidence.directory / "worker1/journal.jsonl"
     journal.write_text("confirmed".join(journal.read_text().rsplit("held", 1)))
-    assert codes(paper) == ["step-confirmed"]
+    assert codes(fake_evidence) == ["step-confirmed"]
 
 
 EDITS = {
@@ -227,6 +229,6 @@ def test_a_bundle_passes_review_and_an_edited_list_of_files_does_not(tmp_path: P
     with open_folder_or_bundle(tmp_path / "change.tar.gz") as source:
         assert [problem for problem in review(source.folder) if problem.severity != "note"] == []
 
-    add(folder / "workers/config-files.txt", f"worker1 netplan {'0' * 64} /etc/shadow")
+    append_line(folder / "workers/config-files.txt", f"worker1 netplan {'0' * 64} /etc/shadow")
     assert {problem.code for problem in verify_checksums(folder)} == {"checksum-mismatch"}
     assert "differs-from-plan" in {problem.code for problem in review(folder)}

@@ -7,12 +7,13 @@ from pathlib import Path
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.checked_example import ETCD, EXAMPLE, MAPPING, found, pod
-from tests.support.expected import Expected
+from harness.paths import EXAMPLE
+from tests.support.edited_example import ETCD, MAPPING, pod, problems_after
+from tests.support.problem_matcher import Expected
 
 
 def test_swapping_two_addresses_requires_two_changes(tmp_path: Path) -> None:
-    problems = found(
+    problems = problems_after(
         tmp_path, (MAPPING, "192.168.110.10", "192.168.100.11"), (MAPPING, "new: 192.168.110.11", "new: 192.168.100.10")
     )
     assert [p for p in problems if p.code == "address-swap"] == [
@@ -23,7 +24,7 @@ def test_swapping_two_addresses_requires_two_changes(tmp_path: Path) -> None:
 
 def test_wildcard_listeners_pass(tmp_path: Path) -> None:
     assert (
-        found(
+        problems_after(
             tmp_path,
             (
                 ETCD,
@@ -36,14 +37,14 @@ def test_wildcard_listeners_pass(tmp_path: Path) -> None:
 
 
 def test_a_host_that_has_already_moved_gets_a_note_and_is_rendered_unchanged(tmp_path: Path) -> None:
-    problems = found(tmp_path, (ETCD, "192.168.100.10", "192.168.110.10"))
+    problems = problems_after(tmp_path, (ETCD, "192.168.100.10", "192.168.110.10"))
     assert problems == [Expected("member-already-moved", key="master1", severity="note")]
 
 
 def test_a_member_that_stays_keeps_its_manifests_and_their_addresses_are_reported(tmp_path: Path) -> None:
     apiserver = "facts/master3/manifests/kube-apiserver.yaml"
     servers = "--etcd-servers=https://127.0.0.1:2379"
-    problems = found(
+    problems = problems_after(
         tmp_path,
         (MAPPING, "new: 192.168.110.12", "stays: true"),
         (apiserver, servers, servers + ",https://192.168.100.10:2379"),
@@ -70,14 +71,14 @@ def test_the_vip_of_another_static_pod_cannot_be_a_new_address(tmp_path: Path) -
 
 
 def test_a_new_address_far_from_the_others_is_a_warning(tmp_path: Path) -> None:
-    problems = found(tmp_path, (MAPPING, "192.168.110.11", "192.186.110.11"))
+    problems = problems_after(tmp_path, (MAPPING, "192.168.110.11", "192.186.110.11"))
     assert problems == [Expected("address-far-from-others", "192.186.110.11", severity="warning", key="members.1.new")]
 
 
 def test_members_that_all_move_to_different_subnets_get_no_such_warning(tmp_path: Path) -> None:
-    assert found(tmp_path, (MAPPING, "110.11", "111.11"), (MAPPING, "110.12", "112.12")) == []
+    assert problems_after(tmp_path, (MAPPING, "110.11", "111.11"), (MAPPING, "110.12", "112.12")) == []
 
 
 def test_the_broadcast_address_is_refused(tmp_path: Path) -> None:
-    problems = found(tmp_path, (MAPPING, "192.168.110.11", "255.255.255.255"))
+    problems = problems_after(tmp_path, (MAPPING, "192.168.110.11", "255.255.255.255"))
     assert Expected("address-unreachable", "255.255.255.255", key="members.1.new") in problems

@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibi
 from etcd_renumber.rehearsal.control_plane.lab_plan import images_of
 from etcd_renumber.rehearsal.simulated_rehearsal import validate_old_manifests
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.checked_example import MAPPING, found
-from tests.support.expected import Expected
+from tests.support.edited_example import MAPPING, problems_after
+from tests.support.problem_matcher import Expected
 
 API = "facts/master1/manifests/kube-apiserver.yaml"
 HOST = "facts/master1/host.txt"
@@ -28,7 +28,7 @@ REGISTERED = "member\tmaster1\thttps://192.168.100.10:2380\n"
     ],
 )
 def test_flags_that_affect_the_kubernetes_service(tmp_path: Path, flag: str, method: str, codes: list[str]) -> None:
-    problems = found(tmp_path, (API, ADVERTISE, flag), (MAPPING, "method: rolling", f"method: {method}"))
+    problems = problems_after(tmp_path, (API, ADVERTISE, flag), (MAPPING, "method: rolling", f"method: {method}"))
     assert [problem.code for problem in problems if problem.severity == "error"] == codes
 
 
@@ -46,7 +46,7 @@ def test_bridge_needs_the_registered_address_in_the_peer_certificate(
     tmp_path: Path, method: str, members: str, address: str, severity: str | None
 ) -> None:
     certificate = f"certificate\t/etc/kubernetes/pki/etcd/peer.crt\tDNS:master1, IP Address:{address}\n"
-    problems = found(
+    problems = problems_after(
         tmp_path,
         (HOST, "server\t", f"{members}{certificate}server\t"),
         (MAPPING, "method: rolling", f"method: {method}"),

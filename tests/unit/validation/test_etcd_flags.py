@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.validation.etcd_flags import TABLE, look_up_flag
-from tests.support.checked_example import ETCD, FLAG, found
-from tests.support.expected import Expected
+from tests.support.edited_example import ETCD, FLAG, problems_after
+from tests.support.problem_matcher import Expected
 
 
 @pytest.mark.parametrize(
@@ -23,14 +23,16 @@ from tests.support.expected import Expected
     ],
 )
 def test_an_unsupported_flag_is_refused_with_the_reason(flag: str, tmp_path: Path) -> None:
-    problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --{flag}\n"))
+    problems = problems_after(tmp_path, (ETCD, FLAG, f"{FLAG}    - --{flag}\n"))
     name = flag.partition("=")[0]
     assert Expected("etcd-flag-unsupported", flag, TABLE[name].why, key=name) in problems
 
 
 def test_a_flag_in_the_environment_counts_as_a_flag(tmp_path: Path) -> None:
     env = "    env:\n    - {name: ETCD_FORCE_NEW_CLUSTER, value: 'true'}\n    image:"
-    assert Expected("etcd-flag-unsupported", key="force-new-cluster") in found(tmp_path, (ETCD, "    image:", env))
+    assert Expected("etcd-flag-unsupported", key="force-new-cluster") in problems_after(
+        tmp_path, (ETCD, "    image:", env)
+    )
 
 
 KUBEADM_1_33 = (
@@ -65,7 +67,7 @@ KUBEADM_1_34 = "    - --feature-gates=InitialCorruptCheck=true\n    - --watch-pr
 def test_a_flag_that_the_images_etcd_version_rejects_is_reported(
     image: str, flags: str, said: dict[str, str], tmp_path: Path
 ) -> None:
-    problems = found(tmp_path, (ETCD, FLAG, FLAG + flags), (ETCD, "etcd:3.4.13-0", f"etcd:{image}"))
+    problems = problems_after(tmp_path, (ETCD, FLAG, FLAG + flags), (ETCD, "etcd:3.4.13-0", f"etcd:{image}"))
     errors = {p.key: p for p in problems if p.severity == "error"}
     assert set(errors) == set(said)
     for name, hint in said.items():

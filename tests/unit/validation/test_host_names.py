@@ -11,15 +11,16 @@ import pytest
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.checked_example import ETCD, EXAMPLE, FLAG, MAPPING, found
-from tests.support.expected import Expected
+from harness.paths import EXAMPLE
+from tests.support.edited_example import ETCD, FLAG, MAPPING, problems_after
+from tests.support.problem_matcher import Expected
 
 PKI = "/etc/kubernetes/pki/etcd"
 
 
 @pytest.mark.parametrize(("name", "check"), [("etcd.example", "-checkhost"), ("192.168.100.10", "-checkip")])
 def test_a_required_client_name_also_applies_to_the_runbook(name: str, check: str, tmp_path: Path) -> None:
-    problem = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - --client-cert-allowed-hostname={name}\n"))[0]
+    problem = problems_after(tmp_path, (ETCD, FLAG, f"{FLAG}    - --client-cert-allowed-hostname={name}\n"))[0]
     assert problem == Expected(
         "client-name-restricted",
         name,
@@ -36,7 +37,7 @@ def test_an_allowed_address_stays_in_the_certificates_unless_they_are_narrowed(
 ) -> None:
     flag = f"--{side}-cert-allowed-hostname=etcd.example,192.168.100.10"
     changes = [(MAPPING, "method: rolling", "certificates: narrow")] if narrow else []
-    problems = found(tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), *changes)
+    problems = problems_after(tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), *changes)
     errors = [p for p in problems if p.severity == "error"]
     assert errors == [Expected("narrow-removes-allowed-name", flag, " 192.168.100.10 ")] * narrow
 
@@ -83,7 +84,7 @@ def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
 
 def test_a_certificate_that_also_has_the_new_address_may_be_narrowed(tmp_path: Path) -> None:
     flag = "--peer-cert-allowed-hostname=192.168.100.10,192.168.110.10"
-    problems = found(
+    problems = problems_after(
         tmp_path, (ETCD, FLAG, f"{FLAG}    - {flag}\n"), (MAPPING, "method: rolling", "certificates: narrow")
     )
     assert [p for p in problems if p.severity == "error"] == []

@@ -15,11 +15,12 @@ from etcd_renumber.model.mapping import ApiAddress, Worker
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.ranges import old_networks_of
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import Host, hosts, rendered, scenario
-from tests.support.checked_example import EXAMPLE, pod
-from tests.support.expected import Expected
-from tests.support.external import external
-from tests.support.unit_shapes import SHAPES, facts
+from harness.paths import EXAMPLE
+from harness.scenario import Host, hosts, make_scenario, render_scenario
+from tests.support.edited_example import pod
+from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
+from tests.support.external_etcd import external_etcd_scenario
+from tests.support.problem_matcher import Expected
 
 OLD = "192.168.100.0/24"
 NEW = "192.168.110.10,192.168.110.11,192.168.110.12"
@@ -71,7 +72,7 @@ def test_a_range_in_a_flag_gets_a_warning_except_for_pods_and_services(tmp_path:
 
 
 def test_proxies_of_external_apiservers_are_checked(tmp_path: Path) -> None:
-    external(tmp_path)
+    external_etcd_scenario(tmp_path)
     api = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
     env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
     api.write_text(api.read_text().replace("    image:", env, 1))
@@ -117,8 +118,8 @@ def test_a_vip_is_not_reported_if_a_host_stays_in_its_network(
 
 def test_the_proxy_of_an_etcd_service_is_checked(tmp_path: Path) -> None:
     masters = hosts(3)
-    given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
-    rendered(tmp_path, masters, given)
+    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
+    render_scenario(tmp_path, masters, given)
     env = tmp_path / "facts/master2/etcd.env"
     env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
     (problem,) = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
@@ -127,7 +128,7 @@ def test_the_proxy_of_an_etcd_service_is_checked(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
 def test_check_searches_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
-    networks = old_networks_of(scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+    networks = old_networks_of(make_scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
     for length in range(ip_address(old).max_prefixlen):
         network = ip_network((old, length), strict=False)
         assert (str(network) in networks) == (ip_address(new) not in network)

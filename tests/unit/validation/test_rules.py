@@ -9,17 +9,18 @@ import pytest
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.checked_example import ETCD, EXAMPLE, FLAG, found
-from tests.support.checked_example import MAPPING as M
-from tests.support.expected import Expected
+from harness.paths import EXAMPLE
+from tests.support.edited_example import ETCD, FLAG, problems_after
+from tests.support.edited_example import MAPPING as M
+from tests.support.problem_matcher import Expected
 
 
 def test_the_example_has_no_problem(tmp_path: Path) -> None:
-    assert found(tmp_path) == []
+    assert problems_after(tmp_path) == []
 
 
 def test_all_spellings_of_true_are_equivalent(tmp_path: Path) -> None:
-    assert found(tmp_path, (ETCD, "--peer-client-cert-auth=true", "--peer-client-cert-auth=True")) == []
+    assert problems_after(tmp_path, (ETCD, "--peer-client-cert-auth=true", "--peer-client-cert-auth=True")) == []
 
 
 def test_a_duplicate_name_is_refused(tmp_path: Path) -> None:
@@ -155,7 +156,7 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
 @pytest.mark.parametrize("case", CASES)
 def test_invalid_input_is_reported(case: str, tmp_path: Path) -> None:
     file, old, new, expected = CASES[case]
-    problems = found(tmp_path, (file, old, new))
+    problems = problems_after(tmp_path, (file, old, new))
     assert expected in problems
     assert all(p.fact and p.place and (p.hint or p.severity == "note") for p in problems), problems
 
@@ -172,7 +173,9 @@ def test_invalid_input_is_reported(case: str, tmp_path: Path) -> None:
 def test_an_image_without_a_version_is_reported_if_etcd_may_be_down(
     method: str, tag: str, warns: bool, tmp_path: Path
 ) -> None:
-    problems = found(tmp_path, (M, "method: rolling", f"method: {method}"), (ETCD, "etcd:3.4.13-0", f"etcd{tag}"))
+    problems = problems_after(
+        tmp_path, (M, "method: rolling", f"method: {method}"), (ETCD, "etcd:3.4.13-0", f"etcd{tag}")
+    )
     expected = Expected("image-version-unknown", f"k8s.gcr.io/etcd{tag}", severity="warning")
     assert [p for p in problems if p.code == expected.code] == [expected] * warns
 

@@ -10,16 +10,16 @@ from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.control_plane.lab_plan import refuse_unsupported_cluster
 from etcd_renumber.validation.validator import validate_cluster
-from harness.scenario import Host, hosts, rendered
-from tests.support.checked_example import pod
-from tests.support.expected import Expected
-from tests.support.unit_shapes import MASTERS, SHAPES, facts
+from harness.scenario import Host, hosts, render_scenario
+from tests.support.edited_example import pod
+from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
+from tests.support.problem_matcher import Expected
 
 
 def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: object) -> list[Problem]:
     """Return the problems of three members with this layout, after a (file, old text, new text) edit on master1."""
-    given = {h.name: facts(SHAPES[shape], h, MASTERS) for h in MASTERS}
-    rendered(tmp, MASTERS, given)
+    given = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, MASTERS) for h in MASTERS}
+    render_scenario(tmp, MASTERS, given)
     for file, old, new in changes:
         path = tmp / "facts" / "master1" / file
         assert old in path.read_text()
@@ -82,8 +82,8 @@ def test_an_apiserver_count_above_the_number_of_members_gets_a_warning(method: s
 
 
 def test_a_host_with_both_an_etcd_service_and_an_etcd_pod_is_refused(tmp_path: Path) -> None:
-    given = {h.name: facts(SHAPES["Kubespray"], h, MASTERS) for h in MASTERS}
-    rendered(tmp_path, MASTERS, given)
+    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
+    render_scenario(tmp_path, MASTERS, given)
     (tmp_path / "facts" / "master1" / "manifests" / "etcd.yaml").write_text(pod("etcd", "etcd, --name=master1"))
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
@@ -92,9 +92,9 @@ def test_a_host_with_both_an_etcd_service_and_an_etcd_pod_is_refused(tmp_path: P
 
 def test_a_member_that_stays_and_refers_to_others_is_reported(tmp_path: Path) -> None:
     masters = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
-    given = {h.name: facts(SHAPES["Kubespray"], h, masters) for h in masters}
+    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
     given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
-    made = rendered(tmp_path, masters, given)
+    made = render_scenario(tmp_path, masters, given)
     problems = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
     assert (
         Expected("staying-member-has-old-address", "master3", "192.168.100.10", key="etcd.env", severity="warning")
@@ -107,7 +107,9 @@ def test_a_real_control_plane_cannot_run_a_unit(tmp_path: Path) -> None:
     for name in ("Kubespray", "kubeasz"):
         folder = tmp_path / name
         folder.mkdir()
-        made = rendered(folder, MASTERS, {h.name: facts(SHAPES[name], h, MASTERS) for h in MASTERS})
+        made = render_scenario(
+            folder, MASTERS, {h.name: service_facts(SERVICE_LAYOUTS[name], h, MASTERS) for h in MASTERS}
+        )
         with pytest.raises(Refused) as refused:
             refuse_unsupported_cluster(made.change)
         said = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]

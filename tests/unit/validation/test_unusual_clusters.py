@@ -17,7 +17,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
-from tests.support.expected import Expected
+from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
 LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://192.168.100.10:2379"

@@ -15,8 +15,9 @@ from etcd_renumber.cli.plan import format_plan, format_steps
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
-from tests.support.checked_example import EXAMPLE, pod
+from harness.paths import EXAMPLE
 from tests.support.cluster_facts import MEMBERS, NETPLAN, NODES, VIP, WORKERS, host_text, moved
+from tests.support.edited_example import pod
 
 FLANNEL = "kube-flannel/kube-flannel-ds"
 

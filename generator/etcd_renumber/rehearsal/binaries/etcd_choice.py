@@ -37,12 +37,12 @@ class EtcdChoice:
 
 
 def choose_etcd(
-    requested: str | None, images: Iterable[str], tell: Callable[[str], None] = lambda line: None
+    requested: str | None, images: Iterable[str], report: Callable[[str], None] = lambda line: None
 ) -> EtcdChoice:
     """Return the etcd to run. Raises Refused with the attempts that failed.
 
-    `requested` is a folder, a version or None. `images` are the images in the cluster's etcd manifests. `tell` receives
-    progress messages during a build.
+    `requested` is a folder, a version or None. `images` are the images in the cluster's etcd manifests. `report`
+    receives progress messages during a build.
     """
     if requested and Path(requested).is_dir():
         return _inspect_folder(Path(requested).resolve(), "from the folder given with --etcd")
@@ -51,7 +51,7 @@ def choose_etcd(
         if not minor or minor[1] not in MINORS:
             fact = f"--etcd {requested} is neither a folder nor an available version"
             raise Refused(Problem(fact, hint=ETCD_OPTION_HINT, code="etcd-version-unknown"))
-        return _inspect_folder(etcd(minor[1], cache(), tell), f"requested with --etcd {requested}")
+        return _inspect_folder(etcd(minor[1], cache(), report), f"requested with --etcd {requested}")
     cluster_minor = image_minor(images)
     if not cluster_minor:
         return _bundled_etcd("the cluster's image tags do not identify one version")
@@ -59,7 +59,7 @@ def choose_etcd(
     if cluster_minor in MINORS:
         try:
             return _inspect_folder(
-                etcd(cluster_minor, cache(), tell),
+                etcd(cluster_minor, cache(), report),
                 f"the minor version of the cluster's image, {', '.join(sorted({*images}))}",
             )
         except Refused as refused:

@@ -15,7 +15,7 @@ from etcd_renumber.planning.plan import already_moved_members_of
 from etcd_renumber.rehearsal.control_plane.flags import (
     BLOCKS_PODS,
     COMPONENTS,
-    HAS,
+    KUBEADM_PATH,
     SupportedFlags,
     blocking_plugins,
     files_in,
@@ -95,7 +95,8 @@ def _check_pod(component: str, text: str) -> Iterable[str]:
         yield f"{component}: imagePullPolicy is Always, but images cannot be pulled in the lab"
     for volume in spec.get("volumes") or []:
         host_path = volume.get("hostPath") or {}
-        if host_path.get("type") in ("File", "Directory", "Socket") and not HAS.fullmatch(str(host_path.get("path"))):
+        must_exist = host_path.get("type") in ("File", "Directory", "Socket")
+        if must_exist and not KUBEADM_PATH.fullmatch(str(host_path.get("path"))):
             yield f"{component} mounts {host_path['path']}, which is not in the facts"
 
 
@@ -112,7 +113,7 @@ def _check_flags(
         port_owner, default_port = PORTS.get(name, ("", ""))
         if port_owner == component and value != default_port:
             yield f"{component} --{name}={value}: the lab uses {default_port}"
-        if any(not HAS.fullmatch(path) for path in files_in(value)) and name != "data-dir":
+        if any(not KUBEADM_PATH.fullmatch(path) for path in files_in(value)) and name != "data-dir":
             yield f"{component} --{name}={value} refers to files that are not in the facts"
         for plugin in blocking_plugins(name, value):
             yield f"{component} --{name} includes {plugin}: {BLOCKS_PODS}"

@@ -32,7 +32,7 @@ KUBEADM_FLAG_NAMES = {
         " tls-cert-file tls-private-key-file"
     ),
 }
-OF_KUBEADM = {component: frozenset(names.split()) for component, names in KUBEADM_FLAG_NAMES.items()}
+KUBEADM_FLAGS = {component: frozenset(names.split()) for component, names in KUBEADM_FLAG_NAMES.items()}
 # Flags with a comma-separated list whose valid items appear in --help.
 LIST_FLAGS = ("feature-gates", "enable-admission-plugins", "disable-admission-plugins")
 # The lab cannot pull images, and has no policy that would admit its pods.
@@ -40,7 +40,9 @@ BLOCKING_PLUGINS = ("AlwaysPullImages", "PodSecurityPolicy", "SecurityContextDen
 BLOCKS_PODS = "the lab's pods could not start"
 PKI = r"/etc/kubernetes/pki/((etcd/)?[a-z-]+\.(crt|key)|sa\.(pub|key))"
 # Matches the files and folders that every kubeadm host has, such as /etc/kubernetes/pki/ca.crt.
-HAS = re.compile(rf"{PKI}|/etc/kubernetes/(admin|controller-manager|scheduler)\.conf|/usr/libexec/kubernetes/\S*")
+KUBEADM_PATH = re.compile(
+    rf"{PKI}|/etc/kubernetes/(admin|controller-manager|scheduler)\.conf|/usr/libexec/kubernetes/\S*"
+)
 
 
 @dataclass(frozen=True)
@@ -102,7 +104,7 @@ def select_lab_flags(
     """
     arguments: dict[str, dict[str, str]] = {}
     notes: list[str] = []
-    for component, generated in OF_KUBEADM.items():
+    for component, generated in KUBEADM_FLAGS.items():
         flags_by_host = {host: flags(text) for host, text in manifests_of(change, component).items()}
         first_host = next(iter(flags_by_host), "")
         for name, value in flags_by_host.get(first_host, {}).items():

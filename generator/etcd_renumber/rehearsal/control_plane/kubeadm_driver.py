@@ -47,12 +47,12 @@ class KubeadmDriver(ChangeDriver):
         elif phase == "check-network":
             manual_steps.restart_flannel(self.cluster, host, str(self.member(host).old))
 
-    def after_phase(self, host: str, phase: str, ran: CommandResult) -> None:
+    def after_phase(self, host: str, phase: str, result: CommandResult) -> None:
         """Update the lab after a phase.
 
         The plan of an older release lists no manual steps. They are performed once the old address is released.
         """
-        super().after_phase(host, phase, ran)
+        super().after_phase(host, phase, result)
         if phase in ("add-address", "remove-address"):
             self._announce_address(host, phase)
         if any(line.manual for line in self.change.order):

@@ -60,7 +60,10 @@ class PreparedLab:
 
 
 def rehearse_on_kubeadm(
-    folder: Path, options: Options, tell: ProgressCallback, keep: Callable[[ChangeDriver], None] | None = None
+    folder: Path,
+    options: Options,
+    on_progress: ProgressCallback,
+    before_removal: Callable[[ChangeDriver], None] | None = None,
 ) -> Run:
     """Run the plan on a kubeadm cluster, and write the reports. Raises Refused if it cannot be rehearsed."""
     change = open_for_rehearsal(folder)
@@ -69,9 +72,9 @@ def rehearse_on_kubeadm(
     requirements.check()
     with scratch_folder(folder) as scratch, ExitStack() as cleanup:
         version, _ = version_of(change)
-        with ProgressBar(tell, USUAL_SECONDS if is_cached(version) else FIRST_RUN_SECONDS) as bar:
+        with ProgressBar(on_progress, USUAL_SECONDS if is_cached(version) else FIRST_RUN_SECONDS) as bar:
             lab_plan = plan_lab(change, options.endpoint, bar.set_activity)
-            if lab_plan.against:
+            if lab_plan.incompatibilities:
                 refuse_other_templates(change, folder)
             try:
                 cluster = cleanup.enter_context(bring_up.running_cluster(lab_plan.spec, bar.set_activity, reuse=False))
@@ -80,19 +83,19 @@ def rehearse_on_kubeadm(
                 raise _start_failure(error, folder) from None
         # The lab's plan can have other step numbers.
         drills = parse_drills(list(options.fail), prepared.driver.change)
-        run = _run_and_inspect(cluster, prepared, lab_plan, change, folder, options, drills, tell)
+        run = _run_and_inspect(cluster, prepared, lab_plan, change, folder, options, drills, on_progress)
         write_results(scratch, {**render_rehearsal_pages(run), FILE: to_json(run)})
-        if keep:
-            keep(prepared.driver)
+        if before_removal:
+            before_removal(prepared.driver)
     return run
 
 
 def _validate_options(change: Change, options: Options) -> None:
-    given = {"--etcd": options.etcd, "--snapshot": options.snapshot}
+    unsupported = {"--etcd": options.etcd, "--snapshot": options.snapshot}
     hint = "remove the option; the lab is always a new cluster with the version in the facts"
     problems = [
         Problem(f"not supported yet: --control-plane with {name}", hint=hint, code="control-plane-option-unsupported")
-        for name, value in given.items()
+        for name, value in unsupported.items()
         if value
     ]
     problems += validate_crash_option(change, options)
@@ -109,7 +112,7 @@ def _start_failure(error: Exception, folder: Path) -> Refused:
 
 def _prepare_lab(cluster: LabCluster, lab_plan: LabPlan, change: Change, folder: Path, scratch: Path) -> PreparedLab:
     """Copy the folder's own files to the hosts. If they cannot run there, render the mapping with the lab's facts."""
-    incompatibilities = list(lab_plan.against)
+    incompatibilities = list(lab_plan.incompatibilities)
     if not incompatibilities:
         cluster.report("replacing kubeadm's manifests with yours")
         failure = install_user_manifests(cluster, change)
@@ -157,7 +160,7 @@ def _run_and_inspect(
     folder: Path,
     options: Options,
     drills: Drills,
-    tell: ProgressCallback,
+    on_progress: ProgressCallback,
 ) -> Run:
     """Run the plan under the probes and both kinds of writers, then inspect the cluster."""
     start_time = datetime.now(timezone.utc)
@@ -166,7 +169,7 @@ def _run_and_inspect(
         ApiLoad(cluster, options.writers, pause=1 / WRITES_PER_SECOND) as load,
         etcd_load_from_gateway(cluster, options.writers, WRITES_PER_SECOND * options.writers) as writer,
     ):
-        outcome = run_plan(prepared.driver, writer, options, drills, tell, load)
+        outcome = run_plan(prepared.driver, writer, options, drills, on_progress, load)
         runner = outcome.runner
         leases = measurements.wait_for_leases(cluster, load)
         broken = {} if runner.faults else running_probes.wait_until_working(RECOVERY_SECONDS)
@@ -196,6 +199,6 @@ def _run_and_inspect(
         control_plane=replace(control_plane, traffic=running_probes.traffic(runner.start_time)),
         digest=change.digest,
         folder_sha256=sha256((folder / SHA256SUMS).read_bytes()),
-        versions={**run.versions, "Kubernetes": f"{lab_plan.spec.version}: {lab_plan.why}"},
-        assumed=lab_limitations.assumed(lab_plan.spec, cluster.programs.has_dns),
+        versions={**run.versions, "Kubernetes": f"{lab_plan.spec.version}: {lab_plan.version_reason}"},
+        assumed=lab_limitations.describe_environment(lab_plan.spec, cluster.programs.has_dns),
     )

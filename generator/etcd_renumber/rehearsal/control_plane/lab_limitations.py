@@ -20,7 +20,7 @@ def describe_differences(
     spec = lab_plan.spec
     notes = []
     if not lab_plan.same_minor:
-        notes.append(f"Kubernetes {spec.version}: {lab_plan.why}")
+        notes.append(f"Kubernetes {spec.version}: {lab_plan.version_reason}")
     if runs_user_files:
         notes.append(
             "the change folder's runbooks and manifests ran unmodified; the lab's programs ran under your image names"
@@ -35,7 +35,7 @@ def describe_differences(
         )
     if not runs_user_files:
         notes += [f"reason: {text}" for text in incompatibilities]
-        notes += lab_plan.left_out
+        notes += lab_plan.omitted_flags
         notes += _describe_flags(user_change, lab_change)
     notes.append(_describe_endpoint(spec))
     notes.append("certificates: issued by kubeadm for the lab; none of your keys were used")
@@ -88,7 +88,7 @@ def _describe_endpoint(spec: ClusterSpec) -> str:
     )
 
 
-def assumed(spec: ClusterSpec, has_dns: bool) -> tuple[str, ...]:
+def describe_environment(spec: ClusterSpec, has_dns: bool) -> tuple[str, ...]:
     """Return a description of the environment that the rehearsal ran in."""
     dns = "CoreDNS" if has_dns else "no cluster DNS, because CoreDNS is not available on this machine"
     return (

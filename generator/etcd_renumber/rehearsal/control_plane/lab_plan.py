@@ -40,11 +40,11 @@ class LabPlan:
 
     spec: ClusterSpec
     # Why this version of Kubernetes was chosen.
-    why: str
+    version_reason: str
     # Why the change folder's own files cannot run on the lab. Empty if they can.
-    against: tuple[str, ...]
+    incompatibilities: tuple[str, ...]
     # Notes on the user's flags that the lab does not use.
-    left_out: tuple[str, ...]
+    omitted_flags: tuple[str, ...]
     # Whether the lab runs the cluster's own minor version of Kubernetes.
     same_minor: bool = False
 
@@ -161,12 +161,12 @@ def refuse_unsupported_cluster(change: Change) -> None:
         raise Refused(*problems)
 
 
-def plan_lab(change: Change, endpoint_option: str | None, tell: Callable[[str], None]) -> LabPlan:
+def plan_lab(change: Change, endpoint_option: str | None, report: Callable[[str], None]) -> LabPlan:
     """Plan the lab before any host is started, and fetch Kubernetes if it is not cached. May raise Refused."""
     refuse_unsupported_cluster(change)
     endpoint_arguments = endpoint(endpoint_option, change)
     version, version_reason = version_of(change)
-    folder = kubernetes(version, tell)
+    folder = kubernetes(version, report)
     supported = {
         name: query_supported_flags(folder / name, _flags_used(change, name))
         for name in COMPONENTS
@@ -196,8 +196,8 @@ def plan_lab(change: Change, endpoint_option: str | None, tell: Callable[[str], 
         spec = cluster_move.with_moving_vip(spec)
     if not reasons:
         return LabPlan(spec, version_reason, (), (), same_minor)
-    arguments, left_out = select_lab_flags(change, supported, spec.etcd_minor)
-    return LabPlan(replace(spec, arguments=arguments), version_reason, tuple(reasons), tuple(left_out), same_minor)
+    arguments, omitted_flags = select_lab_flags(change, supported, spec.etcd_minor)
+    return LabPlan(replace(spec, arguments=arguments), version_reason, tuple(reasons), tuple(omitted_flags), same_minor)
 
 
 def _flags_used(change: Change, component: str) -> list[tuple[str, str]]:
@@ -245,14 +245,14 @@ def _network_settings_of(change: Change) -> dict[str, Any]:
     return data | {key: value for key, value in networks.items() if _is_ipv4_network(value)}
 
 
-def pod_network(given: str, hosts: Iterable[NodeSpec], services: str) -> str:
+def pod_network(requested: str, hosts: Iterable[NodeSpec], services: str) -> str:
     """Return the user's pod network if flannel can route it, or else another one.
 
     flannel needs a /24 for each node, and a network that overlaps neither the hosts' subnets nor the Services.
     """
     taken = [ip_network(subnet_of(a)) for host in hosts for a in (host.old, host.new)]
     taken.append(ip_network(services or ClusterSpec.services))
-    for candidate in map(ip_network, filter(None, (given, *POD_NETWORKS))):
+    for candidate in map(ip_network, filter(None, (requested, *POD_NETWORKS))):
         if candidate.prefixlen <= 20 and not any(candidate.overlaps(other) for other in taken):
             return str(candidate)
     fact = f"the lab has no free pod network: {', '.join(POD_NETWORKS)} are all in use"

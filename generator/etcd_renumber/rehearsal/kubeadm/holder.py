@@ -86,17 +86,17 @@ def up(spec: ClusterSpec, name: str, report: Callable[[str], None]) -> None:
             start_new_session=True,
             cwd=Path(__file__).parents[3],
         )
-    shown = 0
+    offset = 0
     try:
         while process.poll() is None and not owner(name):
-            shown = _relay(log, shown, report)
+            offset = _relay(log, offset, report)
             time.sleep(0.2)
     except BaseException:
         # The whole group, so that a compiler or debootstrap ends too.
         os.killpg(process.pid, signal.SIGINT)
         process.wait()
         raise
-    _relay(log, shown, report)
+    _relay(log, offset, report)
     if not owner(name):
         raise Refused(
             Problem(
@@ -108,12 +108,12 @@ def up(spec: ClusterSpec, name: str, report: Callable[[str], None]) -> None:
         )
 
 
-def _relay(log: Path, shown: int, report: Callable[[str], None]) -> int:
+def _relay(log: Path, offset: int, report: Callable[[str], None]) -> int:
     text = log.read_text(errors="replace")
-    complete = text[shown : text.rfind("\n") + 1]
+    complete = text[offset : text.rfind("\n") + 1]
     for line in complete.splitlines():
         report(line)
-    return shown + len(complete)
+    return offset + len(complete)
 
 
 def down(name: str) -> bool:

@@ -53,8 +53,8 @@ class NodeImage:
 
     def userland(self) -> dict[str, Path]:
         """Return iptables, nft and the C library for container images, by their path in the image."""
-        top = self.directory / "userland"
-        return {str(path.relative_to(top)): path for path in sorted(top.rglob("*")) if path.is_file()}
+        root = self.directory / "userland"
+        return {str(path.relative_to(root)): path for path in sorted(root.rglob("*")) if path.is_file()}
 
 
 def node_image(docker: bool, report: Callable[[str], None], more_packages: tuple[str, ...] = ()) -> NodeImage:

@@ -64,13 +64,13 @@ def _programs(spec: ClusterSpec, report: Callable[[str], None], image: Future[No
     etcd = etcd_download.etcd(spec.etcd_minor, etcd_choice.cache(), report)
     etcd_programs = {name: etcd / name for name in etcd_download.TOOLS if (etcd / name).exists()}
     etcd_tag = _etcd_tag(etcd)
-    probe = go_build.built("probe", report) / "probe"
+    probe = go_build.ensure_built("probe", report) / "probe"
     refs = {component(ref): ref for ref in _kubeadm_images(kubernetes / "kubeadm", spec.version)}
 
     images = {
         f"{REPOSITORY}/etcd:{etcd_tag}": etcd_programs,
-        refs["pause"]: {"pause": go_build.built("pause", report) / "pause"},
-        FLANNEL_IMAGE: {"flanneld": go_build.built("flannel", report) / "flannel"},
+        refs["pause"]: {"pause": go_build.ensure_built("pause", report) / "pause"},
+        FLANNEL_IMAGE: {"flanneld": go_build.ensure_built("flannel", report) / "flannel"},
         PROBE_IMAGE: {"probe": probe},
     }
     for name in ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"):
@@ -84,7 +84,7 @@ def _programs(spec: ClusterSpec, report: Callable[[str], None], image: Future[No
     on_nodes["/usr/libexec/lab-probe"] = probe
     on_nodes["/usr/lib/cni/flannel"] = Path(__file__).with_name("flannel_cni.sh")
     if spec.minor <= LAST_MINOR_WITH_CRICTL:
-        on_nodes["/usr/bin/crictl"] = go_build.built("cri-tools", report) / "crictl"
+        on_nodes["/usr/bin/crictl"] = go_build.ensure_built("cri-tools", report) / "crictl"
     if spec.docker:
         on_nodes["/usr/libexec/docker-runc"] = Path(__file__).with_name("docker_runc.sh")
     if spec.etcd_service:

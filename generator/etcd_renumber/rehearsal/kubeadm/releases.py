@@ -53,7 +53,7 @@ def versions() -> tuple[str, ...]:
 def kubernetes(version: str, report: Callable[[str], None] = lambda line: None) -> Path:
     """Return the folder with kube-apiserver, kubelet, kubeadm and the other programs. Raises Refused."""
     if version not in RELEASES or version not in versions():
-        return go_build.built(f"{BUILD_PREFIX}{version}", report)
+        return go_build.ensure_built(f"{BUILD_PREFIX}{version}", report)
     return _download_once(f"Kubernetes {version}", RELEASES[version], _folder(version), report)
 
 

@@ -10,8 +10,8 @@ from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.render.change_folder import render
 from harness.scenario import Host, Scenario
-from tests.support.stub import ENTER, Stubs, stubs
-from tests.support.whole_cluster import HOSTS, NETPLAN, masters, planned, workers
+from tests.support.fake_runbooks import ENTER, FakeRunbooks, fake_runbooks
+from tests.support.whole_cluster import HOSTS, NETPLAN, masters, plan_move, workers
 
 NODES = ("master1", "worker1", "worker2", "worker3")
 # What the phases of `host_network: auto` do to the addresses. The second word is the undo.
@@ -19,24 +19,24 @@ ADDRESS_PHASES = {"add-address": ("new", "add", "del"), "remove-address": ("old"
 
 
 @contextmanager
-def stub_cluster(tmp: Path, others: Sequence[HostSpec] = (), **keys: object) -> Iterator[Stubs]:
+def fake_cluster_move(tmp: Path, others: Sequence[HostSpec] = (), **keys: object) -> Iterator[FakeRunbooks]:
     """Start the hosts on their old addresses. `keys` are further fields of the mapping."""
     (member,), nodes = masters(1, HOSTS, NETPLAN), workers(3, HOSTS, NETPLAN)
-    change = planned(tmp, [member], nodes, **{"batch_size": 2, **keys})
+    change = plan_move(tmp, [member], nodes, **{"batch_size": 2, **keys})
     folder = tmp / "whole" / "test"
     write_folder(folder, render(change), change.digest)
     manifests = {member.name: dict(change.cluster.facts[member.name].manifests)}
-    made = Scenario([Host(member.name, str(member.old), str(member.new))], folder, change, manifests)
+    scenario = Scenario([Host(member.name, str(member.old), str(member.new))], folder, change, manifests)
     specs = [HostSpec(node.name, {}, (f"{node.old}/24",), calls=f"{member.old}:6443") for node in nodes]
-    with stubs(made, [*specs, *others]) as started:
+    with fake_runbooks(scenario, [*specs, *others]) as runbooks:
         for name in NODES:
             for phase, (side, apply, undo) in ADDRESS_PHASES.items():
-                address = f"{getattr(started.addresses(name), side)}/24 dev eth0"
+                address = f"{getattr(runbooks.addresses(name), side)}/24 dev eth0"
                 script = (
                     f"if [[ $1 == apply ]]; then verb={apply}; else verb={undo}; fi; ip address $verb {address} || true"
                 )
-                started.does(name, phase, script)
-        yield started
+                runbooks.set_phase(name, phase, script)
+        yield runbooks
 
 
 def logging_transport(tmp: Path) -> dict[str, str]:

@@ -25,35 +25,35 @@ DEBIAN_UNIT = (
 
 
 @dataclass(frozen=True)
-class Shape:
+class ServiceLayout:
     """The file layout of one installer.
 
-    `files` are the files in the facts, and `where` their paths on the host. `changing` is the file that contains
+    `files` are the files in the facts, and `paths` their paths on the host. `address_file` is the file that contains
     the addresses.
     """
 
     name: str
-    where: dict[str, str]
-    changing: str
+    paths: dict[str, str]
+    address_file: str
     ca: str
-    pods: bool = True
+    has_static_pods: bool = True
 
 
-SHAPES = {
-    "Kubespray": Shape(
+SERVICE_LAYOUTS = {
+    "Kubespray": ServiceLayout(
         "Kubespray",
         {"etcd.env": "/etc/etcd.env", "etcd.service": "/etc/systemd/system/etcd.service"},
         "etcd.env",
         "/etc/ssl/etcd/ssl/ca.pem",
     ),
-    "kubeasz": Shape(
+    "kubeasz": ServiceLayout(
         "kubeasz",
         {"etcd.service": "/etc/systemd/system/etcd.service"},
         "etcd.service",
         "/etc/kubernetes/ssl/ca.pem",
-        pods=False,
+        has_static_pods=False,
     ),
-    "Debian": Shape(
+    "Debian": ServiceLayout(
         "Debian",
         {"etcd.env": "/etc/default/etcd", "etcd.service": "/etc/systemd/system/etcd.service"},
         "etcd.env",
@@ -62,35 +62,37 @@ SHAPES = {
 }
 
 
-def facts(shape: Shape, host: Host, every: list[Host]) -> dict[str, str]:
+def service_facts(layout: ServiceLayout, host: Host, members: list[Host]) -> dict[str, str]:
     """Return the text of each file of one host, by name: the service's files, and any static pod manifests."""
-    own, cluster = bracketed(host.old), ",".join(f"{h.name}=https://{bracketed(h.old)}:2380" for h in every)
-    made = {"Kubespray": _kubespray, "kubeasz": _kubeasz, "Debian": _debian}[shape.name](host.name, own, cluster)
-    if not shape.pods:
-        return made
-    pods = {file: text for file, text in manifests(host, every).items() if file != "etcd.yaml"}
-    servers = ",".join(f"https://{bracketed(h.old)}:2379" for h in every)
+    address, cluster = bracketed(host.old), ",".join(f"{h.name}=https://{bracketed(h.old)}:2380" for h in members)
+    service_files = {"Kubespray": _kubespray, "kubeasz": _kubeasz, "Debian": _debian}[layout.name](
+        host.name, address, cluster
+    )
+    if not layout.has_static_pods:
+        return service_files
+    pods = {file: text for file, text in manifests(host, members).items() if file != "etcd.yaml"}
+    servers = ",".join(f"https://{bracketed(h.old)}:2379" for h in members)
     api = pods["kube-apiserver.yaml"]
     pods["kube-apiserver.yaml"] = api.replace("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={servers}")
     assert servers in pods["kube-apiserver.yaml"]
-    return made | pods
+    return service_files | pods
 
 
-def _kubespray(name: str, own: str, cluster: str) -> dict[str, str]:
+def _kubespray(name: str, address: str, cluster: str) -> dict[str, str]:
     tls = "/etc/ssl/etcd/ssl"
     return {
         "etcd.service": KUBESPRAY_UNIT,
         "etcd.env": f"""# Environment file for etcd 3.5.16
 ETCD_DATA_DIR=/var/lib/etcd
-ETCD_ADVERTISE_CLIENT_URLS=https://{own}:2379
-ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{own}:2380
+ETCD_ADVERTISE_CLIENT_URLS=https://{address}:2379
+ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{address}:2380
 ETCD_INITIAL_CLUSTER_STATE=existing
 ETCD_METRICS=basic
-ETCD_LISTEN_CLIENT_URLS=https://{own}:2379,https://127.0.0.1:2379
+ETCD_LISTEN_CLIENT_URLS=https://{address}:2379,https://127.0.0.1:2379
 ETCD_ELECTION_TIMEOUT=5000
 ETCD_HEARTBEAT_INTERVAL=250
 ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd
-ETCD_LISTEN_PEER_URLS=https://{own}:2380
+ETCD_LISTEN_PEER_URLS=https://{address}:2380
 ETCD_NAME={name}
 ETCD_INITIAL_CLUSTER={cluster}
 ETCD_AUTO_COMPACTION_RETENTION=8
@@ -106,12 +108,12 @@ ETCD_PEER_KEY_FILE={tls}/member-{name}-key.pem
 ETCD_PEER_CLIENT_CERT_AUTH=True
 
 # CLI settings
-ETCDCTL_ENDPOINTS=https://{own}:2379
+ETCDCTL_ENDPOINTS=https://{address}:2379
 """,
     }
 
 
-def _kubeasz(name: str, own: str, cluster: str) -> dict[str, str]:
+def _kubeasz(name: str, address: str, cluster: str) -> dict[str, str]:
     flags = (
         f"--name={name}",
         "--cert-file=/etc/etcd/ssl/etcd.pem",
@@ -120,10 +122,10 @@ def _kubeasz(name: str, own: str, cluster: str) -> dict[str, str]:
         "--peer-key-file=/etc/etcd/ssl/etcd-key.pem",
         "--trusted-ca-file=/etc/kubernetes/ssl/ca.pem",
         "--peer-trusted-ca-file=/etc/kubernetes/ssl/ca.pem",
-        f"--initial-advertise-peer-urls=https://{own}:2380",
-        f"--listen-peer-urls=https://{own}:2380",
-        f"--listen-client-urls=https://{own}:2379,http://127.0.0.1:2379",
-        f"--advertise-client-urls=https://{own}:2379",
+        f"--initial-advertise-peer-urls=https://{address}:2380",
+        f"--listen-peer-urls=https://{address}:2380",
+        f"--listen-client-urls=https://{address}:2379,http://127.0.0.1:2379",
+        f"--advertise-client-urls=https://{address}:2379",
         "--initial-cluster-token=etcd-cluster-0",
         f"--initial-cluster={cluster}",
         "--initial-cluster-state=new",
@@ -137,7 +139,7 @@ def _kubeasz(name: str, own: str, cluster: str) -> dict[str, str]:
     return {"etcd.service": UNIT_HEAD + text + UNIT_TAIL}
 
 
-def _debian(name: str, own: str, cluster: str) -> dict[str, str]:
+def _debian(name: str, address: str, cluster: str) -> dict[str, str]:
     tls = "/etc/etcd/pki"
     return {
         "etcd.service": DEBIAN_UNIT,
@@ -148,15 +150,15 @@ def _debian(name: str, own: str, cluster: str) -> dict[str, str]:
 ETCD_NAME="{name}"
 # ETCD_WAL_DIR
 ETCD_DATA_DIR="/var/lib/etcd/{name}"
-ETCD_LISTEN_PEER_URLS="https://{own}:2380"
-ETCD_LISTEN_CLIENT_URLS='https://{own}:2379,https://127.0.0.1:2379'
+ETCD_LISTEN_PEER_URLS="https://{address}:2380"
+ETCD_LISTEN_CLIENT_URLS='https://{address}:2379,https://127.0.0.1:2379'
 
 ### Clustering flags
-ETCD_INITIAL_ADVERTISE_PEER_URLS="https://{own}:2380"
+ETCD_INITIAL_ADVERTISE_PEER_URLS="https://{address}:2380"
 ETCD_INITIAL_CLUSTER="{cluster}"
 ETCD_INITIAL_CLUSTER_STATE="existing"
 ETCD_INITIAL_CLUSTER_TOKEN="etcd-cluster"
-ETCD_ADVERTISE_CLIENT_URLS="https://{own}:2379"
+ETCD_ADVERTISE_CLIENT_URLS="https://{address}:2379"
 
 ### Security flags
 ETCD_CERT_FILE="{tls}/server.pem"

@@ -35,24 +35,28 @@ def recorded_files(version: str) -> dict[str, tuple[bytes, int]]:
         return {entry.name.removeprefix("./"): (file.read(), entry.mode) for entry, file in files if file}
 
 
-def unpack(version: str, case: str, top: Path) -> Path:
-    """Write one recorded file or folder below `top`, and return its path."""
+def unpack(version: str, case: str, directory: Path) -> Path:
+    """Write one recorded file or folder below `directory`, and return its path."""
     for name, (content, mode) in recorded_files(version).items():
         if f"{name}/".startswith(f"{case}/"):
-            (top / name).parent.mkdir(parents=True, exist_ok=True)
-            (top / name).write_bytes(content)
-            (top / name).chmod(mode)
-    assert (top / case).exists()
-    return top / case
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (directory / name).write_bytes(content)
+            (directory / name).chmod(mode)
+    assert (directory / case).exists()
+    return directory / case
 
 
-def command(status: int, *words: object, stdin: bytes | None = None) -> Result:
+def run_command(status: int, *arguments: object, stdin: bytes | None = None) -> Result:
     """Run `etcd-renumber WORDS` in this process, and require this exit status."""
-    ran = CliRunner().invoke(app, [str(word) for word in words], input=stdin)
-    if isinstance(ran.exception, Refused):
-        assert status == 2, ran.exception.problems
-        return Result(ran.stdout, ran.stderr, [problem.code for problem in ran.exception.problems])
-    if ran.exception and not isinstance(ran.exception, SystemExit):
-        raise ran.exception
-    assert ran.exit_code == status, ran.output
-    return Result(ran.stdout, ran.stderr, re.findall(r"(?m)^(?:error|warning|note): .* \[(\S+)\]$", ran.stderr))
+    invocation = CliRunner().invoke(app, [str(word) for word in arguments], input=stdin)
+    if isinstance(invocation.exception, Refused):
+        assert status == 2, invocation.exception.problems
+        return Result(invocation.stdout, invocation.stderr, [problem.code for problem in invocation.exception.problems])
+    if invocation.exception and not isinstance(invocation.exception, SystemExit):
+        raise invocation.exception
+    assert invocation.exit_code == status, invocation.output
+    return Result(
+        invocation.stdout,
+        invocation.stderr,
+        re.findall(r"(?m)^(?:error|warning|note): .* \[(\S+)\]$", invocation.stderr),
+    )

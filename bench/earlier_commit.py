@@ -9,10 +9,10 @@ from pathlib import Path
 from harness.paths import ROOT
 
 
-def unpacked(commit: str, folder: Path) -> Path | None:
+def unpack_commit(commit: str, folder: Path) -> Path | None:
     """Unpack the commit into a new subfolder and return that. Return None if git does not have the commit."""
-    packed = subprocess.run(["git", "-C", ROOT, "archive", f"--output={folder}/before.tar", commit], check=False)
-    if packed.returncode:
+    result = subprocess.run(["git", "-C", ROOT, "archive", f"--output={folder}/before.tar", commit], check=False)
+    if result.returncode:
         return None
     with tarfile.open(folder / "before.tar") as archive:
         archive.extractall(folder / "before", filter="data")

@@ -7,12 +7,12 @@ import time
 from harness.simulated_change import SimulatedChange
 
 
-def apply_patiently(rig: SimulatedChange, host: str, phase: str) -> None:
+def apply_with_retries(simulation: SimulatedChange, host: str, phase: str) -> None:
     """Apply a phase, and retry on exit status 3 as run.sh does.
 
     That status occurs while the API server of a rolled-back host is still starting.
     """
-    until = time.monotonic() + 60
-    while (ran := rig.runbook(host, "apply", phase)).exit == 3 and time.monotonic() < until:
+    deadline = time.monotonic() + 60
+    while (result := simulation.runbook(host, "apply", phase)).exit == 3 and time.monotonic() < deadline:
         time.sleep(1)
-    assert ran.exit == 0, ran.text
+    assert result.exit == 0, result.text

@@ -3,8 +3,8 @@
 from etcd_renumber.importers.options import parse_import_options
 from etcd_renumber.importers.reader import read_table
 
-BOTH = [("cp1", "10.2.0.1", "10.3.0.1"), ("cp2", "10.2.0.2", "10.3.0.2")]
-OLD = [(name, old, None) for name, old, _ in BOTH]
+MOVES = [("cp1", "10.2.0.1", "10.3.0.1"), ("cp2", "10.2.0.2", "10.3.0.2")]
+OLD = [(name, old, None) for name, old, _ in MOVES]
 WARNING = (
     '{"level":"warn","ts":"2026-01-01T10:00:00.000Z","target":"etcd-endpoints://0xc0/10.2.0.1:2379","attempt":0}\n'
 )
@@ -22,7 +22,7 @@ FIELDS = '"ClusterID" : 1\n"MemberID" : 9372538179322589801\n"RaftTerm" : 2\n' +
     f'"ClientURL" : "https://{old}:2379"\n"IsLearner" : false\n\n'
     for n, (name, old, _) in enumerate(OLD)
 )
-DRAWN = (
+BOX_TABLE = (
     "┌─────────────────┬─────────┬──────┬───────────────────────┬──────────────┬────────────┐\n"
     "│        ID       │ STATUS  │ NAME │      PEER ADDRS       │ CLIENT ADDRS │ IS LEARNER │\n"
     "├─────────────────┼─────────┼──────┼───────────────────────┼──────────────┼────────────┤\n"
@@ -54,7 +54,7 @@ w1
 [all:vars]
 dns=10.2.0.53
 """
-TWO = "cp1 ansible_host=203.0.113.1 ip=10.2.0.1\ncp2 ansible_host=203.0.113.2 ip=10.2.0.2\n"
+DUAL_IP_INI = "cp1 ansible_host=203.0.113.1 ip=10.2.0.1\ncp2 ansible_host=203.0.113.2 ip=10.2.0.2\n"
 YAML = """all:
   hosts:
     cp1: {ansible_host: 10.2.0.1, ip: 10.2.0.1}
@@ -76,7 +76,7 @@ YAML = """all:
       hosts:
         w1:
 """
-LISTED = (
+INVENTORY_JSON = (
     '{"_meta":{"hostvars":{"cp1":{"ip":"10.2.0.1"},"cp2":{"ip":"10.2.0.2"},"w1":{"ip":"10.2.0.21"}}},'
     '"etcd":{"hosts":["cp1","cp2"]}}'
 )
@@ -100,8 +100,8 @@ ff02::1     ip6-allnodes
 10.2.0.1    cp1 cp1.example.org
 10.2.0.2    cp2
 """
-INITIAL = "--initial-cluster=cp1=https://10.2.0.1:2380,cp2=https://10.2.0.2:2380"
-PRINTED = """understood, from addresses.csv:
+INITIAL_CLUSTER = "--initial-cluster=cp1=https://10.2.0.1:2380,cp2=https://10.2.0.2:2380"
+INIT_OUTPUT = """understood, from addresses.csv:
   cp1  10.2.0.1 -> 10.3.0.1
   cp2  10.2.0.2 -> 10.3.0.2
   line 1 skipped: name,old,new 10.9.9.9
@@ -110,16 +110,18 @@ scp 'root@10.2.0.1:/etc/kubernetes/manifests/*' prod/facts/cp1/manifests/
 """
 
 
-def table(titles: str, order: str, sign: str = ",") -> str:
+def table(header: str, order: str, separator: str = ",") -> str:
     """Return the members as a table with these headers.
 
     The column order is given in letters: `n` (name), `o` (old), `w` (new) and `x` (an unrelated column).
     """
-    rows = [{"n": name, "o": old, "w": new, "x": f"fra{n}"} for n, (name, old, new) in enumerate(BOTH)]
-    return "\n".join([titles, *(sign.join(row[letter] for letter in order) for row in rows)])
+    rows = [{"n": name, "o": old, "w": new, "x": f"fra{n}"} for n, (name, old, new) in enumerate(MOVES)]
+    return "\n".join([header, *(separator.join(row[letter] for letter in order) for row in rows)])
 
 
-def members(text: str, columns: str | None = None, group: str | None = None) -> list[tuple[str, str, str | None]]:
-    read = read_table(text, "t", parse_import_options(columns, group))
-    assert [p.fact for p in read.problems] == []
-    return [(r.name, str(r.old), str(r.new) if r.new else None) for r in read.rows]
+def imported_members(
+    text: str, columns: str | None = None, group: str | None = None
+) -> list[tuple[str, str, str | None]]:
+    imported = read_table(text, "t", parse_import_options(columns, group))
+    assert [p.fact for p in imported.problems] == []
+    return [(r.name, str(r.old), str(r.new) if r.new else None) for r in imported.rows]

@@ -19,7 +19,7 @@ from harness.paths import ROOT
 NOBODY = 65534
 # setpriv still has root's rights when it searches for its program. The shell that it starts does not.
 BECOME = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "sh", "-c", 'exec "$0" "$@"')
-NEEDED = ("generator", "templates", "tests", "harness", "examples", "pyproject.toml")
+CHECKOUT_PARTS = ("generator", "templates", "tests", "harness", "examples", "pyproject.toml")
 PACKAGES = tuple(p for p in sys.path if p.endswith("site-packages"))
 
 
@@ -32,9 +32,9 @@ class User:
     root: Path
     packages: tuple[str, ...]
 
-    def command(self, program: str, *words: str) -> list[str]:
+    def command(self, program: str, *arguments: str) -> list[str]:
         """Return the command that runs a Python program as this user."""
-        return [*self.become, self.python, "-c", program, *words]
+        return [*self.become, self.python, "-c", program, *arguments]
 
     @property
     def environment(self) -> dict[str, str]:
@@ -47,46 +47,46 @@ class User:
         return self.root / ".cache" / "etcd" / minor
 
 
-WHOEVER_TESTS = User((), sys.executable, ROOT, PACKAGES)
+CURRENT_USER = User((), sys.executable, ROOT, PACKAGES)
 
 
 @cache
-def ordinary_user() -> User:
+def non_root_user() -> User:
     """Return the current user, or a non-root user if the tests run as root.
 
     The test fails if no program can be started as another user.
     """
     if os.geteuid():
-        return WHOEVER_TESTS
+        return CURRENT_USER
     for python in (sys.executable, "/usr/bin/python3"):
-        if _starts(user := User(BECOME, python, ROOT, PACKAGES)):
+        if _can_start(user := User(BECOME, python, ROOT, PACKAGES)):
             return user
-    root, packages = _copied()
+    root, packages = _copy_checkout()
     for python in ("/usr/bin/python3", os.path.realpath(sys.executable)):
-        if _starts(user := User(BECOME, python, root, packages)):
+        if _can_start(user := User(BECOME, python, root, packages)):
             return user
     pytest.fail("no Python 3.10 or newer here that an ordinary user can start", pytrace=False)
 
 
-def _starts(user: User) -> bool:
+def _can_start(user: User) -> bool:
     program = "import sys, yaml, typer, etcd_renumber.cli.main, tests.conftest; sys.exit(sys.version_info < (3, 10))"
-    words = user.command(program)
-    return subprocess.run(words, cwd="/", capture_output=True, env=user.environment, check=False).returncode == 0
+    command = user.command(program)
+    return subprocess.run(command, cwd="/", capture_output=True, env=user.environment, check=False).returncode == 0
 
 
-def _copied() -> tuple[Path, tuple[str, ...]]:
+def _copy_checkout() -> tuple[Path, tuple[str, ...]]:
     """Provide a world-readable copy of the parts of the checkout and its environment that a rehearsal needs."""
-    top = Path(tempfile.mkdtemp(prefix="etcd-renumber-tests."))
-    atexit.register(shutil.rmtree, top, ignore_errors=True)
-    for name in (*NEEDED, ".cache/etcd"):
-        source, target = ROOT / name, top / "checkout" / name
+    directory = Path(tempfile.mkdtemp(prefix="etcd-renumber-tests."))
+    atexit.register(shutil.rmtree, directory, ignore_errors=True)
+    for name in (*CHECKOUT_PARTS, ".cache/etcd"):
+        source, target = ROOT / name, directory / "checkout" / name
         if source.is_dir():
             shutil.copytree(source, target, symlinks=True, ignore=shutil.ignore_patterns("__pycache__", "*.lock"))
         elif source.exists():
             shutil.copy(source, target)
     packages = []
     for number, folder in enumerate(PACKAGES):
-        packages.append(str(top / f"packages{number}"))
+        packages.append(str(directory / f"packages{number}"))
         shutil.copytree(folder, packages[-1], symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
-    subprocess.run(["chmod", "-R", "a+rX", top], check=True)
-    return top / "checkout", tuple(packages)
+    subprocess.run(["chmod", "-R", "a+rX", directory], check=True)
+    return directory / "checkout", tuple(packages)
