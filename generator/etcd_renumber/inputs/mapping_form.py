@@ -115,10 +115,10 @@ def problem_of(error: ErrorDetails, places: dict[str, str]) -> Problem:
 
 
 def place_of(path: str, places: Dict[str, str]) -> str:
-    """Return the place of a value, or of the closest entry that should contain it."""
-    while path not in places:
+    """Return the place of a value, or of the closest entry that should contain it, or "" if neither is known."""
+    while path and path not in places:
         path = path.rpartition(".")[0]
-    return places[path]
+    return places.get(path, "")
 
 
 def _explain_error(error: ErrorDetails, path: str) -> InvalidValue:
