@@ -22,7 +22,14 @@ import typer
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import find_unsafe_values
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
-from etcd_renumber.cli.terminal import MAX_WORKERS_SHOWN, format_table, print_problems, print_text, show_status
+from etcd_renumber.cli.terminal import (
+    MAX_WORKERS_SHOWN,
+    format_names,
+    format_table,
+    print_problems,
+    print_text,
+    show_status,
+)
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import THIS_MACHINE
 from etcd_renumber.model.addresses import Address
@@ -36,7 +43,6 @@ from etcd_renumber.recovery.folders import Recovery, find_unfinished_recoveries,
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 from etcd_renumber.recovery.survey import survey_cluster
 from etcd_renumber.render.change_folder import render
-from etcd_renumber.render.markdown import join_names
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 # The files in which a worker has addresses. The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
@@ -294,7 +300,7 @@ class RecoverySession:
         """Print that the cluster works, with a warning for the nodes whose files were not checked."""
         unchecked = [node.name for node in survey.missing if node.is_connected]
         if unchecked:
-            message = f"these nodes are connected, but their files were not checked: {join_names(unchecked, 5)}"
+            message = f"these nodes are connected, but their files were not checked: {format_names(unchecked, 5)}"
             hint = "add --host for each of them, to check their files and that reconnect.sh is off"
             self._warn([Problem(message, hint=hint, severity="warning", code="node-not-checked")])
         if not self.applied:
@@ -371,11 +377,9 @@ def _format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
     if api := diagnosis.api_address:
         rows.append(("the API", "endpoint", str(api.old), f"{api.new} (to choose another, add --api-address)"))
 
-    locations = list(dict.fromkeys(reference.location for node in nodes for reference in node.stale))
+    locations = list(dict.fromkeys(reference.location for node in nodes for reference in node.stale)) or ["kubeconfigs"]
     api_state = "The API does not answer." if survey.api.nodes is None else "The API answers."
-    return (
-        f"\n{format_table(rows)}\n\n{api_state} Old addresses were found in {join_names(locations or ['kubeconfigs'])}."
-    )
+    return f"\n{format_table(rows)}\n\n{api_state} Old addresses were found in {format_names(locations)}."
 
 
 def _format_impact(change: Change) -> str:
@@ -383,13 +387,13 @@ def _format_impact(change: Change) -> str:
     sentences = []
     restarted = [name for name, files in change.manifests.items() if any(file.changes for file in files)]
     if restarted:
-        sentences.append(f"The control plane restarts on {join_names(restarted)}, after etcd's data has been copied.")
+        sentences.append(f"The control plane restarts on {format_names(restarted)}, after etcd's data has been copied.")
     sentences.append("On each node that is cut off, kubelet, kube-proxy and the network plugin restart.")
     return " ".join(sentences)
 
 
 def _kubeconfig_warning(message: str, moves: Mapping[Address, Address]) -> Problem:
-    replacements = join_names([f"{old} with {new}" for old, new in moves.items()])
+    replacements = format_names([f"{old} with {new}" for old, new in moves.items()])
     hint = f"in its `server:`, replace {replacements}"
     return Problem(message, hint=hint, severity="warning", code="own-kubeconfig-has-old-address")
 

@@ -15,6 +15,7 @@ from rich.console import Console
 from rich.text import Text
 
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.render.name_lists import MAX_NAMES_SHOWN, join_escaped
 
 ERASE_LINE = "\r\x1b[2K"
 SEVERITY_STYLES = {"error": "bold red", "warning": "yellow", "note": "cyan"}
@@ -98,6 +99,11 @@ def format_table(rows: Sequence[Sequence[str]]) -> str:
 def format_count(number: int, noun: str) -> str:
     """Return a number and its noun, such as "1 member" or "3 members"."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def format_names(names: Sequence[str], most: int = MAX_NAMES_SHOWN) -> str:
+    """Return "a, b and c" as plain text, or the first names and the number of the others."""
+    return join_escaped(names, most, escape_unprintable)
 
 
 def escape_unprintable(text: str) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 import cmarkgfm  # type: ignore[import-untyped]
 
 from etcd_renumber.render.environment import environment
+from etcd_renumber.render.name_lists import MAX_NAMES_SHOWN, join_escaped
 
 # A table cell must be one line, so its line breaks are tags. The pages contain no other tag.
 BREAK = "<br>"
@@ -44,12 +45,9 @@ def shell_word(text: str) -> str:
     return shlex.quote(verbatim(text))
 
 
-def join_names(names: Sequence[str], most: int = 10) -> str:
-    """Return "a, b and c", or the first names and the number of the others."""
-    shown = [escape_text(name) for name in names[:most]]
-    if len(names) > most:
-        shown.append(f"{len(names) - most:,} more")
-    return " and ".join(filter(None, (", ".join(shown[:-1]), *shown[-1:])))
+def join_names(names: Sequence[str], most: int = MAX_NAMES_SHOWN) -> str:
+    """Return "a, b and c" as Markdown, or the first names and the number of the others."""
+    return join_escaped(names, most, escape_text)
 
 
 def escape_cells(rows: Iterable[Iterable[object]]) -> list[list[str]]:
