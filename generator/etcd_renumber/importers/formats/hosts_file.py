@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from etcd_renumber.importers.results import Line, Row, TableBuilder
-from etcd_renumber.importers.tables.cells import is_address, is_name
+from etcd_renumber.importers.tables.cells import addresses_of, is_address, is_name
 from etcd_renumber.model.addresses import Address
 
 STANDARD_NAMES = ("localhost", "broadcasthost", "ip6-")
@@ -16,14 +16,22 @@ def read(lines: list[Line], builder: TableBuilder) -> bool:
     entries = [(line, words) for line in lines if (words := line.text.partition("#")[0].split())]
     if not entries or not all(_is_entry(words) for _, words in entries):
         return False
+    # Without an entry such as localhost, lines with ports or with unrelated names are an ordinary table.
     if not any(_is_standard_entry(words) for _, words in entries) and not all(
-        _are_one_host(words[1:]) for _, words in entries
+        _is_bare_address(words[0]) and _are_one_host(words[1:]) for _, words in entries
     ):
         return False
     ignored_aliases: list[str] = []
     for line, (text, name, *aliases) in entries:
         if _is_standard_entry([text, name]):
             builder.skip(line)
+        elif not _is_bare_address(text):
+            builder.refuse(
+                f"{text} is not a valid address in /etc/hosts",
+                line.number,
+                f"write only {_parse_address(text)}, without a port, or remove the line if {name} is not a member",
+                code="address-not-ip",
+            )
         elif not is_name(name):
             builder.refuse(
                 f"{name} is not a valid member name",
@@ -62,9 +70,18 @@ def _are_one_host(names: list[str]) -> bool:
     return len({name.partition(".")[0].casefold() for name in names}) == 1
 
 
-def _parse_address(text: str) -> Address:
+def _is_bare_address(word: str) -> bool:
+    """Return whether a word is an address without a port. It may be in brackets."""
     try:
-        return ip_address(text.strip("[]").partition("%")[0])
+        ip_address(word.strip("[]"))
     except ValueError:
-        # An address with a port is not valid in /etc/hosts. This value makes the caller skip the line.
-        return ip_address("0.0.0.0")
+        return False
+    return True
+
+
+def _parse_address(word: str) -> Address:
+    """Return the address in the first word of an entry, without its port."""
+    if _is_bare_address(word):
+        return ip_address(word.strip("[]"))
+    # addresses_of leaves out 255.255.255.255, which looks like a netmask.
+    return next(iter(addresses_of(word)), None) or ip_address(word.rpartition(":")[0].strip("[]"))
