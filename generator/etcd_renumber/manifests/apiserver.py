@@ -77,7 +77,7 @@ def verify_etcd_servers(old: str, new: str, place: str) -> list[Problem]:
     if (
         before != after
         or len(SERVERS_ARGUMENT.findall(old)) != 1
-        or servers_of(new) != SERVERS_ARGUMENT.findall(new)[0].split(",")
+        or [servers_of(new)] != [value.split(",") for value in SERVERS_ARGUMENT.findall(new)]
     ):
         hint = (
             f"write {SERVERS_FLAG}URL,URL as a single argument of the kube-apiserver command, and only once in the file"
