@@ -15,7 +15,7 @@ from etcd_renumber.manifests.apiserver import verify_etcd_servers as check_api_s
 from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_unit_file
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.manifests.systemd_service import joins_existing_cluster
-from etcd_renumber.manifests.verify import verify_manifest, verify_unit_file
+from etcd_renumber.manifests.verify import verify_manifest_file, verify_unit_file
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
@@ -49,7 +49,7 @@ def check_member_manifests(files: dict[str, str], change: dict[str, Any]) -> Ite
                 yield from verify_unit_file(old, new, moves, path)
                 expected = rewrite_unit_file(old, moves)
             else:
-                yield from verify_manifest(old, new, moves, path)
+                yield from verify_manifest_file(old, new, moves, path)
                 expected = rewrite_manifest(old, moves)
             expected_addresses = addresses_in(expected)
             for address, line in addresses_in(new):

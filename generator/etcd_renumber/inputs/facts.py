@@ -14,7 +14,7 @@ from etcd_renumber.inputs import limits, located_yaml
 from etcd_renumber.inputs.etcd_detection import check_distribution, find_etcd_manifest
 from etcd_renumber.manifests.apiserver import FILE as APISERVER_MANIFEST
 from etcd_renumber.manifests.etcd import etcd_of, is_etcd
-from etcd_renumber.manifests.pod_schema import check_pod_schema
+from etcd_renumber.manifests.pod_schema import check_pod_schema, is_pod
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file, select_etcd_files
 from etcd_renumber.manifests.yaml_nodes import parse_documents
@@ -186,7 +186,8 @@ def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
             )
         elif not path.name.startswith("."):
             texts[path.name] = located_yaml.read_text(path)
-    if unsupported := check_distribution(service_files, folder, name) or check_distribution(texts, manifests, name):
+    pods = {file: text for file, text in texts.items() if is_pod(text)}
+    if unsupported := check_distribution(service_files, folder, name) or check_distribution(pods, manifests, name):
         raise Refused(*unsupported)
     unit_files = select_etcd_files(service_files)
     if not manifests.is_dir() and not unit_files:
@@ -196,17 +197,11 @@ def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
         )
     ca = folder / "pki" / "etcd" / "ca.crt"
     ca_pem = located_yaml.read_text(ca) if ca.is_file() else None
-    non_pods = {
-        file: pod_problems
-        for file, text in texts.items()
-        if (pod_problems := check_pod_schema(text, str(manifests / file)))
-    }
     damaged: list[Problem] = []
-    for file, pod_problems in non_pods.items():
-        if not _is_stray(file, texts[file]):
-            damaged += pod_problems
+    for file, text in texts.items():
+        if file not in pods and not _is_stray(file, text):
+            damaged += check_pod_schema(text, str(manifests / file))
     problems += damaged
-    pods = {file: text for file, text in texts.items() if file not in non_pods}
     if unit_files:
         etcd = _etcd_of_unit(unit_files, pods, folder, problems)
     else:

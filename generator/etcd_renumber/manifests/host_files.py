@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_unit_file
 from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.manifests.systemd_service import process_of_unit, unit_of
-from etcd_renumber.manifests.verify import verify_manifest, verify_unit_file
+from etcd_renumber.manifests.verify import verify_manifest_file, verify_unit_file
 from etcd_renumber.model.addresses import Address, renumber
 from etcd_renumber.model.change import Facts, Manifest
 from etcd_renumber.model.mapping import Member
@@ -52,7 +52,7 @@ def _rewrite_pod(
 ) -> tuple[Manifest, tuple[Problem, ...]]:
     """Return one manifest before and after the change, and the problems that its verification finds."""
     new = rewrite_manifest(old, dict(moves))
-    return Manifest(file, old, new), tuple(verify_manifest(old, new, dict(moves), place))
+    return Manifest(file, old, new), tuple(verify_manifest_file(old, new, dict(moves), place))
 
 
 def _rewrite_service(facts: Facts, moves: Mapping[Address, Address]) -> tuple[list[Manifest], list[Problem]]:

@@ -13,6 +13,7 @@ import yaml
 
 from etcd_renumber.manifests.static_pod import as_list, containers_of, document_of
 from etcd_renumber.manifests.yaml_nodes import child_of, first_document, text_of
+from etcd_renumber.model.change import Facts
 from etcd_renumber.model.lookalikes import find_lookalikes
 from etcd_renumber.model.problem import Problem
 
@@ -58,6 +59,17 @@ def check_pod_schema(text: str, place: str) -> list[Problem]:
     return [*find_lookalikes(text.replace("\t", " "), place), *problems]
 
 
+@lru_cache(maxsize=256)
+def is_pod(text: str) -> bool:
+    """Return whether kubelet can read this file as a pod."""
+    return not _check_file(text, "")
+
+
+def pod_manifests_of(facts: Facts) -> dict[str, str]:
+    """Return the manifests that kubelet runs on a host, by name. A file such as a README is left out."""
+    return {file: text for file, text in facts.manifests.items() if is_pod(text)}
+
+
 def _check_file(text: str, place: str) -> list[Problem]:
     try:
         node = first_document(text)
@@ -66,7 +78,7 @@ def _check_file(text: str, place: str) -> list[Problem]:
         position = f"{place}:{mark.line + 1}:{mark.column + 1}" if mark else place
         hint = (
             "collect the file again. If it is the same on the host, correct it there (YAML does not allow tabs for "
-            "indentation)"
+            "indentation), or move it out of the manifests directory"
         )
         return [Problem(f"invalid YAML: {error.problem or error.context}", position, hint=hint, code="invalid-yaml")]
     except (yaml.YAMLError, ValueError, RecursionError) as error:

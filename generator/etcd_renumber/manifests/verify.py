@@ -9,10 +9,21 @@ from typing import Any
 import yaml
 
 from etcd_renumber.manifests.kept_values import classify_scalars
-from etcd_renumber.manifests.rewrite import rewrite_scalar, rewrite_unit_file
+from etcd_renumber.manifests.pod_schema import is_pod
+from etcd_renumber.manifests.rewrite import rewrite_manifest, rewrite_scalar, rewrite_unit_file
 from etcd_renumber.manifests.yaml_nodes import line_of, parse_yaml
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.problem import Problem
+
+
+def verify_manifest_file(old: str, new: str, moves: Mapping[Address, Address], place: str) -> list[Problem]:
+    """Verify the rewriting of any file in the manifests directory.
+
+    kubelet does not run a file that is not a pod, such as a README. For such a file, only the text must be as planned.
+    """
+    if not is_pod(old) and new == rewrite_manifest(old, moves):
+        return []
+    return verify_manifest(old, new, moves, place)
 
 
 def verify_manifest(old: str, new: str, moves: Mapping[Address, Address], place: str) -> list[Problem]:

@@ -9,6 +9,7 @@ from ipaddress import ip_network
 from etcd_renumber.manifests.apiserver import FILE
 from etcd_renumber.manifests.etcd import parse_flags
 from etcd_renumber.manifests.kept_values import FilePosition, describe_positions
+from etcd_renumber.manifests.pod_schema import pod_manifests_of
 from etcd_renumber.manifests.static_pod import PROGRAMS, command_line_of, containers_of, main_command_of, variables_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import Address, addresses_in, renumber
@@ -80,7 +81,8 @@ def _check_ranges(cluster: Cluster) -> Iterator[Problem]:
 
 def _process_settings_of(facts: Facts) -> Iterator[tuple[str, dict[str, str]]]:
     """Yield (file, settings) for each container, and for etcd's systemd service."""
-    yield from ((file, settings) for file, text in facts.manifests.items() for settings in _container_settings_of(text))
+    for file, text in pod_manifests_of(facts).items():
+        yield from ((file, settings) for settings in _container_settings_of(text))
     if facts.etcd and facts.etcd.unit:
         yield next(iter(facts.unit_files)), _merge_settings(facts.etcd.unit.variables, facts.etcd.unit.arguments)
 
@@ -154,7 +156,7 @@ def _check_virtual_ips(cluster: Cluster) -> Iterator[Problem]:
 
 def _find_possible_vips(facts: Facts) -> Iterator[tuple[Address, str, str]]:
     """Yield (address, file on the host, place in the facts) for each address that may be a virtual IP."""
-    for file, text in facts.manifests.items():
+    for file, text in pod_manifests_of(facts).items():
         if main_command_of(text).program not in PROGRAMS and ANNOUNCES_VIP.search(text):
             yield from ((address, file, f"{path_in_facts(facts, file)}:{line}") for address, line in addresses_in(text))
     for text, file in facts.about.virtual if facts.about else ():

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_network
 
 from etcd_renumber.manifests.kept_values import ADDRESS_LIST, find_kept_values
+from etcd_renumber.manifests.pod_schema import pod_manifests_of
 from etcd_renumber.manifests.static_pod import PROGRAMS, main_command_of
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.change import Cluster
@@ -47,7 +48,7 @@ def cluster_ranges(cluster: Cluster) -> dict[Network, str]:
     """Return the ranges of pods and Services, each with the first flag and file in which it appears."""
     sources: dict[Network, str] = {}
     for name, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
+        for file, text in pod_manifests_of(facts).items():
             for flag, network in pod_ranges_of(text):
                 sources.setdefault(network, f"--{flag} ({name}/{file})")
     return sources
@@ -187,7 +188,7 @@ def _check_use_by_pods(cluster: Cluster, moving: list[AddressEntry]) -> Iterator
         "must also contain the old address"
     )
     for name, facts in cluster.facts.items():
-        for file, text in facts.manifests.items():
+        for file, text in pod_manifests_of(facts).items():
             if main_command_of(text).program in PROGRAMS:
                 continue
             used = [address for address, _ in addresses_in(text) if address in owners]

@@ -15,6 +15,7 @@ from etcd_renumber.manifests.apiserver import (
     verify_etcd_servers,
 )
 from etcd_renumber.manifests.etcd import program_flags
+from etcd_renumber.manifests.pod_schema import pod_manifests_of
 from etcd_renumber.manifests.static_pod import main_command_of, process_of_pod
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import url_of
@@ -85,7 +86,9 @@ def _check_undeclared_apiservers(cluster: Cluster) -> Iterator[Problem]:
         yield from _check_apiserver_count(cluster, stacked, place)
         return
     is_rolling = METHODS[mapping.method].needs_quorum
-    is_kubeadm_etcd = any(ANNOTATION in text for name in names for text in cluster.facts[name].manifests.values())
+    is_kubeadm_etcd = any(
+        ANNOTATION in text for name in names for text in pod_manifests_of(cluster.facts[name]).values()
+    )
     fact = (
         "no member runs a kube-apiserver, and the mapping has no `apiservers`. Any kube-apiserver that uses this "
         "etcd connects to the old addresses, which will be removed"

@@ -13,6 +13,7 @@ from etcd_renumber.manifests.etcd import (
     is_etcd,
     minor_of_image,
 )
+from etcd_renumber.manifests.pod_schema import pod_manifests_of
 from etcd_renumber.manifests.static_pod import command_line_of, container_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in
@@ -279,7 +280,7 @@ def _describe_setting(etcd: Etcd, setting: str, value: object) -> str:
 def _check_staying_manifests(cluster: Cluster, facts: Facts) -> Iterator[Problem]:
     """Warn about old addresses in the manifests of a member that keeps its address. No phase rewrites those."""
     moves = cluster.mapping.moves()
-    for file, text in facts.manifests.items():
+    for file, text in pod_manifests_of(facts).items():
         for argument in command_line_of(container_of(text)):
             stale = [str(address) for address, _ in addresses_in(argument) if address in moves]
             if stale and not argument.startswith("--initial-cluster="):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from etcd_renumber.manifests.etcd import program_flags
 from etcd_renumber.manifests.kept_values import find_kept_values
+from etcd_renumber.manifests.pod_schema import pod_manifests_of
 from etcd_renumber.manifests.static_pod import PROGRAMS, containers_of, main_command_of
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.addresses import addresses_in, https_url_of, is_loopback, url_of
@@ -167,7 +168,7 @@ def _check_peer_lists(cluster: Cluster, member: Member) -> Iterator[Problem]:
     """
     facts = cluster.facts[member.name]
     others = {other.old for other in cluster.mapping.members if not other.stays and other is not member}
-    for file, text in facts.manifests.items():
+    for file, text in pod_manifests_of(facts).items():
         if main_command_of(text).program in PROGRAMS:
             continue
         kept_addresses = {
