@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,12 +15,11 @@ from etcd_renumber.planning.change_json import read_change
 from etcd_renumber.render.environment import environment
 from etcd_renumber.reports.change_report import audit_change, render_change_pages
 from etcd_renumber.reports.evidence.journal import read_untrusted_text
+from etcd_renumber.reports.evidence.playbook_log import read_playbook_log
 from etcd_renumber.reports.evidence.reader import folder_sha256
 
 # Clusters that need attention come first.
 STATES = ("unreadable", "stopped", "done, with findings", "in progress", "not started", "done")
-# An error in run.log: a line that begins with "run.sh: " or "flock: failed".
-RUN_LOG_ERROR = re.compile(r"^(?:run\.sh: |(?=flock: failed))(.*)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -87,10 +85,10 @@ def _build_row(fleet: Path, name: str) -> ClusterRow:
     evidence = {f"evidence/{digest}/{path}": content for path, content in _read_fetched_evidence(fetched).items()}
     for path, content in (files | evidence).items():
         write_file(folder / path, content)
-    errors = tuple(RUN_LOG_ERROR.findall(read_untrusted_text(fetched / "run.log")))
+    log = read_playbook_log(fetched / "run.log")
     mapping = change["mapping"]
     phases = sum(step["kind"] == "phase" for step in change["order"])
-    state = "stopped" if errors else "not started"
+    state = "stopped" if log.has_failed else "not started"
     row = ClusterRow(
         name,
         state,
@@ -98,7 +96,7 @@ def _build_row(fleet: Path, name: str) -> ClusterRow:
         mapping["method"],
         phases=phases,
         gap=_rehearsed_write_gap(folder),
-        findings=errors,
+        findings=log.errors,
     )
     return _add_progress(row, folder) if evidence else row
 
@@ -125,7 +123,7 @@ def _add_progress(row: ClusterRow, folder: Path) -> ClusterRow:
     if done == row.phases:
         state = "done, with findings" if findings else "done"
     else:
-        state = "stopped" if row.findings or done < len(tried) else "in progress"
+        state = "stopped" if row.state == "stopped" or done < len(tried) else "in progress"
     longest = max((step.seconds for step in tried), default=None)
     return replace(
         row, state=state, done=done, began=run.began, seconds=run.seconds, longest=longest, findings=findings
