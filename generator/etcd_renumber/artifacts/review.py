@@ -27,7 +27,7 @@ from etcd_renumber.artifacts.manifest_review import (
 from etcd_renumber.assets import templates_sha256
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.planning.change_json import read_change
+from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.library import library_checksum, release_checksum
@@ -129,9 +129,11 @@ def _unknown_build_note(change: dict[str, Any]) -> Problem:
 def _compare_with_rendering(files: dict[str, str]) -> list[Problem]:
     """Render change.json again, and report each file that differs."""
     try:
-        rendered = render(from_json(files[CHANGE_JSON]))
-    except (KeyError, TypeError, ValueError, Refused) as error:
-        return [folder_error("change-json-unusable", f"cannot render this change.json: {error!r}", CHANGE_JSON)]
+        change = from_json(files[CHANGE_JSON], CHANGE_JSON)
+        with refuse_unusable_plan(CHANGE_JSON):
+            rendered = render(change)
+    except Refused as refused:
+        return list(refused.problems)
     return _differences(files, rendered)
 
 

@@ -12,7 +12,7 @@ import yaml
 from etcd_renumber.artifacts.bundle import pack_folder
 from etcd_renumber.artifacts.files import CHANGE_JSON, SHA256SUMS, write_file
 from etcd_renumber.artifacts.folder_writer import write_folder
-from etcd_renumber.artifacts.integrity import verify_checksums
+from etcd_renumber.artifacts.integrity import RENDER_AGAIN, verify_checksums
 from etcd_renumber.assets import template
 from etcd_renumber.methods import METHODS
 from etcd_renumber.methods.rolling import ROLLING
@@ -72,6 +72,8 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
             name = change["mapping"]["cluster"]
             with refuse_os_errors(folder):
                 archives[name] = pack_folder(folder, name, without=("evidence",))
+            with refuse_os_errors(folder, RENDER_AGAIN):
+                nodes |= _node_inventory(change["mapping"], folder)
         except Refused as refused:
             problems += refused.problems
             continue
@@ -81,7 +83,6 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
             "sha256": _folder_checksum(folder),
             "has_manual_steps": _has_manual_steps(change),
         }
-        nodes |= _node_inventory(change["mapping"], folder)
         files[f"changes/{name}.yml"] = _to_yaml(_plan_variables(change, digest))
         problems += _check_no_other_plan_started(fleet, name, digest)
         changes.append(change)

@@ -181,7 +181,6 @@ class Change:
     json: str
     digest: str
     apiservers: Dict[str, ApiManifests]
-    # A member is missing if a change.json contains no etcd for it. Such a change cannot be rendered.
     member_plans: Dict[str, MemberPlan]
     api_server_plans: Dict[str, ApiServerPlan]
     # None if reconnect.sh cannot work for this mapping.

@@ -32,10 +32,11 @@ from etcd_renumber.model.change import (
 from etcd_renumber.model.checksums import digest_of, fingerprint, sha256
 from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.host_facts import INTERFACE_NAME, Link
-from etcd_renumber.model.mapping import Member, from_json_data, to_json_data
+from etcd_renumber.model.mapping import Mapping, Member, from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.model.topology import Topology
+from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan
 from etcd_renumber.planning.host_layout import api_flags, layout_of, plan_api_server
 from etcd_renumber.planning.host_network import host_network_of
 from etcd_renumber.planning.masking import without_secrets
@@ -86,21 +87,35 @@ def plan(cluster: Cluster) -> Change:
     )
 
 
-def from_json(text: str) -> Change:
+def from_json(text: str, place: str = "change.json") -> Change:
     """Plan a change again from its change.json, which contains the mapping and the old manifests.
 
-    Raises Refused if a manifest in it cannot be read, and KeyError or ValueError if the text is not a change.json.
+    Raises Refused, with problems at `place`, if this release cannot plan it.
     """
-    data = json.loads(text)
-    facts = {member["name"]: _read_facts(member["name"], member["manifests"]) for member in data["members"]}
-    mapping = from_json_data(data["mapping"])
+    data, problems = read_change(text, place)
+    if data is None:
+        raise Refused(*problems)
+    with refuse_unusable_plan(place, "mapping"):
+        mapping = from_json_data(data["mapping"])
+    facts = {}
+    networks = {}
+    for index, member in enumerate(data["members"]):
+        with refuse_unusable_plan(place, f"members.{index}.manifests"):
+            facts[member["name"]] = _read_facts(member["name"], member["manifests"])
+        with refuse_unusable_plan(place, f"members.{index}.network"):
+            networks[member["name"]] = _read_network(member.get("network", {}))
+    with refuse_unusable_plan(place, "ca_fingerprint"):
+        fingerprint_of_ca = data["ca_fingerprint"]
     api_manifests = {name: stored["old"] for name, stored in data.get("apiservers", {}).items()}
-    networks = {member["name"]: _read_network(member.get("network", {})) for member in data["members"]}
-    cluster = Cluster(mapping, facts, data["ca_fingerprint"], api_manifests, networks)
+    cluster = Cluster(mapping, facts, fingerprint_of_ca, api_manifests, networks)
     if mapping.moves_cluster:
-        nodes = {node.name: node for node in TypeAdapter(list[Node]).validate_python(data["nodes"])}
-        cluster = replace(cluster, nodes=nodes, addons=TypeAdapter(Addons).validate_python(data["addons"]))
-    return plan(cluster)
+        with refuse_unusable_plan(place, "nodes"):
+            nodes = _read_nodes(data["nodes"], mapping)
+        with refuse_unusable_plan(place, "addons"):
+            addons = TypeAdapter(Addons).validate_python(data["addons"])
+        cluster = replace(cluster, nodes=nodes, addons=addons)
+    with refuse_unusable_plan(place):
+        return plan(cluster)
 
 
 def ca_fingerprint(cluster: Cluster) -> str:
@@ -135,8 +150,7 @@ def _plan_members(
     plans = {}
     for member in cluster.mapping.members:
         facts = cluster.facts[member.name]
-        if facts.etcd is None:
-            continue
+        assert facts.etcd is not None  # validation and from_json refuse a member without etcd
         masked = tuple(manifest for manifest in manifests[member.name] if PLACEHOLDER in manifest.old)
         plans[member.name] = MemberPlan(
             topology=member_topology_of(topology, facts),
@@ -219,7 +233,7 @@ def _api_server_data(manifests: ApiManifests) -> dict[str, str]:
 
 
 def _read_facts(member: str, stored_files: dict[str, Any]) -> Facts:
-    """Return the facts of a member from its files in change.json."""
+    """Return the facts of a member from its files in change.json. Raises Refused or ValueError without a valid etcd."""
     manifests = {}
     unit_files = {}
     for file, stored in stored_files.items():
@@ -236,12 +250,23 @@ def _read_facts(member: str, stored_files: dict[str, Any]) -> Facts:
         etcd, problems = next(results, (None, []))
     if problems:
         raise Refused(*problems)
+    if etcd is None:
+        raise ValueError(f"none of the files of {member} runs etcd: {', '.join(stored_files) or 'it has no files'}")
     return Facts(member, Path(member), manifests, etcd=etcd, unit_files=unit_files)
+
+
+def _read_nodes(stored: object, mapping: Mapping) -> dict[str, Node]:
+    """Return the nodes by name. Raises ValueError unless they are the members and the workers of the mapping."""
+    nodes = {node.name: node for node in TypeAdapter(list[Node]).validate_python(stored)}
+    hosts = {member.name for member in mapping.members} | {worker.name for worker in mapping.workers}
+    if unmatched := sorted(nodes.keys() ^ hosts):
+        raise ValueError(f"{unmatched[0]} is only in the mapping, or only in `nodes`")
+    return nodes
 
 
 def _read_network(stored: dict[str, Any]) -> HostNetwork:
     """Return a member's network. Folders of release 0.3.0 and earlier have none."""
-    # dict() raises TypeError or ValueError for a value of another type, which the callers of from_json expect.
+    # dict() raises TypeError or ValueError for a value of another type, which from_json reports.
     data = dict(stored)
     return HostNetwork(
         old_link=_read_link(data.get("old_link")),

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcd_renumber.artifacts.earlier_releases import Release, release_of, run_in_release
+from etcd_renumber.artifacts.files import CHANGE_JSON
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.command_pattern import describe, matches
 from etcd_renumber.model.problem import Problem, Refused
@@ -21,6 +22,10 @@ COMPARE = """
 from etcd_renumber.reports.compared import compared
 from etcd_renumber.reports.evidence.commands import Ran
 exactly, problems = compared(request["change"], request["digest"], [Ran(**one) for one in request["ran"]])
+if not exactly and not problems:
+    # `compared` hides why it cannot load the plan. This raises that error.
+    from etcd_renumber.planning.plan import from_json
+    from_json(request["change"])
 result = exactly, [vars(problem) for problem in problems]
 """
 # Release 0.3.0 has no codes. Its archived wording cannot change, so the hint identifies each kind of problem.
@@ -34,15 +39,21 @@ CODE_BY_HINT = {
 def audit_commands(change_json: str, digest: str, commands: list[JournalCommand]) -> tuple[bool, list[Problem]]:
     """Return whether exactly the planned commands were run, and every difference.
 
-    Journals without commands give no differences.
+    Journals without commands give no differences. If the plan cannot be loaded, a warning gives the reason.
     """
     if not commands:
         return False, []
-    if release := release_of(json.loads(change_json)):
-        return _audit_with_release(release, change_json, digest, commands)
-    change = _load_change(change_json, digest)
-    if change is None:
-        return False, []
+    try:
+        if release := release_of(json.loads(change_json)):
+            return _audit_with_release(release, change_json, digest, commands)
+        return _audit(replace(from_json(change_json), digest=digest), commands)
+    except Refused as refused:
+        fact = f"the commands in the journals were NOT compared with the plan: {refused}"
+        hint = "run `etcd-renumber review` on this folder, and `report` of the release that rendered it"
+        return False, [Problem(fact, CHANGE_JSON, hint=hint, severity="warning", code="commands-not-compared")]
+
+
+def _audit(change: Change, commands: list[JournalCommand]) -> tuple[bool, list[Problem]]:
     by_host: dict[str, list[JournalCommand]] = defaultdict(list)
     for command in commands:
         by_host[command.host].append(command)
@@ -67,24 +78,12 @@ def _audit_with_release(
         for command in commands
     ]
     request = {"change": change_json, "digest": digest, "ran": entries}
-    try:
-        is_exact, serialised_problems = run_in_release(release, COMPARE, request)
-    except Refused as refused:
-        fact = f"the commands in the journals were not compared with the plan: {refused}"
-        return False, [Problem(fact, severity="warning", code="commands-not-compared")]
+    is_exact, serialised_problems = run_in_release(release, COMPARE, request)
     problems = []
     for fields in serialised_problems:
         code = fields.pop("code", None) or CODE_BY_HINT[fields["hint"]]
         problems.append(Problem(code=code, **fields))
     return is_exact, problems
-
-
-def _load_change(text: str, digest: str) -> Change | None:
-    """Return the plan of a change.json, or None if this release cannot plan it again."""
-    try:
-        return replace(from_json(text), digest=digest)
-    except (Refused, KeyError, TypeError, ValueError):
-        return None
 
 
 def _find_unexpected(rules: HostRules, commands: list[JournalCommand]) -> Iterator[Problem]:
