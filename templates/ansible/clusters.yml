@@ -113,7 +113,10 @@
 
         - name: Save the output of run.sh
           ansible.builtin.copy:
-            content: "{{ ran.stdout | default('') }}\n{{ ran.stderr | default('') }}\n"
+            content: |
+              {{ ran.stdout | default('') }}
+              {{ ran.stderr | default('') }}
+              exit_status={{ ran.rc | default(1) }}
             dest: "{{ fetched }}/run.log"
             mode: "0644"
           delegate_to: localhost
