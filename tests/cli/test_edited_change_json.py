@@ -18,8 +18,8 @@ from etcd_renumber.planning.plan import from_json
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.reports.change_report import render_change_report
 from harness.paths import ROOT
-from tests.support.recorded import unpack
-from tests.support.whole_cluster import complete
+from tests.support.release_archives import unpack
+from tests.support.whole_cluster import plan_complete_move
 
 REMOVED = object()
 SCHEMA = "change-json-schema"
@@ -146,7 +146,7 @@ def test_export_refuses_a_host_without_a_folder(folder: Path) -> None:
 
 
 def test_the_nodes_and_addons_of_a_whole_cluster_are_checked(tmp_path: Path) -> None:
-    change_json = complete(tmp_path).json
+    change_json = plan_complete_move(tmp_path).json
     for key, value, code, reported_key in (
         ("nodes/4", REMOVED, UNUSABLE, "nodes"),
         ("nodes/0/node_name", None, SCHEMA, "nodes.0.node_name"),
