@@ -13,39 +13,41 @@ from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
 from harness.lab_change import LabChange, file_checksums
 from harness.versions import CURRENT_VERSION, OLD_VERSION
-from tests.support import cluster_checks as state
+from tests.support import cluster_checks
 from tests.support.lab_cluster import spec_id
 
-SHAPES = [ClusterSpec(version, workers=(worker(1),)) for version in (CURRENT_VERSION, OLD_VERSION)]
+SPECS = [ClusterSpec(version, workers=(worker(1),)) for version in (CURRENT_VERSION, OLD_VERSION)]
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id)
+@pytest.mark.parametrize("cluster", SPECS, indirect=True, ids=spec_id)
 def test_the_same_cluster_returns_with_all_its_data(cluster: LabCluster, tmp_path: Path) -> None:
-    real = LabChange(cluster, tmp_path, method="bridge")
-    before = real.members("master1")
+    lab_change = LabChange(cluster, tmp_path, method="bridge")
+    before = lab_change.members("master1")
     with ApiLoad(cluster) as load:
         load.wait_for(200)
-        real.reboot_on_new_addresses(crash=True)
-        untouched = file_checksums(cluster)
-        began, known = time.monotonic(), len(load.acked)
-        real.run_plan(until="master1 preflight")
+        lab_change.reboot_on_new_addresses(crash=True)
+        checksums = file_checksums(cluster)
+        began, writes_before = time.monotonic(), len(load.acked)
+        lab_change.run_plan(until="master1 preflight")
         load.wait_for(100)
-        first = load.acked[known][1]
-        assert file_checksums(cluster) == untouched
-        real.run_plan(start="master1 preflight", until="master2 move")
+        first_write_at = load.acked[writes_before][1]
+        assert file_checksums(cluster) == checksums
+        lab_change.run_plan(start="master1 preflight", until="master2 move")
         cluster.reboot("master2")
-        real.apply("master2", "reconnect")
-        real.run_plan(start="master2 move")
+        lab_change.apply("master2", "reconnect")
+        lab_change.run_plan(start="master2 move")
         load.wait_for(100)
-    print(f"first write {first - began:.1f} s after the first reconnect began")
-    print(load.summary(), real.format_durations(), sep="\n")
+    print(f"first write {first_write_at - began:.1f} s after the first reconnect began")
+    print(load.summary(), lab_change.format_durations(), sep="\n")
     assert load.lost() == []
-    assert {name: m[0] for name, m in real.members("master1").items()} == {name: m[0] for name, m in before.items()}
-    state.assert_change_is_complete(cluster, real)
+    assert {name: member[0] for name, member in lab_change.members("master1").items()} == {
+        name: member[0] for name, member in before.items()
+    }
+    cluster_checks.assert_change_is_complete(cluster, lab_change)
     cluster.wait_ready(["worker1"])
-    state.create_deployment(cluster)
-    state.assert_kubeadm_works(cluster, "master1")
-    state.assert_works_without_old_addresses(cluster, real, seconds=60)
+    cluster_checks.create_deployment(cluster)
+    cluster_checks.assert_kubeadm_works(cluster, "master1")
+    cluster_checks.assert_works_without_old_addresses(cluster, lab_change, seconds=60)
     accept(cluster)
 
 
@@ -57,21 +59,21 @@ def test_the_same_cluster_returns_with_all_its_data(cluster: LabCluster, tmp_pat
 )
 def test_a_worker_that_uses_an_old_control_plane_address_recovers(cluster: LabCluster, tmp_path: Path) -> None:
     """Run `on`, the command that RUNBOOK.md gives for kubelet.conf, and `off` when no file has the old address."""
-    real = LabChange(cluster, tmp_path, method="bridge")
+    lab_change = LabChange(cluster, tmp_path, method="bridge")
     old, new = str(cluster.spec.nodes[0].old), str(cluster.spec.nodes[0].new)
-    at = cluster["worker1"]
-    at.write_text("/root/reconnect.sh", (real.folder / "reconnect.sh").read_text())
-    real.reboot_on_new_addresses(crash=True)
-    real.apply("master1", "reconnect")
-    at.run_or_fail(["bash", "/root/reconnect.sh", "on"])
+    worker_host = cluster["worker1"]
+    worker_host.write_text("/root/reconnect.sh", (lab_change.folder / "reconnect.sh").read_text())
+    lab_change.reboot_on_new_addresses(crash=True)
+    lab_change.apply("master1", "reconnect")
+    worker_host.run_or_fail(["bash", "/root/reconnect.sh", "on"])
     cluster.wait_ready(["master1", "worker1"])
-    state.assert_leases_are_renewed(cluster)
-    real.run_plan(start="master1 preflight", until="master1 release")
-    page = (real.folder / "RUNBOOK.md").read_text()
-    line = next(row.strip() for row in page.splitlines() if row.strip().startswith(f"sed -i 's#https://{old}:#"))
-    at.run_or_fail(["bash", "-c", line])
-    real.run_plan(start="master1 release")
-    at.run_or_fail(["bash", "/root/reconnect.sh", "off"])
-    state.assert_leases_are_renewed(cluster)
-    assert f"server: https://{new}:6443" in at.read_text("/etc/kubernetes/kubelet.conf")
+    cluster_checks.assert_leases_are_renewed(cluster)
+    lab_change.run_plan(start="master1 preflight", until="master1 release")
+    page = (lab_change.folder / "RUNBOOK.md").read_text()
+    sed_command = next(row.strip() for row in page.splitlines() if row.strip().startswith(f"sed -i 's#https://{old}:#"))
+    worker_host.run_or_fail(["bash", "-c", sed_command])
+    lab_change.run_plan(start="master1 release")
+    worker_host.run_or_fail(["bash", "/root/reconnect.sh", "off"])
+    cluster_checks.assert_leases_are_renewed(cluster)
+    assert f"server: https://{new}:6443" in worker_host.read_text("/etc/kubernetes/kubelet.conf")
     accept(cluster)

@@ -11,7 +11,7 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from harness.lab_change import on_workstation, performing_manual_steps
 from harness.versions import CURRENT_VERSION
-from tests.support import cluster_checks as state
+from tests.support import cluster_checks
 from tests.support.lab_cluster import lab_cluster
 from tests.support.readme_change import follow_readme
 from tests.support.ssh import AS_ROOT
@@ -27,6 +27,6 @@ def test_a_real_control_plane_from_collect_to_the_report(tmp_path: Path) -> None
             load.wait_for(100)
         print(load.summary())
         assert load.lost() == []
-        state.assert_node_addresses(cluster, "new")
-        state.assert_administration_works(cluster)
+        cluster_checks.assert_node_addresses(cluster, "new")
+        cluster_checks.assert_administration_works(cluster)
         accept(cluster)

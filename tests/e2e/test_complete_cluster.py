@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters, worker
 from harness.lab_change import COMPLETE, collect_and_render, on_workstation, performing_manual_steps
 from harness.versions import CURRENT_VERSION
-from tests.support import cluster_checks as state
+from tests.support import cluster_checks
 from tests.support.lab_cluster import lab_cluster
 
 
@@ -24,27 +24,27 @@ def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path
         with Probes(cluster) as probes, ApiLoad(cluster, pause=0.1) as load, performing_manual_steps(cluster, folder):
             output = on_workstation(cluster, tmp_path, "bash", folder / "run.sh", "apply", "--yes", "--wait", "120")
             load.wait_for(50)
-            broken = probes.wait_until_working(60)
+            broken_routes = probes.wait_until_working(60)
         print(output, probes.summary(), load.summary(), sep="\n")
         assert load.lost() == []
-        assert not broken
+        assert not broken_routes
         assert probes.traffic().restarted == ()
         assert "Broken pipe" not in output
         on_workstation(cluster, tmp_path, "etcd-renumber", "report", folder)
 
-        state.assert_change_is_complete(cluster, KubeadmDriver(open_change_folder(folder), folder, cluster))
-        state.assert_kubeadm_works(cluster, "master2")
+        cluster_checks.assert_change_is_complete(cluster, KubeadmDriver(open_change_folder(folder), folder, cluster))
+        cluster_checks.assert_kubeadm_works(cluster, "master2")
         acceptance.accept(cluster)
 
 
 def test_run_sh_stops_while_flannel_is_not_restarted_and_the_cluster_is_not_accepted(tmp_path: Path) -> None:
     with lab_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, tmp_path)
-        step = next(line.line for line in open_change_folder(folder).order if line.phase == "check-network")
+        check_step = next(step.line for step in open_change_folder(folder).order if step.phase == "check-network")
         apply = ("bash", folder / "run.sh", "apply", "--yes")
-        on_workstation(cluster, tmp_path, *apply, "--to", step - 1)
-        stopped = cluster.workstation.run([*apply, "--wait", "10"])
-        assert stopped.exit == 3 and "[plugin-not-restarted]" in stopped.text, stopped.text
+        on_workstation(cluster, tmp_path, *apply, "--to", check_step - 1)
+        result = cluster.workstation.run([*apply, "--wait", "10"])
+        assert result.exit == 3 and "[plugin-not-restarted]" in result.text, result.text
         with pytest.raises(acceptance.NotAccepted) as failure:
             acceptance.accept(cluster, seconds=15)
         assert (failure.value.check, failure.value.after_reboot) == ("paths", False)

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a lab node needs root
 
 MASTERS = masters(2)
 (WORKER,) = workers(1)
-EVERY_NODE = ("master1", "master2", "worker1")
+ALL_NODES = ("master1", "master2", "worker1")
 # The VIP of another service, which the change must not disturb.
 INGRESS_VIP = VIP.old + 94
 INGRESS = f"""vrrp_instance ingress {{
@@ -42,7 +42,7 @@ INGRESS = f"""vrrp_instance ingress {{
 """
 
 
-def haproxy(address: Address | str, members: list[Node]) -> str:
+def haproxy_config(address: Address | str, members: list[Node]) -> str:
     servers = "".join(f"  server {member.name} {member.old}:6443 check\n" for member in members)
     timeouts = "  timeout connect 2s\n  timeout client 1h\n  timeout server 1h\n"
     return f"defaults\n  mode tcp\n{timeouts}listen api\n  bind {address}:{PORT}\n{servers}"
@@ -61,11 +61,11 @@ def files_of(members: list[Node], *, unicast: bool, bind: Address | str = "*") -
         )
         script = f"#!/bin/bash\nif ip address | grep -qw {VIP.old}; then\n  : </dev/tcp/{VIP.old}/{PORT}\nfi\n"
         files[member] = {
-            HAPROXY: haproxy(bind, members),
+            HAPROXY: haproxy_config(bind, members),
             KEEPALIVED: keepalived + INGRESS.replace("{priority}", str(priority)),
             CHECK_SCRIPT: script,
         }
-    return {**files, WORKER: {HAPROXY: haproxy("127.0.0.1", members)}}
+    return {**files, WORKER: {HAPROXY: haproxy_config("127.0.0.1", members)}}
 
 
 def remove_old_addresses(lab: EndpointLab) -> None:
@@ -79,13 +79,15 @@ def restore_old_addresses(lab: EndpointLab) -> None:
         lab.machines[name].add_address(f"{lab.change.cluster.nodes[name].old}/24")
 
 
-def kill_before_reload(lab: EndpointLab, name: str, *words: str) -> None:
+def kill_before_reload(lab: EndpointLab, name: str, *arguments: str) -> None:
     """Run a phase, and kill it when it has installed its files and reloaded nothing."""
     machine = lab.machines[name]
     machine.write_text("/usr/local/sbin/systemctl", "#!/bin/sh\nkill -KILL $(cat /run/runbook.pid)\n", 0o755)
-    ran = machine.run(["bash", "-c", 'echo $$ >/run/runbook.pid; exec bash /root/change/runbook.sh "$@"', "-", *words])
+    result = machine.run(
+        ["bash", "-c", 'echo $$ >/run/runbook.pid; exec bash /root/change/runbook.sh "$@"', "-", *arguments]
+    )
     machine.path("/usr/local/sbin/systemctl").unlink()
-    assert ran.exit in (-9, 137), ran.text
+    assert result.exit in (-9, 137), result.text
 
 
 @pytest.mark.parametrize("unicast", [False, True], ids=["multicast", "unicast"])
@@ -101,7 +103,7 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         with lab.probing(VIP.old, "127.0.0.1"), lab.never_two_holders(VIP.new), lab.never_two_holders(INGRESS_VIP):
             kill_before_reload(lab, "master1", "apply", "open-endpoint")
             assert lab.holders(VIP.new) == []
-            for name in EVERY_NODE:
+            for name in ALL_NODES:
                 lab.run(name, "apply", "open-endpoint")
         assert watcher.is_running
         lab.run("master2", "verify", "open-endpoint")
@@ -114,13 +116,13 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         lab.run("master1", "apply", "close-endpoint", expect=3)
         lab.pretend_completed("check-references")
 
-        inside = lab.watch(VIP.old, WORKER.old)
+        node_watcher = lab.watch(VIP.old, WORKER.old)
         assert "(ID vip-client:worker1)" in lab.run("master1", "apply", "close-endpoint", expect=3).err
-        assert inside.is_running
+        assert node_watcher.is_running
         lab.machines["worker1"].run_or_fail(["ss", "-Kt", "dst", str(VIP.old)])
         watcher = lab.watch(VIP.old, OUTSIDE)
         with lab.probing(VIP.new, "127.0.0.1"), lab.never_two_holders(VIP.new), lab.never_two_holders(INGRESS_VIP):
-            assert OUTSIDE in lab.run_at_once(EVERY_NODE, "apply", "close-endpoint")["master1"].out
+            assert OUTSIDE in lab.run_at_once(ALL_NODES, "apply", "close-endpoint")["master1"].out
             assert watcher.wait(2).exit == 7
             remove_old_addresses(lab)
             time.sleep(5)
@@ -136,17 +138,17 @@ def test_the_vip_moves_and_comes_back(tmp_path: Path, unicast: bool) -> None:
         lab.run("master1", "undo", "open-endpoint", expect=3)
         restore_old_addresses(lab)
         with lab.probing(VIP.new):
-            for name in reversed(EVERY_NODE):
+            for name in reversed(ALL_NODES):
                 lab.run(name, "undo", "close-endpoint")
             for name in reversed(lab.masters) if unicast else ():
                 lab.run(name, "undo", "switch-vrrp")
         lab.wait_for_holder(VIP.old, "master1")
         lab.use_server(VIP.old)
-        through_own_haproxy = lab.watch("127.0.0.1", "127.0.0.1")
+        local_watcher = lab.watch("127.0.0.1", "127.0.0.1")
         with lab.probing(VIP.old):
-            for name in reversed(EVERY_NODE):
+            for name in reversed(ALL_NODES):
                 lab.run(name, "undo", "open-endpoint")
-        assert not through_own_haproxy.is_running
+        assert not local_watcher.is_running
         assert lab.holders(VIP.new) == []
         assert [lab.texts(path) for path in (HAPROXY, KEEPALIVED, CHECK_SCRIPT)] == originals
 
@@ -170,10 +172,10 @@ def test_a_unicast_vip_that_stays_never_has_two_masters(tmp_path: Path) -> None:
     members = [replace(member, new=member.old + 100) for member in MASTERS]
     files = files_of(members, unicast=True)
 
-    def on_each_master(*words: str) -> None:
+    def on_each_master(*arguments: str) -> None:
         """Wait after each node for longer than keepalived needs to elect a second master."""
         for name in lab.masters:
-            lab.run(name, *words)
+            lab.run(name, *arguments)
             time.sleep(4)
 
     with endpoint_lab(tmp_path, files, ApiAddress(VIP.old, VIP.old)) as lab:
@@ -202,7 +204,7 @@ def test_programs_in_containers_check_and_load_their_single_files(tmp_path: Path
         del files[member][CHECK_SCRIPT]
         files[member][KEEPALIVED] = files[member][KEEPALIVED].replace(CHECK_SCRIPT, "/bin/true")
     # A second bind with the same ID is invalid.
-    files[WORKER] = {HAPROXY: haproxy(WORKER.old, MASTERS).replace(f":{PORT}", f":{PORT} id 1")}
+    files[WORKER] = {HAPROXY: haproxy_config(WORKER.old, MASTERS).replace(f":{PORT}", f":{PORT} id 1")}
     files[MASTERS[1]][HAPROXY] = files[MASTERS[1]][HAPROXY].replace(f":{PORT}", f":{PORT} id 1")
 
     with endpoint_lab(tmp_path, files, VIP, in_containers=("master1", "worker1")) as lab:
@@ -222,12 +224,12 @@ def test_programs_in_containers_check_and_load_their_single_files(tmp_path: Path
             assert lab.holders(VIP.new) == ["master1"]
 
             # A run was killed while it overwrote the file.
-            opened = master.read_text(HAPROXY)
-            master.write_text("/etc/haproxy/.haproxy.cfg.etcd-renumber", opened)
+            opened_config = master.read_text(HAPROXY)
+            master.write_text("/etc/haproxy/.haproxy.cfg.etcd-renumber", opened_config)
             master.write_text(f"{lab.change.state_directory}/overwriting.note", HAPROXY)
             os.truncate(master.path(HAPROXY), 20)
             lab.run("master1", "apply", "open-endpoint")
-            assert master.read_text(HAPROXY) == opened
+            assert master.read_text(HAPROXY) == opened_config
 
             lab.run("master1", "undo", "open-endpoint")
         assert lab.holders(VIP.new) == []

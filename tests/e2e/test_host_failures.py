@@ -10,26 +10,26 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from harness.lab_change import START, LabChange, under_load
-from tests.support import cluster_checks as state
+from tests.support import cluster_checks
 from tests.support.lab_cluster import ON_BOTH_VERSIONS
 
 pytestmark = ON_BOTH_VERSIONS
 HOST = "master2"
-FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
+KUBELET_FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
 
 
 @pytest.fixture(scope="module")
 def lab_change(cluster: LabCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LabChange]:
     """Provide a cluster just before the move of HOST. Each test returns it to that state and loses no write."""
-    with under_load(cluster, tmp_path_factory.mktemp("trouble"), f"{HOST} move") as (made, _):
-        yield made
+    with under_load(cluster, tmp_path_factory.mktemp("failures"), f"{HOST} move") as (change, _):
+        yield change
 
 
-def goes_back(lab_change: LabChange) -> None:
+def undo_move_and_check(lab_change: LabChange) -> None:
     lab_change.undo(HOST, "move")
-    state.assert_leases_are_renewed(lab_change.cluster)
-    state.assert_node_addresses(lab_change.cluster, "old", HOST)
-    assert state.files_with(lab_change.cluster, "new", HOST) == []
+    cluster_checks.assert_leases_are_renewed(lab_change.cluster)
+    cluster_checks.assert_node_addresses(lab_change.cluster, "old", HOST)
+    assert cluster_checks.files_with(lab_change.cluster, "new", HOST) == []
 
 
 def test_power_failure_while_kubelet_is_stopped(lab_change: LabChange) -> None:
@@ -39,9 +39,9 @@ def test_power_failure_while_kubelet_is_stopped(lab_change: LabChange) -> None:
     lab_change.cluster.reboot(HOST)
     lab_change.cluster.wait_healthy(120)
     lab_change.cluster.wait_ready([HOST])
-    assert state.files_with(lab_change.cluster, "new", HOST) == []
+    assert cluster_checks.files_with(lab_change.cluster, "new", HOST) == []
     lab_change.apply(HOST, "move")
-    goes_back(lab_change)
+    undo_move_and_check(lab_change)
 
 
 def test_power_failure_after_all_renames(lab_change: LabChange) -> None:
@@ -49,9 +49,9 @@ def test_power_failure_after_all_renames(lab_change: LabChange) -> None:
     assert lab_change.run_and_kill(HOST, "apply", "move", before=START).exit == 137
     lab_change.cluster.reboot(HOST)
     lab_change.cluster.wait_healthy(120)
-    assert state.files_with(lab_change.cluster, "old", HOST) == []
+    assert cluster_checks.files_with(lab_change.cluster, "old", HOST) == []
     lab_change.apply(HOST, "move")
-    goes_back(lab_change)
+    undo_move_and_check(lab_change)
 
 
 def test_power_failure_between_renames(lab_change: LabChange) -> None:
@@ -59,29 +59,32 @@ def test_power_failure_between_renames(lab_change: LabChange) -> None:
 
     With both addresses everything runs, and undo works.
     """
-    rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"  # that of kubelet may call a load balancer
+    # kubelet.conf is not suitable here: it may point to a load balancer, and is then not rewritten.
+    rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"
     assert lab_change.run_and_kill(HOST, "apply", "move", before=rename).exit == 137
-    assert state.files_with(lab_change.cluster, "new", HOST) and state.files_with(lab_change.cluster, "old", HOST)
+    assert cluster_checks.files_with(lab_change.cluster, "new", HOST) and cluster_checks.files_with(
+        lab_change.cluster, "old", HOST
+    )
     lab_change.cluster.reboot(HOST)
     lab_change.cluster.wait_healthy(120)
-    goes_back(lab_change)
-    state.assert_no_staged_files(lab_change)
+    undo_move_and_check(lab_change)
+    cluster_checks.assert_no_staged_files(lab_change)
 
 
 def test_a_kubelet_that_cannot_start_is_found_while_etcd_runs(lab_change: LabChange) -> None:
     """An unknown flag makes kubelet exit at once. etcd has not been stopped and its peer URL is unchanged."""
     machine = lab_change[HOST]
-    before = machine.read_text(FLAGS)
-    machine.write_text(FLAGS, before.replace('="', '="--no-such-flag=yes '))
+    before = machine.read_text(KUBELET_FLAGS)
+    machine.write_text(KUBELET_FLAGS, before.replace('="', '="--no-such-flag=yes '))
     try:
-        ran = lab_change.apply(HOST, "move", expect=5)
-        assert "[kubelet-down]" in ran.text
+        result = lab_change.apply(HOST, "move", expect=5)
+        assert "[kubelet-down]" in result.text
         assert lab_change.members(HOST)[HOST][1].startswith("https://192.168.100.")
     finally:
-        now = machine.read_text(FLAGS)
-        machine.write_text(FLAGS, now.replace("--no-such-flag=yes ", ""))
-    assert state.files_with(lab_change.cluster, "new", HOST) == []
-    goes_back(lab_change)
+        current = machine.read_text(KUBELET_FLAGS)
+        machine.write_text(KUBELET_FLAGS, current.replace("--no-such-flag=yes ", ""))
+    assert cluster_checks.files_with(lab_change.cluster, "new", HOST) == []
+    undo_move_and_check(lab_change)
 
 
 def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(lab_change: LabChange) -> None:
@@ -93,21 +96,21 @@ def test_a_kubelet_unit_broken_since_the_last_reload_is_found_while_etcd_runs(la
         assert machine.etcd_pid() == pid
     finally:
         machine.path(drop_in).unlink()
-    goes_back(lab_change)
+    undo_move_and_check(lab_change)
 
 
 def test_a_move_whose_api_server_cannot_start_can_be_undone(lab_change: LabChange) -> None:
     """One of its certificates is unreadable. The runbook exits with status 5 and names the undo, which works."""
     machine = lab_change[HOST]
     ca = "/etc/kubernetes/pki/front-proxy-ca.crt"
-    good = machine.read_text(ca)
+    original = machine.read_text(ca)
     machine.write_text(ca, "broken\n")
     try:
-        ran = lab_change.apply(HOST, "move", expect=5)
-        assert "[api-not-ready]" in ran.text and "Rollback" in ran.text
+        result = lab_change.apply(HOST, "move", expect=5)
+        assert "[api-not-ready]" in result.text and "Rollback" in result.text
         refused = lab_change.apply("master3", "move", expect=3)
         assert re.search(r"192.168.110.11.*\[api-not-ready\]", refused.text) and printed_commands(refused) == []
     finally:
-        machine.write_text(ca, good)
-    goes_back(lab_change)
+        machine.write_text(ca, original)
+    undo_move_and_check(lab_change)
     assert printed_commands(lab_change.undo(HOST, "move")) == []

@@ -29,7 +29,7 @@ from harness.lab_recovery import (
 from harness.versions import CURRENT_VERSION
 from tests.support.lab_cluster import lab_cluster
 
-ALONE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none")
+SINGLE_NODE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none")
 
 
 def cut_power_under_load(cluster: LabCluster) -> ApiLoad:
@@ -40,7 +40,7 @@ def cut_power_under_load(cluster: LabCluster) -> ApiLoad:
 
 
 def test_one_node_is_recovered_on_itself_without_sshd() -> None:
-    with lab_cluster(ALONE) as cluster:
+    with lab_cluster(SINGLE_NODE) as cluster:
         machine = cluster["master1"]
         install_tool(machine)
         load = cut_power_under_load(cluster)
@@ -97,10 +97,10 @@ def test_edited_manifests_and_a_worker_without_ssh_are_recovered(tmp_path: Path)
         cluster.wait_healthy(120)
         worker.run_or_fail(["systemctl", "disable", "--now", "ssh"])
 
-        ran = recover(cluster, tmp_path, [master], expect=1)
+        result = recover(cluster, tmp_path, [master], expect=1)
 
-        assert "[node-not-recovered]" in ran.text
-        *commands, reboot = re.findall(r"(?m)^    (\S.*)", ran.out.rpartition("On worker2, run:")[2])
+        assert "[node-not-recovered]" in result.text
+        *commands, reboot = re.findall(r"(?m)^    (\S.*)", result.out.rpartition("On worker2, run:")[2])
         assert reboot == "sudo reboot"
         worker.run(["bash", "-c", "\n".join(commands)])
         cluster.reboot("worker2")
@@ -129,7 +129,7 @@ def test_a_cluster_is_recovered_after_kubeadm_init_over_its_data(tmp_path: Path)
 
 
 def test_a_recovery_after_reconnect_is_rolled_back(tmp_path: Path) -> None:
-    """The members are back through reconnect.sh, and somebody has reissued one peer certificate for its new address."""
+    """reconnect.sh has reconnected the members, and one peer certificate was reissued for its new address."""
     with lab_cluster(WHOLE) as cluster:
         nodes = running_nodes(cluster)
         boot_with_addresses(cluster)
@@ -169,17 +169,17 @@ def test_a_recovery_is_killed_at_every_command_and_finishes(tmp_path: Path) -> N
         move = Move(cluster, change_folders(tmp_path)[0])
         move.run_sh("apply", "--to", move.steps_of("preflight")[-1].line)
 
-        for line in open_change_folder(move.folder).order:
-            if line.host in ("master1", "worker1") and line.phase in ("repair", "redirect", "register", "cluster"):
-                print(line.host, line.phase, move.kill_at_every_command(line), "kills")
-            elif line.phase in ("repair", "redirect"):
-                move.run_sh("apply", "--from", line.line, "--to", line.line)
+        for step in open_change_folder(move.folder).order:
+            if step.host in ("master1", "worker1") and step.phase in ("repair", "redirect", "register", "cluster"):
+                print(step.host, step.phase, move.kill_at_every_command(step), "kills")
+            elif step.phase in ("repair", "redirect"):
+                move.run_sh("apply", "--from", step.line, "--to", step.line)
             # The NAT rules are lost.
-            if line == move.steps_of("redirect")[-1]:
+            if step == move.steps_of("redirect")[-1]:
                 cluster.reboot("master3")
-        for line in move.steps_of("switch"):
-            if line.host in ("master1", "worker1"):
-                print(line.host, line.phase, move.kill_at_every_command(line), "kills")
+        for step in move.steps_of("switch"):
+            if step.host in ("master1", "worker1"):
+                print(step.host, step.phase, move.kill_at_every_command(step), "kills")
 
         recover(cluster, tmp_path, nodes)
         assert len(change_folders(tmp_path)) == 1
@@ -188,17 +188,17 @@ def test_a_recovery_is_killed_at_every_command_and_finishes(tmp_path: Path) -> N
 
 
 def test_the_command_is_killed_again_and_again_and_finishes(tmp_path: Path) -> None:
-    """Each run lives three seconds longer. Every third one also takes the control plane node's power with it."""
+    """Each run is killed three seconds later. After every third one, the control plane node also loses power."""
     with lab_cluster(SINGLE) as cluster:
         load = cut_power_under_load(cluster)
-        for count in range(1, 9):
+        for attempt in range(1, 9):
             running = start_recover(cluster, tmp_path, cluster.spec.nodes)
-            deadline = time.monotonic() + 3 * count
+            deadline = time.monotonic() + 3 * attempt
             while running.is_running and time.monotonic() < deadline:
                 time.sleep(0.1)
             running.kill_all()
-            print(f"run {count}:", running.wait().text[-300:])
-            if count % 3 == 0:
+            print(f"run {attempt}:", running.wait().text[-300:])
+            if attempt % 3 == 0:
                 cluster.reboot("master1")
 
         recover(cluster, tmp_path, cluster.spec.nodes)

@@ -10,28 +10,24 @@ from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from harness.scenario import hosts, make_scenario
 from tests.support.external_etcd import external_etcd_scenario
 from tests.support.non_root_user import CURRENT_USER
-from tests.support.rehearse_command import RENDERED_EXAMPLE, interfaces_and_mounts
-
-# --- the whole of it ---
+from tests.support.rehearse_command import RENDERED_EXAMPLE, interfaces_and_mounts, rehearse_argv
 
 
 def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
     folder = tmp_path / "three-masters"
     shutil.copytree(RENDERED_EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
     before = interfaces_and_mounts()
-    argv = CURRENT_USER.command(
-        "from etcd_renumber.cli.main import main; main()", "rehearse", str(folder), "--control-plane"
-    )
-    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    argv = rehearse_argv(folder, "--control-plane")
+    result = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
     assert interfaces_and_mounts() == before
     run = last_rehearsal(folder)
     assert run and run.passed and run.control_plane and run.load
     assert run.control_plane.kubernetes == "1.20.3" and run.control_plane.own_bytes
     assert run.control_plane.lost_count == run.load.lost_count == 0
-    assert [h.internal_ip for h in run.control_plane.hosts] == [f"192.168.110.{10 + n}" for n in range(3)]
+    assert [host.internal_ip for host in run.control_plane.hosts] == [f"192.168.110.{10 + n}" for n in range(3)]
     assert all(lease.at_the_end for lease in run.control_plane.leases)
-    assert all(d.exit == 0 for d in run.lines)
+    assert all(step.exit == 0 for step in run.lines)
     traffic = run.control_plane.traffic
     assert traffic and set(traffic.by_kind()) == {"pod", "service", "dns", "api", "nodeport"}
     assert all(path.attempts > path.failed for path in traffic.paths)
@@ -40,15 +36,16 @@ def test_the_example_passes_on_a_real_control_plane(tmp_path: Path) -> None:
 
 def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_path: Path) -> None:
     """Use every option of the mapping on one host and one worker. No reference to an old address remains."""
-    made = make_scenario(tmp_path, hosts(1), workers=[{"name": "worker1"}], certificates="narrow", objects="kubeadm")
-    words = ("rehearse", str(made.folder), "--control-plane", "--endpoint", "none")
-    argv = CURRENT_USER.command("from etcd_renumber.cli.main import main; main()", *words)
-    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-    run = last_rehearsal(made.folder)
+    scenario = make_scenario(
+        tmp_path, hosts(1), workers=[{"name": "worker1"}], certificates="narrow", objects="kubeadm"
+    )
+    argv = rehearse_argv(scenario.folder, "--control-plane", "--endpoint", "none")
+    result = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    run = last_rehearsal(scenario.folder)
     assert run and run.passed and run.control_plane and run.control_plane.lost_count == 0
-    assert [(d.host, d.exit) for d in run.lines if d.what == "narrow"] == [("master1", 0)]
-    assert [(d.what, d.exit) for d in run.lines if d.host == "worker1"] == [("preflight", 0), ("move", 0)]
+    assert [(step.host, step.exit) for step in run.lines if step.what == "narrow"] == [("master1", 0)]
+    assert [(step.what, step.exit) for step in run.lines if step.host == "worker1"] == [("preflight", 0), ("move", 0)]
     assert [lease.at_the_end for lease in run.control_plane.leases if lease.name == "worker1"] == [True]
     assert run.control_plane.left == ()
 
@@ -56,17 +53,19 @@ def test_a_worker_without_an_endpoint_follows_and_certificates_are_narrowed(tmp_
 def test_external_etcd_is_rehearsed_with_member_and_api_server_hosts(tmp_path: Path) -> None:
     """Only the members move, and only their certificates keep the old addresses."""
     folder = external_etcd_scenario(tmp_path).folder
-    words = ("rehearse", str(folder), "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
-    argv = CURRENT_USER.command("from etcd_renumber.cli.main import main; main()", *words)
-    ran = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
-    print(ran.stdout, (folder / "rehearsal" / "REPORT.md").read_text(), sep="\n")
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    argv = rehearse_argv(folder, "--control-plane", "--fail", "etcd2:move:4", "--fail", "etcd3:down")
+    result = subprocess.run(argv, capture_output=True, text=True, env=CURRENT_USER.environment, check=False)
+    print(result.stdout, (folder / "rehearsal" / "REPORT.md").read_text(), sep="\n")
+    assert result.returncode == 0, result.stdout + result.stderr
     run = last_rehearsal(folder)
     assert run and run.passed and run.control_plane and run.load
     assert run.control_plane.lost_count == run.load.lost_count == 0
-    assert [h.name for h in run.control_plane.hosts] == ["etcd1", "etcd2", "etcd3", "master1", "master2"]
-    assert [h.runs for h in run.control_plane.hosts] == [("etcd",)] * 3 + [("api",)] * 2
-    assert all(bool(h.etcd) == ("etcd" in h.runs) and bool(h.api) == ("api" in h.runs) for h in run.control_plane.hosts)
-    assert {d.host for d in run.lines if d.what in ("widen", "switch")} == {"master1", "master2"}
-    left = [text for text in run.control_plane.left if ": certificate " not in text]
-    assert left == []
+    assert [host.name for host in run.control_plane.hosts] == ["etcd1", "etcd2", "etcd3", "master1", "master2"]
+    assert [host.runs for host in run.control_plane.hosts] == [("etcd",)] * 3 + [("api",)] * 2
+    assert all(
+        bool(host.etcd) == ("etcd" in host.runs) and bool(host.api) == ("api" in host.runs)
+        for host in run.control_plane.hosts
+    )
+    assert {step.host for step in run.lines if step.what in ("widen", "switch")} == {"master1", "master2"}
+    remaining = [text for text in run.control_plane.left if ": certificate " not in text]
+    assert remaining == []

@@ -13,14 +13,14 @@ from tests.support.cluster_facts import write_cluster
 from tests.support.rehearse_command import rehearse
 
 
-def folder_of(tmp: Path) -> tuple[Change, Path]:
+def render_cluster_move(tmp: Path) -> tuple[Change, Path]:
     change = plan(load(write_cluster(tmp)))
     write_folder(tmp / "out/prod", render(change), change.digest)
     return change, tmp / "out/prod"
 
 
 def test_every_step_passes_on_the_lab(tmp_path: Path) -> None:
-    change, folder = folder_of(tmp_path)
+    change, folder = render_cluster_move(tmp_path)
     run, _ = rehearse(folder, "--control-plane")
     assert run.passed and run.control_plane and not run.control_plane.own_bytes
-    assert {(line.host, line.what) for line in run.lines} == {(line.host, line.phase) for line in change.order}
+    assert {(step.host, step.what) for step in run.lines} == {(step.host, step.phase) for step in change.order}

@@ -12,10 +12,10 @@ from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import LabChange
 from harness.versions import CURRENT_VERSION, OLD_VERSION
-from tests.support import cluster_checks as state
+from tests.support import cluster_checks
 from tests.support.lab_cluster import spec_id
 
-SHAPES = [
+SPECS = [
     ClusterSpec(CURRENT_VERSION, joining=moving_masters(4, 4)),
     ClusterSpec(OLD_VERSION, joining=moving_masters(4, 4)),
     ClusterSpec(CURRENT_VERSION, endpoint="vip", node_ip=False),
@@ -30,22 +30,23 @@ SHAPES = [
 ]
 
 
-@pytest.mark.parametrize("cluster", SHAPES, indirect=True, ids=spec_id)
+@pytest.mark.parametrize("cluster", SPECS, indirect=True, ids=spec_id)
 def test_every_step_succeeds_and_the_cluster_works(cluster: LabCluster, tmp_path: Path) -> None:
     spec, first = cluster.spec, cluster.spec.nodes[0]
-    of_the_endpoint = {"endpoint": first.name} if spec.endpoint == "first" else {}
-    real = LabChange(cluster, tmp_path, objects="kubeadm", **of_the_endpoint)
+    endpoint_key = {"endpoint": first.name} if spec.endpoint == "first" else {}
+    lab_change = LabChange(cluster, tmp_path, objects="kubeadm", **endpoint_key)
     with ApiLoad(cluster) as load:
-        real.run_plan(until=f"{first.name} move")
-        if not spec.node_ip:  # kubelet takes the address that its host's name leads to
+        lab_change.run_plan(until=f"{first.name} move")
+        if not spec.node_ip:
+            # kubelet uses the address to which its host name resolves.
             cluster.rename({node.name: str(node.new) for node in spec.nodes})
-        real.run_plan(start=f"{first.name} move")
+        lab_change.run_plan(start=f"{first.name} move")
         load.wait_for(100)
-    print(load.summary(), real.format_durations(), sep="\n")
+    print(load.summary(), lab_change.format_durations(), sep="\n")
     assert load.lost() == []
     if len(spec.nodes) > 1 and spec.endpoint == "lb":
         assert load.unanswered == []
-    state.assert_change_is_complete(cluster, real)
-    state.assert_administration_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")
-    state.assert_works_without_old_addresses(cluster, real)
+    cluster_checks.assert_change_is_complete(cluster, lab_change)
+    cluster_checks.assert_administration_works(cluster, drained=spec.nodes[1].name if len(spec.nodes) > 1 else "")
+    cluster_checks.assert_works_without_old_addresses(cluster, lab_change)
     accept(cluster)

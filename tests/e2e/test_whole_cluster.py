@@ -59,7 +59,7 @@ def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path
     with lab_cluster(replace(SINGLE, version=version)) as cluster:
         cluster["master1"].run_or_fail(["sed", "-i", f"$a # proxy_password: {password}", manifest])
         move = collect(cluster, tmp_path)
-        assert [line.host for line in move.steps_of("switch")] == ["worker1", "worker2", "master1"]
+        assert [step.host for step in move.steps_of("switch")] == ["worker1", "worker2", "master1"]
         with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
@@ -116,10 +116,10 @@ def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
 
 def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_path: Path) -> None:
     with lab_cluster(SINGLE) as cluster:
-        put_haproxy_on(cluster, "worker1")
+        install_local_haproxy(cluster, "worker1")
         use_nftables(cluster)
         move = collect(cluster, tmp_path)
-        assert [line.host for line in move.steps_of("open-endpoint")] == ["worker1"]
+        assert [step.host for step in move.steps_of("open-endpoint")] == ["worker1"]
         with without_disruption(cluster):
             move.run_sh("apply")
         move.report()
@@ -130,11 +130,11 @@ def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_pat
         worker = cluster["worker2"]
         chain = re.findall(r"chain (endpoint-\S+/udp/dns__\S+)", worker.run_or_fail(["nft", "list", "ruleset"]))[0]
         worker.run_or_fail(["nft", "flush", "chain", "ip", "kube-proxy", chain])
-        verified = worker.run(["bash", f"{move.change.state_directory}/folder/runbook.sh", "verify", "finish"])
-        assert verified.exit == 1 and chain.split("-", 2)[2] in verified.out, verified.text
+        result = worker.run(["bash", f"{move.change.state_directory}/folder/runbook.sh", "verify", "finish"])
+        assert result.exit == 1 and chain.split("-", 2)[2] in result.out, result.text
 
 
-def put_haproxy_on(cluster: LabCluster, name: str) -> None:
+def install_local_haproxy(cluster: LabCluster, name: str) -> None:
     """Make kubelet connect to a load balancer on its own node, as Kubespray and kubeasz do."""
     machine = cluster[name]
     machine.write_text("/etc/haproxy/haproxy.cfg", LOCAL_HAPROXY)
@@ -149,7 +149,7 @@ def kube_proxy_settings(cluster: LabCluster) -> dict:
 
 
 def use_nftables(cluster: LabCluster) -> None:
-    """The reboot removes the rules of the other mode."""
+    """Switch kube-proxy to nftables mode. The reboot removes the rules of the previous mode."""
     settings = yaml.safe_dump(kube_proxy_settings(cluster) | {"mode": "nftables"})
     patch = json.dumps({"data": {"config.conf": settings}})
     cluster.kubectl_or_fail("patch", "configmap", "kube-proxy", "--namespace=kube-system", f"--patch={patch}")
@@ -159,17 +159,17 @@ def use_nftables(cluster: LabCluster) -> None:
 
 
 def request_serving_certificates(cluster: LabCluster) -> None:
-    """Switch serverTLSBootstrap on for the workers, and approve their first requests."""
+    """Enable serverTLSBootstrap for the workers, and approve their first requests."""
     for node in cluster.spec.workers:
         path = "/var/lib/kubelet/config.yaml"
         cluster[node.name].write_text(path, cluster[node.name].read_text(path) + "serverTLSBootstrap: true\n")
         cluster[node.name].run_or_fail(["systemctl", "restart", "kubelet"])
 
-    def pending() -> list[str]:
+    def pending_requests() -> list[str]:
         return [item["metadata"]["name"] for item in cluster.get("csr")["items"] if not item.get("status")]
 
-    wait_for_cluster("a request of each worker", 60, lambda: len(pending()) == len(cluster.spec.workers))
-    cluster.kubectl_or_fail("certificate", "approve", *pending())
+    wait_for_cluster("a request of each worker", 60, lambda: len(pending_requests()) == len(cluster.spec.workers))
+    cluster.kubectl_or_fail("certificate", "approve", *pending_requests())
 
 
 def serves_certificate(cluster: LabCluster, node: NodeSpec) -> bool:

@@ -24,9 +24,9 @@ from harness.lab_move import (
 )
 from tests.support.lab_cluster import lab_cluster
 
-OPERATOR = "203.0.113.7"
-# Where each new phase that changes something is killed.
-KILLED = {
+OPERATOR_ADDRESS = "203.0.113.7"
+# The phases of a move of the whole cluster that change something, and the host on which each is killed.
+KILL_HOSTS = {
     "add-address": "worker1",
     "open-endpoint": "master2",
     "cluster": "master1",
@@ -80,15 +80,15 @@ def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: P
     with lab_cluster(WHOLE) as cluster:
         move = collect(cluster, tmp_path)
         with ApiLoad(cluster, pause=0.1) as load:
-            for line in move.change.order:
-                if KILLED.get(line.phase) == line.host:
+            for step in move.change.order:
+                if KILL_HOSTS.get(step.phase) == step.host:
                     # run.sh would run a confirming phase together with the one before it.
-                    if line.phase not in CONFIRMING_PHASE.values():
-                        move.run_sh("apply", "--to", line.line - 1)
-                    kills = move.kill_at_every_command(line)
-                    print(f"{line.phase} on {line.host} was killed {kills} times")
+                    if step.phase not in CONFIRMING_PHASE.values():
+                        move.run_sh("apply", "--to", step.line - 1)
+                    kills = move.kill_at_every_command(step)
+                    print(f"{step.phase} on {step.host} was killed {kills} times")
                     assert kills > 0
-                if (line.phase, line.host) == ("switch", "worker1"):
+                if (step.phase, step.host) == ("switch", "worker1"):
                     # master3 has moved, and worker2 has both addresses but has not switched.
                     cluster.reboot("master3", "worker2")
                     acceptance.wait_until_working(cluster)
@@ -101,9 +101,9 @@ def test_with_a_wrong_gateway_the_host_comes_back_by_itself(tmp_path: Path) -> N
     """The wrong gateway is a machine that answers but does not route, and the operator is in a third network."""
     with lab_cluster(SINGLE) as cluster:
         cluster[NEWCOMER.name].run_or_fail(["sysctl", "-w", "net.ipv4.ip_forward=0"])
-        cluster.gateway.run_or_fail(["ip", "address", "add", OPERATOR, "dev", "lo"])
+        cluster.gateway.run_or_fail(["ip", "address", "add", OPERATOR_ADDRESS, "dev", "lo"])
         for subnet in (OLD_SUBNET, NEW_SUBNET):
-            cluster.gateway.run_or_fail(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR])
+            cluster.gateway.run_or_fail(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR_ADDRESS])
         move = collect(cluster, tmp_path, lambda mapping: mapping["networks"][0].update(gateway=str(NEWCOMER.new)))
 
         assert "[rolled-back]" in move.run_sh("apply", expect=5).text
