@@ -22,11 +22,11 @@ def three_clusters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_the_report_can_be_sorted_in_a_light_and_a_dark_browser(fleet: None, tmp_path: Path) -> None:
     run_tool("report", "fleet", expect=1)
-    (light, said), (dark, more) = (
-        measure_layout(Path("fleet/REPORT.html"), tmp_path, *how) for how in ((1200, False), (380, True))
+    (light, light_console), (dark, dark_console) = (
+        measure_layout(Path("fleet/REPORT.html"), tmp_path, *settings) for settings in ((1200, False), (380, True))
     )
     assert (
-        said + more == []
+        light_console + dark_console == []
         and light.background != dark.background
         and light.text != dark.text
         and dark.content_width <= dark.width
@@ -42,7 +42,7 @@ def test_the_export_passes_ansible_lint(fleet: None, monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.parametrize(
-    ("playbook", "values", "why"),
+    ("playbook", "extra_vars", "message"),
     [
         ("hosts.yml", "{}", "Name one cluster"),
         ("hosts.yml", "cluster=c1,c2", "Name one cluster"),
@@ -51,9 +51,9 @@ def test_the_export_passes_ansible_lint(fleet: None, monkeypatch: pytest.MonkeyP
         ("clusters.yml", '{"cluster_count": 6}', "Set job slicing to 1"),
     ],
 )
-def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, values: str, why: str) -> None:
+def test_a_playbook_refuses_before_it_connects(fleet: None, playbook: str, extra_vars: str, message: str) -> None:
     offline = ("unshare", "--map-root-user", "--net", "ansible-playbook", "-i", "fleet/inventory.yml")
-    assert why in run(*offline, f"fleet/{playbook}", "-e", values, expect=2).rpartition("fatal: ")[2]
+    assert message in run(*offline, f"fleet/{playbook}", "-e", extra_vars, expect=2).rpartition("fatal: ")[2]
 
 
 def test_hosts_yml_keeps_the_ssh_options_and_the_port_of_the_site() -> None:
@@ -71,7 +71,7 @@ def test_hosts_yml_keeps_the_ssh_options_and_the_port_of_the_site() -> None:
     Path("fleet/group_vars").mkdir()
     Path("fleet/group_vars/nodes.yml").write_text(yaml.safe_dump(settings))
     run("ansible-playbook", "-i", "fleet/inventory.yml", "fleet/hosts.yml", "-e", "cluster=c1", expect=4)
-    old = yaml.safe_load(Path("fleet/inventory.yml").read_text())["nodes"]["hosts"]["master1@c1"]["old_address"]
+    old_address = yaml.safe_load(Path("fleet/inventory.yml").read_text())["nodes"]["hosts"]["master1@c1"]["old_address"]
     calls = [call for call in Path("ssh.calls").read_text().splitlines() if "/bin/sh" in call]
     assert calls
-    assert all("ProxyJump=bastion.invalid" in call and f"HostKeyAlias=[{old}]:2222 " in call for call in calls)
+    assert all("ProxyJump=bastion.invalid" in call and f"HostKeyAlias=[{old_address}]:2222 " in call for call in calls)

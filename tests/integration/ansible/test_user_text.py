@@ -8,7 +8,10 @@ from etcd_renumber.export.ansible import export_fleet
 from harness.scenario import hosts, make_scenario
 from tests.support.command_line import run
 
-WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
+ARGUMENTS = [
+    "/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~",
+    "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe",
+]  # fmt: skip
 PLAYBOOK = """\
 - hosts: localhost
   connection: local
@@ -21,14 +24,14 @@ PLAYBOOK = """\
 """
 
 
-def exported(tmp: Path) -> Path:
-    export_fleet([make_scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
+def export_cluster(tmp: Path) -> Path:
+    export_fleet([make_scenario(tmp, hosts(1), address_command=" ".join(ARGUMENTS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 
 def test_ansible_passes_the_arguments_on_unchanged(tmp_path: Path) -> None:
-    fleet = exported(tmp_path)
-    (fleet / "words.yml").write_text(PLAYBOOK)
-    (fleet / "record.sh").write_text("printf '%s\\n' \"$@\" >words.txt\n")
-    run("ansible-playbook", fleet / "words.yml")
-    assert (fleet / "words.txt").read_text(encoding="utf-8").splitlines() == WORDS
+    fleet = export_cluster(tmp_path)
+    (fleet / "record.yml").write_text(PLAYBOOK)
+    (fleet / "record.sh").write_text("printf '%s\\n' \"$@\" >arguments.txt\n")
+    run("ansible-playbook", fleet / "record.yml")
+    assert (fleet / "arguments.txt").read_text(encoding="utf-8").splitlines() == ARGUMENTS

@@ -12,10 +12,10 @@ import pytest
 from etcd_renumber.validation.etcd_flags import IGNORED, TABLE, explain_missing_flag, look_up_flag
 from harness.etcd import MINORS
 
-# Flags that `--help` leaves out, in whichever minor.
+# Flags that `--help` omits in at least one minor version.
 HIDDEN = {*IGNORED.split(), "config-file", "version", "help", "enable-grpc-gateway", "log-output", "unsafe-no-fsync"}
-# Those that came with a later patch than the one that is tried.
-LATER = {
+# Flags that were added in a later patch release than the tested one.
+IN_LATER_PATCHES = {
     "3.3": set(),
     "3.4": {"listen-client-http-urls", "tls-min-version", "tls-max-version", "next-cluster-version-compatible"},
     "3.5": {"experimental-snapshot-catchup-entries"},
@@ -26,13 +26,14 @@ LATER = {
 
 @pytest.mark.parametrize("minor", MINORS)
 def test_the_table_matches_the_help_of_etcd(minor: str, etcd_folder_of: Callable[[str], Path]) -> None:
-    ran = subprocess.run([etcd_folder_of(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
-    said = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", ran.stdout + ran.stderr))
-    ours = {name for name in TABLE if not explain_missing_flag(name, minor)}
-    said -= {"discovery", "discovery-proxy"} if minor == "3.7" else set()  # its help has them still, and it does not
-    assert said - ours == set()
+    result = subprocess.run([etcd_folder_of(minor) / "etcd", "--help"], capture_output=True, text=True, check=False)
+    in_help = set(re.findall(r"(?m)^[ \t]+--?([a-z0-9][a-z0-9-]+)", result.stdout + result.stderr))
+    in_table = {name for name in TABLE if not explain_missing_flag(name, minor)}
+    # etcd 3.7 has removed these flags, but its help still lists them.
+    in_help -= {"discovery", "discovery-proxy"} if minor == "3.7" else set()
+    assert in_help - in_table == set()
     hidden = {*HIDDEN, "experimental-enable-lease-checkpoint-persist"} if minor == "3.4" else HIDDEN
-    assert ours - said - hidden - LATER[minor] == set()
+    assert in_table - in_help - hidden - IN_LATER_PATCHES[minor] == set()
     assert look_up_flag("experimental-initial-corrupt-check") and explain_missing_flag(
         "experimental-initial-corrupt-check", "3.7"
     )

@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,9 +17,10 @@ from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from harness.paths import ROOT
 from tests.support.rehearse_command import interfaces_and_mounts
 from tests.support.single_node import booted_node
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a lab node needs root")
-OWNER = """
+OWNER_PROGRAM = """
 import time
 from tests.support.single_node import booted_node
 with booted_node() as node:
@@ -93,7 +93,7 @@ def test_a_phase_that_run_sh_starts_as_a_systemd_service_gets_sigpipe(node: Mach
 @contextmanager
 def owner_process(*prefix: str) -> Iterator[tuple[subprocess.Popen[str], int, list[str]]]:
     """Start a process that owns a node. Provide it, the node's systemd, and the node's state and cgroup type."""
-    argv = [*prefix, sys.executable, "-c", OWNER]
+    argv = [*prefix, sys.executable, "-c", OWNER_PROGRAM]
     with subprocess.Popen(argv, cwd=ROOT, stdout=subprocess.PIPE, text=True) as owner:
         try:
             pid, *facts = owner.stdout.readline().split()
@@ -103,18 +103,19 @@ def owner_process(*prefix: str) -> Iterator[tuple[subprocess.Popen[str], int, li
 
 
 def wait_until_removed(owner: int, systemd: int) -> None:
-    deadline = time.monotonic() + 60
-    while cgroups_of(owner) or Path(f"/proc/{systemd}").exists():
-        assert time.monotonic() < deadline, cgroups_of(owner)
-        time.sleep(0.1)
+    wait_for(
+        lambda: not cgroups_of(owner) and not Path(f"/proc/{systemd}").exists(),
+        "the node and its cgroups are removed",
+        details=lambda: str(cgroups_of(owner)),
+    )
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=lambda number: number.name)
-def test_nothing_is_left_when_the_owner_gets_a_signal(number: signal.Signals) -> None:
+@pytest.mark.parametrize("signal_number", [signal.SIGINT, signal.SIGKILL], ids=lambda signal_number: signal_number.name)
+def test_nothing_is_left_when_the_owner_gets_a_signal(signal_number: signal.Signals) -> None:
     before = interfaces_and_mounts()
     with owner_process() as (owner, systemd, _):
         assert cgroups_of(owner.pid) and interfaces_and_mounts() == before
-        owner.send_signal(number)
+        owner.send_signal(signal_number)
         owner.wait(90)
     wait_until_removed(owner.pid, systemd)
     assert interfaces_and_mounts() == before
@@ -135,10 +136,10 @@ def test_the_next_lab_removes_abandoned_cgroups_and_no_others() -> None:
         (parent / f"{lab.CGROUP_PREFIX}{alive.pid}/node").mkdir(parents=True)
         (parent / f"{lab.CGROUP_PREFIX}{dead.pid}").mkdir()
         lab.remove_abandoned_cgroups()
-        left = [bool(cgroups_of(process.pid)) for process in (dead, alive)]
+        has_cgroups = [bool(cgroups_of(process.pid)) for process in (dead, alive)]
         alive.kill()
     lab.remove_abandoned_cgroups()
-    assert left == [False, True] and not cgroups_of(alive.pid)
+    assert has_cgroups == [False, True] and not cgroups_of(alive.pid)
 
 
 def test_all_missing_requirements_are_reported_together(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -22,185 +22,208 @@ TABLES = {name: dict(re.findall(r"(\S+) (\S+)\n", text)) for name, text in
           re.findall(r'(?s)\n(SIMULATED_TOOLS|TOOLS|ROOT_TOOLS|SERVICES)="\n(.*?)"', SCRIPT.read_text())}  # fmt: skip
 TOOLS = TABLES["SIMULATED_TOOLS"] | TABLES["TOOLS"] | TABLES["ROOT_TOOLS"]
 POLICY = "/usr/sbin/policy-rc.d"
-# In a mount namespace of its own: nothing of this machine's is found, and its policy is not touched.
 MOUNT = shutil.which("mount") or "/usr/bin/mount"
-HIDDEN = (
+# This runs in a new mount namespace. It hides the programs of this machine, and protects its policy file.
+HIDE_SBIN = (
     "for folder in /usr/sbin /usr/local/sbin; do "
     f"[[ ! -d $folder ]] || {MOUNT} -t tmpfs tmpfs $folder || exit 99; done; "
     "[[ $(echo /usr/sbin/*) == '/usr/sbin/*' ]] || exit 99; "
 )
-OTHERS_POLICY = f"echo theirs >{POLICY}; "
-KILLED = f"printf '#!/bin/sh\\n# etcd-renumber, while it installs packages\\nexit 101\\n' >{POLICY}; "
-PYTHON = """#!/bin/sh
+WRITE_FOREIGN_POLICY = f"echo theirs >{POLICY}; "
+WRITE_STALE_POLICY = f"printf '#!/bin/sh\\n# etcd-renumber, while it installs packages\\nexit 101\\n' >{POLICY}; "
+FAKE_PYTHON = """#!/bin/sh
 case $2 in
 *version*) echo {0}.0; case {0} in 3.9) exit 1 ;; esac ;;
 *ensurepip*) [ -e "{1}/venv" ] ;;
 esac
 """
-# Says whether services may start while it installs; each package is a folder with its tools.
-APT = """#!/bin/sh
+# Logs whether services may start during the installation. Each package is a folder with its tools.
+FAKE_APT_GET = """#!/bin/sh
 case " $* " in *" install "*) policy=$(sh {policy} 2>/dev/null; echo $?) ;; esac
 echo "apt-get $* ${{policy-}}" >>{log}
 case " $* " in
 *" update "*) exit {update} ;;
 *" install "*) [ {install} = 0 ] || exit {install}; for name; do
-  [ ! -d "{top}/packages/$name" ] || cp -p "{top}/packages/$name"/* "{top}/bin"
+  [ ! -d "{directory}/packages/$name" ] || cp -p "{directory}/packages/$name"/* "{directory}/bin"
 done ;;
 esac
 """
 
 
 @dataclass
-class Machine:
+class FakeMachine:
     """A fake machine.
 
     `python` is the version of its Python, or "" if it has none. `missing` are the tools that it lacks. Its apt-get, if
-    it has one, can install them.
+    it has one, can install them. `setup` is bash code that runs before the script.
     """
 
-    top: Path
+    directory: Path
     missing: tuple[str, ...] = ()
     python: str = "3.11"
-    apt: bool = True
-    update: int = 0
-    install: int = 0
-    before: str = ""
+    has_apt: bool = True
+    update_status: int = 0
+    install_status: int = 0
+    setup: str = ""
     env: Mapping[str, str] = field(default_factory=dict)
 
-    def tool(self, name: str, text: str = "#!/bin/sh\n", folder: str = "bin") -> None:
-        path = self.top / folder / name
+    def write_tool(self, name: str, text: str = "#!/bin/sh\n", folder: str = "bin") -> None:
+        path = self.directory / folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.unlink(missing_ok=True)
         path.write_text(text)
         path.chmod(0o755)
 
     def __post_init__(self) -> None:
-        python = PYTHON.format(self.python or "3.11", self.top / "bin")
+        python = FAKE_PYTHON.format(self.python or "3.11", self.directory / "bin")
         for name, package in {**TOOLS, "venv": "python3-venv"}.items():
-            self.tool(name, folder=f"packages/{package}" if name in self.missing else "bin")
-        self.tool("python3", python, "bin" if self.python else "packages/python3")
-        self.tool("systemctl", f'#!/bin/sh\necho "systemctl $*" >>{self.top}/log\n')
-        if self.apt:
-            numbers = {"update": self.update, "install": self.install}
-            self.tool("apt-get", APT.format(policy=POLICY, log=self.top / "log", top=self.top, **numbers))
-        # Not among the scripts: who writes one of those must never write through a link.
-        (self.top / "real").mkdir(exist_ok=True)
+            self.write_tool(name, folder=f"packages/{package}" if name in self.missing else "bin")
+        self.write_tool("python3", python, "bin" if self.python else "packages/python3")
+        self.write_tool("systemctl", f'#!/bin/sh\necho "systemctl $*" >>{self.directory}/log\n')
+        if self.has_apt:
+            statuses = {"update": self.update_status, "install": self.install_status}
+            self.write_tool(
+                "apt-get",
+                FAKE_APT_GET.format(policy=POLICY, log=self.directory / "log", directory=self.directory, **statuses),
+            )
+        # The links to real programs have a separate folder, so that writing a fake can never overwrite one of them.
+        (self.directory / "real").mkdir(exist_ok=True)
         for name in ("bash", "sh", "cp", "rm", "chmod", "cat"):
-            if not (self.top / "real" / name).exists():
-                (self.top / "real" / name).symlink_to(shutil.which(name) or f"/bin/{name}")
-        (self.top / "certificates").write_text("some")
+            if not (self.directory / "real" / name).exists():
+                (self.directory / "real" / name).symlink_to(shutil.which(name) or f"/bin/{name}")
+        (self.directory / "certificates").write_text("some")
 
-    def run(self, *words: str, root: bool = True) -> subprocess.CompletedProcess[str]:
+    def run(self, *arguments: str, root: bool = True) -> subprocess.CompletedProcess[str]:
         """Run the script as an ordinary user, or as root. For root, also print the final state of the policy file."""
         unshare = shutil.which("unshare") or "unshare"
-        rights = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
-        then = f'"$@"; exit=$?; cat {POLICY} 2>/dev/null; exit $exit' if root else 'exec "$@"'
-        user = [] if root else [unshare, "--user", "--map-user=1000", "--map-group=1000"]
-        how = [*rights, "--mount", "bash", "-c", f"{HIDDEN}{self.before}{then}", "bash", *user]
-        env = {"PATH": f"{self.top}/bin:{self.top}/real", "SSL_CERT_FILE": f"{self.top}/certificates", **self.env}
-        command = [unshare, *how, *(words or ("bash", str(SCRIPT), "all"))]
+        user_namespace = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+        run_script = f'"$@"; exit=$?; cat {POLICY} 2>/dev/null; exit $exit' if root else 'exec "$@"'
+        become_user = [] if root else [unshare, "--user", "--map-user=1000", "--map-group=1000"]
+        unshare_arguments = [
+            *user_namespace,
+            "--mount",
+            "bash",
+            "-c",
+            f"{HIDE_SBIN}{self.setup}{run_script}",
+            "bash",
+            *become_user,
+        ]
+        env = {
+            "PATH": f"{self.directory}/bin:{self.directory}/real",
+            "SSL_CERT_FILE": f"{self.directory}/certificates",
+            **self.env,
+        }
+        command = [unshare, *unshare_arguments, *(arguments or ("bash", str(SCRIPT), "all"))]
         return subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
 
     @property
     def log(self) -> list[str]:
         """Return the recorded calls of apt-get and systemctl."""
-        return (self.top / "log").read_text().splitlines() if (self.top / "log").exists() else []
+        return (self.directory / "log").read_text().splitlines() if (self.directory / "log").exists() else []
 
 
 INSTALL = "apt-get --quiet --yes --no-install-recommends install"
 
 
 def test_a_complete_machine_causes_no_output_and_no_change(tmp_path: Path) -> None:
-    machine = Machine(tmp_path)
+    machine = FakeMachine(tmp_path)
     for root in (True, False):
-        ran = machine.run(root=root)
-        assert (ran.returncode, ran.stdout, ran.stderr, machine.log) == (0, "", "", [])
+        result = machine.run(root=root)
+        assert (result.returncode, result.stdout, result.stderr, machine.log) == (0, "", "", [])
 
 
 def test_as_root_all_that_is_missing_is_installed_at_once_and_no_service_starts(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("sshd", "debootstrap", "ip", "ss", "venv"))
-    ran = machine.run()
-    assert ran.returncode == 0, ran.stderr
+    machine = FakeMachine(tmp_path, ("sshd", "debootstrap", "ip", "ss", "venv"))
+    result = machine.run()
+    assert result.returncode == 0, result.stderr
     assert machine.log == [
         "apt-get --quiet update ",
         f"{INSTALL} python3-venv iproute2 openssh-server debootstrap 101",
         "systemctl disable ssh",
     ]
-    assert ran.stdout == "not on this machine, apt-get installs: python3-venv iproute2 openssh-server debootstrap\n"
+    assert result.stdout == "not on this machine, apt-get installs: python3-venv iproute2 openssh-server debootstrap\n"
     assert machine.run().returncode == 0 and len(machine.log) == 3
 
 
-@pytest.mark.parametrize(("before", "after"), [(OTHERS_POLICY, "theirs\n"), (KILLED, "")], ids=["another's", "left"])
-def test_a_foreign_policy_is_kept_and_one_from_a_killed_run_is_removed(tmp_path: Path, before: str, after: str) -> None:
-    ran = Machine(tmp_path, ("debootstrap",), before=before).run()
-    assert (ran.returncode, ran.stdout.partition("debootstrap\n")[2]) == (0, after)
+@pytest.mark.parametrize(
+    ("setup", "policy_after"), [(WRITE_FOREIGN_POLICY, "theirs\n"), (WRITE_STALE_POLICY, "")], ids=["foreign", "stale"]
+)
+def test_a_foreign_policy_is_kept_and_one_from_a_killed_run_is_removed(
+    tmp_path: Path, setup: str, policy_after: str
+) -> None:
+    result = FakeMachine(tmp_path, ("debootstrap",), setup=setup).run()
+    assert (result.returncode, result.stdout.partition("debootstrap\n")[2]) == (0, policy_after)
 
 
 def test_an_unreachable_package_archive_does_not_stop_the_script(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("debootstrap",), update=100)
+    machine = FakeMachine(tmp_path, ("debootstrap",), update_status=100)
     assert machine.run().returncode == 0
     assert machine.log[1:] == [f"{INSTALL} debootstrap 101"]
 
 
-CANNOT = {
+CANNOT_INSTALL = {
     "an ordinary user": (False, {}),
-    "no apt-get": (True, {"apt": False}),
-    "apt-get fails": (True, {"install": 100}),
+    "no apt-get": (True, {"has_apt": False}),
+    "apt-get fails": (True, {"install_status": 100}),
 }
 
 
-@pytest.mark.parametrize("case", CANNOT)
+@pytest.mark.parametrize("case", CANNOT_INSTALL)
 def test_if_it_cannot_install_one_message_names_all_missing_tools(tmp_path: Path, case: str) -> None:
-    root, how = CANNOT[case]
-    machine = Machine(tmp_path, ("chromium", "ip", "ss"), **how)  # type: ignore[arg-type]
-    ran = machine.run(root=root)
-    assert ran.returncode == 2
-    assert ran.stderr.removeprefix("apt-get could not install them\n").splitlines() == [
+    root, fields = CANNOT_INSTALL[case]
+    machine = FakeMachine(tmp_path, ("chromium", "ip", "ss"), **fields)  # type: ignore[arg-type]
+    result = machine.run(root=root)
+    assert result.returncode == 2
+    assert result.stderr.removeprefix("apt-get could not install them\n").splitlines() == [
         "not on this machine: ip (iproute2), ss (iproute2), chromium (chromium)",
-        "hint: on Debian, as root: apt-get install --no-install-recommends iproute2 chromium (as root, make test-all does it)",
+        "hint: on Debian, as root: apt-get install --no-install-recommends iproute2 chromium "
+        "(as root, make test-all does it)",
     ]
     assert bool(machine.log) == (case == "apt-get fails")
-    assert "101" not in ran.stdout
+    assert "101" not in result.stdout
 
 
 def test_tools_for_root_tests_are_required_for_root_and_in_ci(tmp_path: Path) -> None:
     missing = tuple(TABLES["ROOT_TOOLS"])
-    assert Machine(tmp_path, missing).run(root=False).returncode == 0
-    ran = Machine(tmp_path, missing, env={"CI": "true"}).run(root=False)
-    assert ran.returncode == 2
-    assert re.findall(r"(\S+) \((\S+)\)", ran.stderr.splitlines()[0]) == [*TABLES["ROOT_TOOLS"].items()]
+    assert FakeMachine(tmp_path, missing).run(root=False).returncode == 0
+    result = FakeMachine(tmp_path, missing, env={"CI": "true"}).run(root=False)
+    assert result.returncode == 2
+    assert re.findall(r"(\S+) \((\S+)\)", result.stderr.splitlines()[0]) == [*TABLES["ROOT_TOOLS"].items()]
 
 
 def test_an_old_python_is_reported_with_the_other_problems_and_nothing_is_installed(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("debootstrap",), python="3.9")
-    ran = machine.run()
-    assert (ran.returncode, machine.log) == (2, [])
-    wanted = "not on this machine: python3 3.10 or newer (this one is 3.9.0; another: make PYTHON=...), debootstrap (debootstrap)\n"
-    assert ran.stderr.startswith(wanted)
+    machine = FakeMachine(tmp_path, ("debootstrap",), python="3.9")
+    result = machine.run()
+    assert (result.returncode, machine.log) == (2, [])
+    expected = (
+        "not on this machine: python3 3.10 or newer (this one is 3.9.0; another: make PYTHON=...), "
+        "debootstrap (debootstrap)\n"
+    )
+    assert result.stderr.startswith(expected)
 
 
 def test_a_machine_without_python_gets_one(tmp_path: Path) -> None:
-    machine = Machine(tmp_path, ("venv",), python="")
+    machine = FakeMachine(tmp_path, ("venv",), python="")
     assert machine.run(root=False).returncode == 2
     assert machine.run().returncode == 0
     assert machine.log[1:] == [f"{INSTALL} python3 python3-venv 101"]
 
 
 def test_make_demo_needs_only_a_virtual_environment(tmp_path: Path) -> None:
-    words = ("bash", str(SCRIPT), "environment", "python3")
-    assert Machine(tmp_path, tuple(TOOLS)).run(*words).returncode == 0
-    machine = Machine(tmp_path, ("venv", *TOOLS))
+    command = ("bash", str(SCRIPT), "environment", "python3")
+    assert FakeMachine(tmp_path, tuple(TOOLS)).run(*command).returncode == 0
+    machine = FakeMachine(tmp_path, ("venv", *TOOLS))
     (tmp_path / "bin" / "venv").unlink()
-    assert machine.run(*words).returncode == 0
+    assert machine.run(*command).returncode == 0
     assert machine.log[1:] == [f"{INSTALL} python3-venv 101"]
 
 
 @pytest.mark.parametrize("root", [True, False])
 def test_tools_for_a_simulated_cluster_are_named_but_never_installed(tmp_path: Path, root: bool) -> None:
-    machine = Machine(tmp_path, ("ip", "ss", *TABLES["TOOLS"], *TABLES["ROOT_TOOLS"]))
-    ran = machine.run("bash", str(SCRIPT), "simulated", root=root)
-    assert (ran.returncode, machine.log) == (2, [])
-    assert ran.stderr.startswith(
+    machine = FakeMachine(tmp_path, ("ip", "ss", *TABLES["TOOLS"], *TABLES["ROOT_TOOLS"]))
+    result = machine.run("bash", str(SCRIPT), "simulated", root=root)
+    assert (result.returncode, machine.log) == (2, [])
+    assert result.stderr.startswith(
         "not on this machine: ip (iproute2), ss (iproute2)\nhint: on Debian, as root: apt-get install"
     )
 
@@ -208,21 +231,21 @@ def test_tools_for_a_simulated_cluster_are_named_but_never_installed(tmp_path: P
 def test_make_test_all_exits_with_status_2_before_it_builds_anything(tmp_path: Path) -> None:
     make = shutil.which("make")
     assert make
-    machine = Machine(tmp_path, ("chromium",))
-    ran = machine.run(make, "test-all", f"VENV={tmp_path}/environment", root=False)
-    assert (ran.returncode, ran.stdout) == (2, "")
-    assert ran.stderr.startswith("not on this machine: chromium (chromium)\n")
+    machine = FakeMachine(tmp_path, ("chromium",))
+    result = machine.run(make, "test-all", f"VENV={tmp_path}/environment", root=False)
+    assert (result.returncode, result.stdout) == (2, "")
+    assert result.stderr.startswith("not on this machine: chromium (chromium)\n")
     assert not (tmp_path / "environment").exists()
 
 
 def test_every_tool_of_the_simulated_and_the_kubeadm_cluster_is_checked() -> None:
-    assert {*namespaces.REQUIRED_PROGRAMS} - {*TOOLS} == {"pivot_root"}  # of util-linux, as unshare
+    assert {*namespaces.REQUIRED_PROGRAMS} - {*TOOLS} == {"pivot_root"}  # It is in util-linux, like unshare.
     assert {*requirements.PROGRAMS.items()} - {*TOOLS.items()} == {("pivot_root", "util-linux")}
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("true", "failed"), ("", "skipped")])
 def test_a_skipped_test_fails_in_ci(monkeypatch: pytest.MonkeyPatch, ci: str, outcome: str) -> None:
     monkeypatch.setenv("CI", ci)
-    why = ("test_a.py", 1, "Skipped: no sshd")
-    report = fail_if_skipped_in_ci(pytest.TestReport("a", ("test_a.py", 1, "a"), {}, "skipped", why, "setup"))
+    reason = ("test_a.py", 1, "Skipped: no sshd")
+    report = fail_if_skipped_in_ci(pytest.TestReport("a", ("test_a.py", 1, "a"), {}, "skipped", reason, "setup"))
     assert (report.outcome, "no sshd" in str(report.longrepr)) == (outcome, True)

@@ -14,52 +14,55 @@ from etcd_renumber.manifests.static_pod import process_of_pod
 from etcd_renumber.rehearsal.binaries.etcd_download import sources_for
 from etcd_renumber.rehearsal.lab.host_spec import Flags, HostSpec, Nic
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
+from etcd_renumber.rehearsal.simulated.placeholder import program
 from tests.support.example_hosts import three_masters
 
 
 def test_three_members_start_accept_writes_and_lose_none(each_etcd: Path) -> None:
-    with SimulatedCluster(three_masters(), each_etcd) as bed:
-        bed.wait_healthy()
-        with bed.writer(rate=100) as writer:
+    with SimulatedCluster(three_masters(), each_etcd) as lab:
+        lab.wait_healthy()
+        with lab.writer(rate=100) as writer:
             writer.wait_for(100)
             since = time.monotonic()
-            bed["master1"].kill_etcd(signal.SIGTERM)
+            lab["master1"].kill_etcd(signal.SIGTERM)
             writer.wait_for(100)
         assert writer.lost() == []
         assert len(writer.acked) >= 200
         assert 0 < writer.largest_gap(since) < 5
-        listed = bed["master2"].etcdctl("member", "list")
-        assert [f"https://192.168.100.{n}:2380" in listed.out for n in (10, 11, 12)] == [True] * 3, listed.text
+        member_list = lab["master2"].etcdctl("member", "list")
+        assert [f"https://192.168.100.{n}:2380" in member_list.out for n in (10, 11, 12)] == [True] * 3, (
+            member_list.text
+        )
 
 
 def test_the_writer_notices_a_pause_and_a_lost_key(etcd35: Path) -> None:
-    with SimulatedCluster(three_masters()[:1], etcd35) as bed:
-        bed.wait_healthy()
-        with bed.writer(writers=2) as writer:
-            bed["master1"].kill_etcd(signal.SIGSTOP)
+    with SimulatedCluster(three_masters()[:1], etcd35) as lab:
+        lab.wait_healthy()
+        with lab.writer(writers=2) as writer:
+            lab["master1"].kill_etcd(signal.SIGSTOP)
             time.sleep(1)
-            bed["master1"].kill_etcd(signal.SIGCONT)
+            lab["master1"].kill_etcd(signal.SIGCONT)
             writer.wait_for(20)
-        gone = writer.acked[5][0]
+        deleted_key = writer.acked[5][0]
         assert 0.9 < writer.largest_gap() < 4
-        assert bed["master1"].etcdctl("del", gone).exit == 0
-        assert writer.lost() == [gone]
+        assert lab["master1"].etcdctl("del", deleted_key).exit == 0
+        assert writer.lost() == [deleted_key]
 
 
 def test_every_pods_process_matches_its_manifest(etcd35: Path) -> None:
-    with SimulatedCluster(three_masters(), etcd35) as bed:
-        bed.wait_healthy()
-        host = bed["master1"]
+    with SimulatedCluster(three_masters(), etcd35) as lab:
+        lab.wait_healthy()
+        host = lab["master1"]
         for text in host.spec.manifests.values():
-            wanted = process_of_pod(text)
-            assert host.processes(wanted.name) != []
-            pid = host.processes(wanted.name)[0]
-            assert Path(f"/proc/{pid}/cmdline").read_bytes() == b"".join(a.encode() + b"\0" for a in wanted.argv)
-            assert Path(f"/proc/{pid}/comm").read_text().strip() == wanted.name
-        inside = host.run_or_fail(
+            expected = process_of_pod(text)
+            assert host.processes(expected.name) != []
+            pid = host.processes(expected.name)[0]
+            assert Path(f"/proc/{pid}/cmdline").read_bytes() == b"".join(a.encode() + b"\0" for a in expected.argv)
+            assert Path(f"/proc/{pid}/comm").read_text().strip() == expected.name
+        etcd_proc_dir = host.run_or_fail(
             ["bash", "-c", 'for p in /proc/[0-9]*; do [[ $(<"$p/comm") != etcd ]] || echo "$p"; done']
         )
-        tool = f"{inside.strip()}/root/usr/local/bin/etcdctl"
+        tool = f"{etcd_proc_dir.strip()}/root/usr/local/bin/etcdctl"
         assert host.run_or_fail(["cmp", tool, "/usr/local/bin/etcdctl"]) == ""
         assert len(host.processes("kubelet")) == 1
 
@@ -69,10 +72,10 @@ def test_commands_files_and_addresses_of_a_host(tmp_path: Path, etcd35: Path) ->
     (tmp_path / "deep" / "file").write_text("hello\n")
     with SimulatedCluster(
         [HostSpec("plain", addresses=("192.0.2.1/24",), gateway="192.0.2.9")], etcd35, bootstrap=False
-    ) as bed:
-        host = bed["plain"]
-        ran = host.run(["bash", "-c", 'echo one; sleep 0.1; echo "$X" >&2; exit 3'], env={"X": "two"})
-        assert (ran.exit, ran.out, ran.err, ran.text) == (3, "one\n", "two\n", "one\ntwo\n")
+    ) as lab:
+        host = lab["plain"]
+        result = host.run(["bash", "-c", 'echo one; sleep 0.1; echo "$X" >&2; exit 3'], env={"X": "two"})
+        assert (result.exit, result.out, result.err, result.text) == (3, "one\n", "two\n", "one\ntwo\n")
         assert host.run(["cat"], stdin="in").out == "in"
         assert host.run(["bash", "-c", "kill -9 $$"]).exit == 137
         assert host.run_or_fail(["hostname"]) == "plain\n"
@@ -93,8 +96,8 @@ def test_commands_files_and_addresses_of_a_host(tmp_path: Path, etcd35: Path) ->
 
 
 def test_a_killed_command_leaves_its_children_and_they_are_reaped(etcd35: Path) -> None:
-    with SimulatedCluster([HostSpec("plain")], etcd35, bootstrap=False) as bed:
-        host = bed["plain"]
+    with SimulatedCluster([HostSpec("plain")], etcd35, bootstrap=False) as lab:
+        host = lab["plain"]
         running = host.start(["bash", "-c", "sleep 61 & sleep 62; true"])
         host.wait_for(lambda: len(host.processes("sleep")) == 2, 5, "two sleeps")
         running.kill()
@@ -105,26 +108,27 @@ def test_a_killed_command_leaves_its_children_and_they_are_reaped(etcd35: Path) 
 
 
 def test_a_router_between_two_networks(etcd35: Path) -> None:
-    here = HostSpec("here", addresses=("192.0.2.1/24",), network="a", gateway="192.0.2.254")
-    there = HostSpec("there", addresses=("198.51.100.1/24",), network="b", gateway="198.51.100.254")
-    legs = (Nic("b", ("198.51.100.254/24",)),)
-    router = HostSpec("router", addresses=("192.0.2.254/24",), network="a", extra_nics=legs, forwards=True)
-    with SimulatedCluster([here, there, router], etcd35, bootstrap=False) as bed:
-        knock = 'exec 3<>"/dev/tcp/198.51.100.1/9"'  # refused at once when packets get there and back
-        assert "refused" in bed["here"].run(["bash", "-c", knock], timeout=10).text
-        bed.cut("there")
-        assert "refused" not in bed["here"].run(["timeout", "1", "bash", "-c", knock], timeout=10).text
+    source = HostSpec("source", addresses=("192.0.2.1/24",), network="a", gateway="192.0.2.254")
+    target = HostSpec("target", addresses=("198.51.100.1/24",), network="b", gateway="198.51.100.254")
+    extra_nics = (Nic("b", ("198.51.100.254/24",)),)
+    router = HostSpec("router", addresses=("192.0.2.254/24",), network="a", extra_nics=extra_nics, forwards=True)
+    with SimulatedCluster([source, target, router], etcd35, bootstrap=False) as lab:
+        # The connection is refused at once if packets are routed in both directions.
+        connect = 'exec 3<>"/dev/tcp/198.51.100.1/9"'
+        assert "refused" in lab["source"].run(["bash", "-c", connect], timeout=10).text
+        lab.cut("target")
+        assert "refused" not in lab["source"].run(["timeout", "1", "bash", "-c", connect], timeout=10).text
 
 
 def test_certificates_match_those_of_kubeadm(etcd35: Path) -> None:
     spec = replace(three_masters()[0], sans=("192.168.110.10",))
-    with SimulatedCluster([spec], etcd35, bootstrap=False, kind="RSA") as bed:
-        host, pki = bed["master1"], "/etc/kubernetes/pki"
-        shown = host.run_or_fail(["openssl", "x509", "-noout", "-text", "-in", f"{pki}/etcd/peer.crt"])
+    with SimulatedCluster([spec], etcd35, bootstrap=False, kind="RSA") as lab:
+        host, pki = lab["master1"], "/etc/kubernetes/pki"
+        certificate = host.run_or_fail(["openssl", "x509", "-noout", "-text", "-in", f"{pki}/etcd/peer.crt"])
         names = "DNS:localhost, DNS:master1, IP Address:192.168.100.10, IP Address:127.0.0.1, "
-        assert f"{names}IP Address:0:0:0:0:0:0:0:1, IP Address:192.168.110.10" in shown
-        assert "TLS Web Server Authentication, TLS Web Client Authentication" in shown
-        assert "2048 bit" in shown
+        assert f"{names}IP Address:0:0:0:0:0:0:0:1, IP Address:192.168.110.10" in certificate
+        assert "TLS Web Server Authentication, TLS Web Client Authentication" in certificate
+        assert "2048 bit" in certificate
         for leaf, ca in (("etcd/server", "etcd/ca"), ("apiserver-etcd-client", "etcd/ca"), ("apiserver", "ca")):
             host.run_or_fail(["openssl", "verify", "-CAfile", f"{pki}/{ca}.crt", f"{pki}/{leaf}.crt"])
         assert host.run_or_fail(["stat", "-c", "%a", f"{pki}/etcd/ca.key", f"{pki}/etcd/ca.crt"]) == "600\n644\n"
@@ -132,17 +136,17 @@ def test_certificates_match_those_of_kubeadm(etcd35: Path) -> None:
 
 
 def test_five_members_on_ipv6(etcd35: Path) -> None:
-    def host(n: int) -> HostSpec:
+    def member_spec(n: int) -> HostSpec:
         text = three_masters()[0].manifests["etcd.yaml"]
         text = text.replace("https://192.168.100.10:", f"https://[2001:db8::{n}]:").replace("master1", f"m{n}")
         return HostSpec(
             f"m{n}", {"etcd.yaml": text.replace("https://127.0.0.1:2379", "https://[::1]:2379")}, (f"2001:db8::{n}/64",)
         )
 
-    with SimulatedCluster([host(n) for n in range(1, 6)], etcd35) as bed:
-        bed.wait_healthy()
-        bed["m1"].add_address("2001:db8:1::1/64")
-        with bed.writer() as writer:
+    with SimulatedCluster([member_spec(n) for n in range(1, 6)], etcd35) as lab:
+        lab.wait_healthy()
+        lab["m1"].add_address("2001:db8:1::1/64")
+        with lab.writer() as writer:
             writer.wait_for(40)
         assert writer.lost() == []
 
@@ -188,8 +192,6 @@ def test_flags_are_read_as_etcd_reads_them(argv: tuple[str, ...], flag: str, val
 
 
 def test_the_placeholder_exits_on_sigterm(tmp_path: Path) -> None:
-    from etcd_renumber.rehearsal.simulated.placeholder import program
-
     (tmp_path / "kube-thing").write_bytes(program())
     (tmp_path / "kube-thing").chmod(0o755)
     with subprocess.Popen(["kube-thing", "--odd", "a b"], executable=tmp_path / "kube-thing") as child:

@@ -11,33 +11,33 @@ import pytest
 from harness.paths import ROOT
 
 
-def build(to: Path, umask: int = -1) -> Path:
+def build_dist(directory: Path, umask: int = -1) -> Path:
     """Run `make dist` into this folder, with the packages of this environment."""
-    words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
-    subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
-    return to
+    command = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={directory}"]
+    subprocess.run(command, cwd=ROOT, umask=umask, check=True, capture_output=True)
+    return directory
 
 
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build(tmp_path_factory.mktemp("built") / "dist")
+    return build_dist(tmp_path_factory.mktemp("built") / "dist")
 
 
 @pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_it_into_an_empty_environment(source: str, request: pytest.FixtureRequest, tmp_path: Path) -> None:
     """The dependencies come from the package index. An installation from git uses the last commit."""
-    what = f"git+{ROOT.as_uri()}" if source == "git" else str(*request.getfixturevalue("dist").glob("*.whl"))
+    requirement = f"git+{ROOT.as_uri()}" if source == "git" else str(*request.getfixturevalue("dist").glob("*.whl"))
     subprocess.run([sys.executable, "-m", "venv", str(tmp_path / "venv")], check=True)
     env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    pip = [tmp_path / "venv" / "bin" / "pip", "install", "--quiet", "--retries", "1", what]
-    ran = subprocess.run(pip, env=env, capture_output=True, text=True, check=False)
-    if lacks := re.search("No matching distribution found for .*", ran.stderr):
-        pytest.skip(f"pip install was not tried, no package index answers: {lacks[0]}")
-    assert ran.returncode == 0, ran.stderr
+    pip = [tmp_path / "venv" / "bin" / "pip", "install", "--quiet", "--retries", "1", requirement]
+    result = subprocess.run(pip, env=env, capture_output=True, text=True, check=False)
+    if missing := re.search("No matching distribution found for .*", result.stderr):
+        pytest.skip(f"pip install was not tried, no package index answers: {missing[0]}")
+    assert result.returncode == 0, result.stderr
 
     cwd = tmp_path / "empty"
     cwd.mkdir()
     for line in ("init e --example", "plan e/mapping.yaml", "render e/mapping.yaml", "review out/three-masters"):
         command = [tmp_path / "venv" / "bin" / "etcd-renumber", *line.split()]
-        ran = subprocess.run(command, cwd=cwd, env={"PATH": os.defpath}, capture_output=True, text=True, check=False)
-        assert ran.returncode == 0, f"{line}: {ran.stderr}"
+        result = subprocess.run(command, cwd=cwd, env={"PATH": os.defpath}, capture_output=True, text=True, check=False)
+        assert result.returncode == 0, f"{line}: {result.stderr}"

@@ -28,18 +28,20 @@ def scenario(tmp_path: Path) -> Scenario:
     return make_scenario(tmp_path, hosts(1))
 
 
-def verified(scenario: Scenario, keys: Path, *signers: str) -> list[bool]:
+def verify_with_ssh_keygen(scenario: Scenario, keys: Path, *signers: str) -> list[bool]:
     """Return whether ssh-keygen itself accepts each of these signatures."""
-    allowed = keys / "allowed"
-    allowed.write_text("".join(f"{s} {key_pair(keys, s)[1]}" for s in signers))
-    found = []
-    for s in signers:
-        words = ["-Y", "verify", "-f", str(allowed), "-I", s, "-n", "etcd-renumber"]
-        path = scenario.folder / "signatures" / f"{s}.sig"
-        sums = (scenario.folder / "SHA256SUMS").read_bytes()
-        ran = subprocess.run(["ssh-keygen", *words, "-s", str(path)], input=sums, capture_output=True, check=False)
-        found.append(ran.returncode == 0)
-    return found
+    allowed_signers = keys / "allowed"
+    allowed_signers.write_text("".join(f"{signer} {key_pair(keys, signer)[1]}" for signer in signers))
+    accepted = []
+    for signer in signers:
+        arguments = ["-Y", "verify", "-f", str(allowed_signers), "-I", signer, "-n", "etcd-renumber"]
+        path = scenario.folder / "signatures" / f"{signer}.sig"
+        checksums = (scenario.folder / "SHA256SUMS").read_bytes()
+        result = subprocess.run(
+            ["ssh-keygen", *arguments, "-s", str(path)], input=checksums, capture_output=True, check=False
+        )
+        accepted.append(result.returncode == 0)
+    return accepted
 
 
 def test_a_signature_covers_the_checksum_list_and_is_named_after_the_keys_comment(
@@ -50,9 +52,9 @@ def test_a_signature_covers_the_checksum_list_and_is_named_after_the_keys_commen
         sign_folder(scenario.folder, tmp_path / "ann@example.com", None)
         == scenario.folder / "signatures" / "ann@example.com.sig"
     )
-    assert verified(scenario, tmp_path, "ann@example.com") == [True]
+    assert verify_with_ssh_keygen(scenario, tmp_path, "ann@example.com") == [True]
     (scenario.folder / "SHA256SUMS").write_text("other\n")
-    assert verified(scenario, tmp_path, "ann@example.com") == [False]
+    assert verify_with_ssh_keygen(scenario, tmp_path, "ann@example.com") == [False]
 
 
 def test_a_signer_can_have_another_name_than_the_key(scenario: Scenario, tmp_path: Path) -> None:
@@ -62,8 +64,8 @@ def test_a_signer_can_have_another_name_than_the_key(scenario: Scenario, tmp_pat
 
 REFUSALS = {
     "a name that would leave the folder": ("k", "../x", "invalid-signer-name"),
-    "a key that is not there": ("missing", "ann", "signing-failed"),
-    "no name to be found": ("missing", None, "public-key-unreadable"),
+    "a missing key": ("missing", "ann", "signing-failed"),
+    "no signer and no public key": ("missing", None, "public-key-unreadable"),
 }
 
 
@@ -88,63 +90,65 @@ def test_a_folder_with_a_fault_is_not_signed(scenario: Scenario, tmp_path: Path)
 
 def test_run_sh_copies_nothing_before_enough_different_people_have_signed(tmp_path: Path) -> None:
     """run.sh runs on a simulated host, whose own /etc contains the allowed signers."""
-    made = make_scenario(tmp_path, hosts(1))
-    with fake_runbooks(made) as s:
-        jump = s.lab["master1"]
+    scenario = make_scenario(tmp_path, hosts(1))
+    with fake_runbooks(scenario) as runbooks:
+        jump = runbooks.lab["master1"]
         keys = tmp_path
         for name in ("ann", "bob", "eve"):
             key_pair(keys, name)
-        words = ["apply", "--yes", "--to", "1"]
+        arguments = ["apply", "--yes", "--to", "1"]
 
         def allow(*lines: str, needed: str = "") -> None:
             jump.write_text("/etc/etcd-renumber/allowed_signers", "".join(lines))
             jump.write_text("/etc/etcd-renumber/signatures_needed", needed or "1\n")
 
-        def line(name: str, whose: str = "") -> str:
-            return f"{name} {key_pair(keys, whose or name)[1]}"
+        def signer_line(name: str, key_name: str = "") -> str:
+            return f"{name} {key_pair(keys, key_name or name)[1]}"
 
         def valid_signatures() -> int:
             """Return how many of the two required signatures run.sh has counted when it refuses."""
-            ran = s.run_on_the_host(*words, expect=4)
-            assert error_code(ran) == "too-few-signatures"
-            return int(re.findall(r"(\d) of 2 .*\[too-few-signatures\]", ran.text)[0])
+            result = runbooks.run_on_the_host(*arguments, expect=4)
+            assert error_code(result) == "too-few-signatures"
+            return int(re.findall(r"(\d) of 2 .*\[too-few-signatures\]", result.text)[0])
 
-        allow(line("ann"), line("bob"), needed="2\n")
+        allow(signer_line("ann"), signer_line("bob"), needed="2\n")
         assert valid_signatures() == 0
-        signed(made, keys, "ann", "ann")
+        sign_with_ssh_keygen(scenario, keys, "ann", "ann")
         assert valid_signatures() == 1
-        signed(made, keys, "ann", "bob")
+        sign_with_ssh_keygen(scenario, keys, "ann", "bob")
         assert valid_signatures() == 1
-        assert "bob.sig" in s.run_on_the_host(*words, expect=4).text
-        allow(line("ann"), line("bob", "ann"), needed="2\n")
+        assert "bob.sig" in runbooks.run_on_the_host(*arguments, expect=4).text
+        allow(signer_line("ann"), signer_line("bob", "ann"), needed="2\n")
         assert valid_signatures() == 1, "one key under two names is one person"
-        signed(made, keys, "eve", "eve")
+        sign_with_ssh_keygen(scenario, keys, "eve", "eve")
         assert valid_signatures() == 1, "eve is not an allowed signer"
-        allow(line("ann"), line("bob"), needed="two\n")
-        assert error_code(s.run_on_the_host(*words, expect=4)) == "invalid-signature-count"
-        allow(line("ann"), line("bob"), needed="2\n")
-        signed(made, keys, "bob", "bob")
-        assert not s.state("master1").exists(), "nothing was copied"
-        assert "signed by ann" in s.run_on_the_host(*words).text
-        (made.folder / "change.json").write_text((made.folder / "change.json").read_text() + "\n")
-        update_checksums(made.folder)
-        assert error_code(s.run_on_the_host(*words, expect=4)) != "too-few-signatures", "the folder is checked first"
+        allow(signer_line("ann"), signer_line("bob"), needed="two\n")
+        assert error_code(runbooks.run_on_the_host(*arguments, expect=4)) == "invalid-signature-count"
+        allow(signer_line("ann"), signer_line("bob"), needed="2\n")
+        sign_with_ssh_keygen(scenario, keys, "bob", "bob")
+        assert not runbooks.state("master1").exists(), "nothing was copied"
+        assert "signed by ann" in runbooks.run_on_the_host(*arguments).text
+        (scenario.folder / "change.json").write_text((scenario.folder / "change.json").read_text() + "\n")
+        update_checksums(scenario.folder)
+        assert error_code(runbooks.run_on_the_host(*arguments, expect=4)) != "too-few-signatures", (
+            "the folder is checked first"
+        )
 
 
-def signed(scenario: Scenario, keys: Path, whose: str, name: str) -> None:
+def sign_with_ssh_keygen(scenario: Scenario, keys: Path, key_name: str, name: str) -> None:
     """Sign with ssh-keygen directly, because `sign` would refuse fake runbooks."""
-    words = ["-Y", "sign", "-f", str(keys / whose), "-n", "etcd-renumber"]
-    sums = (scenario.folder / "SHA256SUMS").read_bytes()
-    ran = subprocess.run(["ssh-keygen", *words], input=sums, capture_output=True, check=True)
+    arguments = ["-Y", "sign", "-f", str(keys / key_name), "-n", "etcd-renumber"]
+    checksums = (scenario.folder / "SHA256SUMS").read_bytes()
+    result = subprocess.run(["ssh-keygen", *arguments], input=checksums, capture_output=True, check=True)
     (scenario.folder / "signatures").mkdir(exist_ok=True)
-    (scenario.folder / "signatures" / f"{name}.sig").write_bytes(ran.stdout)
+    (scenario.folder / "signatures" / f"{name}.sig").write_bytes(result.stdout)
 
 
-# --- etcd-renumber verify: by code that does not come from the folder ---
+# --- `etcd-renumber verify`, which uses no code from the folder ---
 
 
-def allowed(folder: Path, *names: str) -> Path:
-    """Write an allowed signers file with these people, each with the key of that name."""
+def write_allowed_signers(folder: Path, *names: str) -> Path:
+    """Write an allowed signers file with these signers, each with the key of that name."""
     path = folder / "allowed_signers"
     path.write_text("".join(f"{name} {key_pair(folder, name)[1]}" for name in names))
     return path
@@ -158,19 +162,19 @@ def findings(scenario: Scenario, signers: Path | None, needed: int | None = None
 
 
 def test_verify_names_the_signers_of_the_unchanged_folder(scenario: Scenario, tmp_path: Path) -> None:
-    signers = allowed(tmp_path, "ann", "bob")
+    signers = write_allowed_signers(tmp_path, "ann", "bob")
     for name in ("ann", "bob"):
         sign_folder(scenario.folder, tmp_path / name, name)
     valid, problems = verify_folder(scenario.folder, signers, 2)
-    assert [one.signer for one in valid] == ["ann", "bob"] and problems == []
-    assert all(one.key.startswith("SHA256:") for one in valid) and count_distinct_signers(valid) == 2
+    assert [signature.signer for signature in valid] == ["ann", "bob"] and problems == []
+    assert all(signature.key.startswith("SHA256:") for signature in valid) and count_distinct_signers(valid) == 2
     (problem,) = verify_folder(scenario.folder, signers, 3)[1]
     assert (problem.code, re.findall(r"\d+", problem.fact)) == ("too-few-signatures", ["2", "3"])
 
 
 def test_verify_detects_an_edited_run_sh(scenario: Scenario, tmp_path: Path) -> None:
     """Someone who removes the check from run.sh can also update the checksums, but not the signature."""
-    signers = allowed(tmp_path, "ann")
+    signers = write_allowed_signers(tmp_path, "ann")
     sign_folder(scenario.folder, tmp_path / "ann", "ann")
     run_sh = scenario.folder / "run.sh"
     assert "\n  require_signatures\n" in run_sh.read_text()
@@ -180,44 +184,46 @@ def test_verify_detects_an_edited_run_sh(scenario: Scenario, tmp_path: Path) -> 
     assert findings(scenario, signers) == ["invalid-signature", "too-few-signatures"]
 
 
-WRONG: dict[str, tuple[Callable[[Scenario, Path], object], str]] = {
+FAULTS: dict[str, tuple[Callable[[Scenario, Path], object], str]] = {
     "one key under two names": (
-        lambda made, keys: (keys / "allowed_signers").write_text(
+        lambda scenario, keys: (keys / "allowed_signers").write_text(
             f"ann {key_pair(keys, 'ann')[1]}bob {key_pair(keys, 'ann')[1]}"
         ),
         "too-few-signatures",
     ),
-    "a signer whom the list does not name": (lambda made, keys: allowed(keys, "ann"), "too-few-signatures"),
-    "a signature of other bytes": (
-        lambda made, keys: (made.folder / "signatures" / "bob.sig").write_text("no signature\n"),
+    "a signer who is not allowed": (lambda scenario, keys: write_allowed_signers(keys, "ann"), "too-few-signatures"),
+    "an invalid signature": (
+        lambda scenario, keys: (scenario.folder / "signatures" / "bob.sig").write_text("no signature\n"),
         "invalid-signature",
     ),
     "a link": (
-        lambda made, keys: (made.folder / "signatures" / "x.sig").symlink_to(made.folder / "signatures" / "bob.sig"),
+        lambda scenario, keys: (scenario.folder / "signatures" / "x.sig").symlink_to(
+            scenario.folder / "signatures" / "bob.sig"
+        ),
         "not-a-signature-file",
     ),
-    "a name that would be an option": (
-        lambda made, keys: (made.folder / "signatures" / "-x.sig").write_text("x"),
+    "a name that looks like an option": (
+        lambda scenario, keys: (scenario.folder / "signatures" / "-x.sig").write_text("x"),
         "not-a-signature-file",
     ),
-    "a file that nobody signed": (
-        lambda made, keys: (made.folder / "more.sh").write_text("x"),
+    "an unsigned file": (
+        lambda scenario, keys: (scenario.folder / "more.sh").write_text("x"),
         "more.sh",
     ),
-    "a host's file that is another one": (
-        lambda made, keys: (made.host_folder("master1") / "runbook.sh").write_text("x"),
+    "an edited runbook": (
+        lambda scenario, keys: (scenario.host_folder("master1") / "runbook.sh").write_text("x"),
         "hosts/master1/runbook.sh",
     ),
 }
 
 
-@pytest.mark.parametrize("case", WRONG)
+@pytest.mark.parametrize("case", FAULTS)
 def test_verify_reports_each_fault(scenario: Scenario, tmp_path: Path, case: str) -> None:
-    signers = allowed(tmp_path, "ann", "bob")
+    signers = write_allowed_signers(tmp_path, "ann", "bob")
     sign_folder(scenario.folder, tmp_path / "ann", "ann")
     sign_folder(scenario.folder, tmp_path / ("ann" if "two names" in case else "bob"), "bob")
-    change, expected = WRONG[case]
-    change(scenario, tmp_path)
+    add_fault, expected = FAULTS[case]
+    add_fault(scenario, tmp_path)
     assert expected in findings(scenario, signers, 2)
 
 
@@ -235,23 +241,23 @@ def test_verify_refuses_a_list_of_signers_from_the_folder_or_none_at_all(scenari
 
 
 def test_the_verify_command_exits_with_status_1_on_a_problem(scenario: Scenario, tmp_path: Path) -> None:
-    signers = allowed(tmp_path, "ann")
-    words = ["verify", str(scenario.folder), "--allowed-signers", str(signers)]
-    ran = CliRunner().invoke(app, words)
-    assert ran.exit_code == 1 and codes(ran.stderr) == ["too-few-signatures"]
+    signers = write_allowed_signers(tmp_path, "ann")
+    arguments = ["verify", str(scenario.folder), "--allowed-signers", str(signers)]
+    result = CliRunner().invoke(app, arguments)
+    assert result.exit_code == 1 and codes(result.stderr) == ["too-few-signatures"]
     sign_folder(scenario.folder, tmp_path / "ann", "ann")
-    ran = CliRunner().invoke(app, words)
-    assert ran.exit_code == 0 and "signed by ann: SHA256:" in ran.stdout
-    assert CliRunner().invoke(app, [*words, "--needed", "2"]).exit_code == 1
+    result = CliRunner().invoke(app, arguments)
+    assert result.exit_code == 0 and "signed by ann: SHA256:" in result.stdout
+    assert CliRunner().invoke(app, [*arguments, "--needed", "2"]).exit_code == 1
 
 
 def test_verify_checks_the_signatures_in_a_bundle(scenario: Scenario, tmp_path: Path) -> None:
     archive = tmp_path / "ticket.tar.gz"
-    words = ["verify", str(archive), "--allowed-signers", str(allowed(tmp_path, "ann"))]
+    arguments = ["verify", str(archive), "--allowed-signers", str(write_allowed_signers(tmp_path, "ann"))]
     write_bundle(scenario.folder, archive)
-    ran = CliRunner().invoke(app, words)
-    assert (ran.exit_code, codes(ran.stderr)) == (1, ["too-few-signatures"])
+    result = CliRunner().invoke(app, arguments)
+    assert (result.exit_code, codes(result.stderr)) == (1, ["too-few-signatures"])
     sign_folder(scenario.folder, tmp_path / "ann", "ann")
     write_bundle(scenario.folder, archive)
-    ran = CliRunner().invoke(app, words)
-    assert ran.exit_code == 0 and "ann: SHA256:" in ran.stdout
+    result = CliRunner().invoke(app, arguments)
+    assert result.exit_code == 0 and "ann: SHA256:" in result.stdout

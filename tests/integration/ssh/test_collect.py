@@ -29,29 +29,40 @@ esac
 @pytest.mark.slow
 def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
     with SimulatedChange(
-        make_scenario(tmp_path / "bed", hosts(3), ca_pem(), "3.5"), "3.5", extra_hosts=[JUMP], wide_certificates=True
-    ) as rig:
+        make_scenario(tmp_path / "scenario", hosts(3), ca_pem(), "3.5"),
+        "3.5",
+        extra_hosts=[JUMP],
+        wide_certificates=True,
+    ) as simulation:
         (keys := tmp_path / "keys").mkdir()
         for host in hosts(3):
-            start_sshd(rig[host.name], keys)
+            start_sshd(simulation[host.name], keys)
         config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
         (tmp_path / "hook").write_text(HOOK)
-        follow_readme(rig, partial(run_on_workstation, rig["jump"], config), f"sh {tmp_path}/hook", tmp_path, "review")
-        assert {name: m[1:] for name, m in rig.members("master1").items()} == rig.urls("new")
-        rig["master2"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
-        rig["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")
-        said = run_on_workstation(rig["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1)
-        assert "facts/master1: 6 files" in said, "on its new address, by the host key of its old one"
-        assert re.search("facts of master2: .*(sudo|reported)", said)
-        assert re.search(r"x\.yml .*\[secret-found\]", said)
+        follow_readme(
+            simulation,
+            partial(run_on_workstation, simulation["jump"], config),
+            f"sh {tmp_path}/hook",
+            tmp_path,
+            "review",
+        )
+        assert {name: member[1:] for name, member in simulation.members("master1").items()} == simulation.urls("new")
+        simulation["master2"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
+        simulation["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")
+        output = run_on_workstation(
+            simulation["jump"], tmp_path / "keys/config", "etcd-renumber", "collect", "prod", expect=1
+        )
+        assert "facts/master1: 6 files" in output, "the host key of the old address is accepted on the new one"
+        assert re.search("facts of master2: .*(sudo|reported)", output)
+        assert re.search(r"x\.yml .*\[secret-found\]", output)
 
 
-@pytest.mark.parametrize("shape", etcd_services.SERVICE_LAYOUTS)
-def test_the_files_of_a_stopped_etcd_service_are_collected(shape: str, tmp_path: Path) -> None:
-    facts = etcd_services.service_facts(etcd_services.SERVICE_LAYOUTS[shape], hosts(1)[0], hosts(1))
-    made = render_scenario(tmp_path, hosts(1), {"master1": facts}, ca_pem())
-    with SimulatedChange(made, "3.5") as rig:
-        host = rig["master1"]
+@pytest.mark.parametrize("layout", etcd_services.SERVICE_LAYOUTS)
+def test_the_files_of_a_stopped_etcd_service_are_collected(layout: str, tmp_path: Path) -> None:
+    facts = etcd_services.service_facts(etcd_services.SERVICE_LAYOUTS[layout], hosts(1)[0], hosts(1))
+    scenario = render_scenario(tmp_path, hosts(1), {"master1": facts}, ca_pem())
+    with SimulatedChange(scenario, "3.5") as simulation:
+        host = simulation["master1"]
         host.stop_unit()
         assert host.run(["bash", "-c", "bash -s >/root/sent.tar"], stdin=collect_script_text()).exit == 0
         files = unpack_archive(host.path("/root/sent.tar").read_bytes(), "master1", "")

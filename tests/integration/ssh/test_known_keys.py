@@ -18,7 +18,7 @@ OLD, NEW = "192.0.2.1", "198.51.100.1"
 
 
 @pytest.fixture(autouse=True)
-def only_own_programs_and_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def isolate_home_and_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
 
@@ -28,14 +28,8 @@ def install_ssh(folder: Path, code: str) -> None:
     (folder / "ssh").chmod(0o755)
 
 
-# Each line of known_hosts, and what it becomes.
-
-
-# --- With OpenSSH ---
-
-
 def serve_over_a_pipe(folder: Path, port: int) -> None:
-    """Make every connection of ssh lead to an sshd of its own over a pipe. Nobody can log in there."""
+    """Make each ssh connection start a separate sshd over a pipe. No login can succeed there."""
     (folder / "sshd_config").write_text(f"HostKey {folder}/host\nKexAlgorithms curve25519-sha256\nUsePAM no\n")
     # As root, sshd would need /run/sshd.
     as_nobody = "unshare --map-user=65534 " if os.geteuid() == 0 else ""
@@ -62,10 +56,14 @@ def test_ssh_accepts_the_key_of_the_old_address_and_no_other(
     # ssh splits an unquoted list of files at spaces.
     (tmp_path / "temporary files").mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "temporary files"))
-    own, other = (f"{stored_as} {key_pair(tmp_path, name)[1]}" for name in ("host", "other"))
+    host_key_line, other_key_line = (f"{stored_as} {key_pair(tmp_path, name)[1]}" for name in ("host", "other"))
     serve_over_a_pipe(tmp_path, port)
 
-    for lines, expected in ((own, True), (other, False), (f"{own}@revoked {own}", False)):
+    for lines, expected in (
+        (host_key_line, True),
+        (other_key_line, False),
+        (f"{host_key_line}@revoked {host_key_line}", False),
+    ):
         (tmp_path / "known_hosts").write_text(lines)
         assert not is_accepted([])
         assert is_accepted(key_alias(OLD)) == expected

@@ -18,16 +18,16 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 def test_the_reviewed_etcd_manifest_identifies_a_member(three_hosts: FakeRunbooks) -> None:
     host = three_hosts.lab["master2"]
     host.write_text(MANIFEST, host.read_text(MANIFEST).replace("--name=master2", "--name=other"))
-    ran = three_hosts.run("apply", "--yes", expect=4)
-    assert error_code(ran) == "wrong-host" and "master2      | 192.168.100.11: " in ran.text
+    result = three_hosts.run("apply", "--yes", expect=4)
+    assert error_code(result) == "wrong-host" and "master2      | 192.168.100.11: " in result.text
     assert not three_hosts.state("master1").exists() and not three_hosts.state("master2").exists()
 
 
-@pytest.mark.parametrize("place", ["aside", "backup/manifests"])
-def test_a_manifest_that_was_moved_away_still_identifies_it(three_hosts: FakeRunbooks, place: str) -> None:
+@pytest.mark.parametrize("directory", ["aside", "backup/manifests"])
+def test_a_manifest_that_was_moved_away_still_identifies_it(three_hosts: FakeRunbooks, directory: str) -> None:
     three_hosts.run("apply", "--yes", "--to", "1")
-    (three_hosts.state("master1") / place).mkdir(parents=True)
-    three_hosts.lab["master1"].path(MANIFEST).rename(three_hosts.state("master1") / place / "etcd.yaml")
+    (three_hosts.state("master1") / directory).mkdir(parents=True)
+    three_hosts.lab["master1"].path(MANIFEST).rename(three_hosts.state("master1") / directory / "etcd.yaml")
     three_hosts.run("apply", "--yes", "--from", "1", "--to", "1")
 
 
@@ -36,7 +36,7 @@ def test_a_folder_is_copied_when_it_differs_and_only_then(three_hosts: FakeRunbo
     state = three_hosts.state("master1")
     assert state.stat().st_mode & 0o777 == 0o700 and (state / "folder").stat().st_mode & 0o777 == 0o700
     assert "Copying hosts/" not in three_hosts.apply_through("master3", "preflight", "--from", "1").text
-    (state / "folder" / "manifests" / "etcd.yaml").write_text("somebody was here")
+    (state / "folder" / "manifests" / "etcd.yaml").write_text("edited on the host")
     assert three_hosts.run("apply", "--yes", "--from", "1", "--to", "1").text.count("Copying hosts/") == 1
     subprocess.run(["sha256sum", "--quiet", "--check", "SHA256SUMS"], cwd=state / "folder", check=True)
 
@@ -66,8 +66,8 @@ def test_ctrl_c_ends_run_sh_and_not_the_phase(three_hosts: FakeRunbooks) -> None
     running = three_hosts.start("apply", "--yes", "--to", str(three_hosts.step("master1", "prepare")))
     wait_for(lambda: "| begun" in running.text, running.text)
     running.kill_all(signal.SIGINT)
-    ran = running.wait(30)
-    assert ran.exit == 130 and error_code(ran) == "interrupted"
+    result = running.wait(30)
+    assert result.exit == 130 and error_code(result) == "interrupted"
     wait_for(lambda: three_hosts.lab["master1"].path("/run/ended").exists(), "the phase continues")
 
 
@@ -76,15 +76,15 @@ def test_evidence_with_a_link_is_not_unpacked(three_hosts: FakeRunbooks) -> None
     three_hosts.run("apply", "--yes", "--to", "1")
     evidence = three_hosts.scenario.folder / "evidence" / three_hosts.scenario.change.digest / "master1"
     (three_hosts.state("master1") / "before.txt").symlink_to("/etc/passwd")
-    ran = three_hosts.run("collect", expect=255)
-    assert error_code(ran) == "unsafe-evidence"
+    result = three_hosts.run("collect", expect=255)
+    assert error_code(result) == "unsafe-evidence"
     assert sorted(p.name for p in evidence.iterdir()) == ["journal.jsonl", "output"]
 
 
 def test_the_output_of_a_host_cannot_clear_the_screen(three_hosts: FakeRunbooks) -> None:
     three_hosts.set_phase("master1", "preflight", "printf 'a\\e[2Jb\\n'; printf 'runbook.sh: c\\ad\\n'; exit 1")
-    ran = three_hosts.run("apply", "--yes", "--to", "1", expect=1)
-    assert "a?[2Jb" in ran.text and "master1: c?d" in ran.text and not {"\x1b", "\x07"} & {*ran.text}
+    result = three_hosts.run("apply", "--yes", "--to", "1", expect=1)
+    assert "a?[2Jb" in result.text and "master1: c?d" in result.text and not {"\x1b", "\x07"} & {*result.text}
 
 
 SYSTEMD_RUN = {
@@ -100,9 +100,9 @@ def test_a_phase_is_detached_on_a_host_with_systemd(three_hosts: FakeRunbooks, c
     fake = f'#!/bin/bash\necho "$*" >>/run/called\n{SYSTEMD_RUN[case]}'
     three_hosts.lab["master1"].write_text("/usr/local/sbin/systemd-run", fake, 0o755)
     three_hosts.run("apply", "--yes", "--to", "1")
-    words = three_hosts.lab["master1"].read_text("/run/called").split()
-    assert words[:2] == ["--quiet", "--property=IgnoreSIGPIPE=no"]
-    assert words[2].startswith("--unit=etcd-renumber-") and words[3] == "bash"
+    arguments = three_hosts.lab["master1"].read_text("/run/called").split()
+    assert arguments[:2] == ["--quiet", "--property=IgnoreSIGPIPE=no"]
+    assert arguments[2].startswith("--unit=etcd-renumber-") and arguments[3] == "bash"
     assert three_hosts.calls("master1") == ["apply preflight"]
 
 
@@ -112,11 +112,11 @@ QUIESCE = 'echo "snapshot {0} revision={1} sha256=$(sha256sum </root/db | cut -c
 
 @RESTORE
 def test_no_host_is_restored_while_a_revision_is_unknown(three_hosts: FakeRunbooks) -> None:
-    ran = three_hosts.apply_only("master1", "restore", "--confirm", "check-balancers", expect=3)
-    assert error_code(ran) == "revision-unknown" and three_hosts.calls("master1") == []
+    result = three_hosts.apply_only("master1", "restore", "--confirm", "check-balancers", expect=3)
+    assert error_code(result) == "revision-unknown" and three_hosts.calls("master1") == []
     three_hosts.apply_through("master3", "quiesce")
-    ran = three_hosts.apply_only("master1", "restore", expect=3)
-    assert error_code(ran) == "revision-unknown", "quiesce has printed no snapshot line"
+    result = three_hosts.apply_only("master1", "restore", expect=3)
+    assert error_code(result) == "revision-unknown", "quiesce has printed no snapshot line"
 
 
 @RESTORE
@@ -132,8 +132,8 @@ def test_the_database_with_the_highest_revision_is_restored_unless_one_is_named(
     assert copy.read_text() == "data of master2" and copy.stat().st_mode & 0o777 == 0o600
     assert three_hosts.calls("master3")[-1] == f"apply restore {sha256('data of master2')}"
 
-    ran = three_hosts.apply_only("master3", "restore", "--snapshot", "master1:/root/none", expect=3)
-    assert error_code(ran) == "snapshot-missing"
+    result = three_hosts.apply_only("master3", "restore", "--snapshot", "master1:/root/none", expect=3)
+    assert error_code(result) == "snapshot-missing"
     three_hosts.apply_only("master3", "restore", "--snapshot", "master1:/root/db")
     assert copy.read_text() == "data of master1"
     assert three_hosts.calls("master3")[-1] == f"apply restore {sha256('data of master1')} older"
@@ -144,5 +144,5 @@ def test_the_database_with_the_highest_revision_is_restored_unless_one_is_named(
 
 @RESTORE
 def test_a_snapshot_needs_a_host_and_a_file(three_hosts: FakeRunbooks) -> None:
-    for words, code in (([], "usage"), (["/root/mine.db"], "usage"), (["master9:/root/mine.db"], "unknown-host")):
-        assert error_code(three_hosts.run("apply", "--snapshot", *words, expect=2)) == code
+    for arguments, code in (([], "usage"), (["/root/mine.db"], "usage"), (["master9:/root/mine.db"], "unknown-host")):
+        assert error_code(three_hosts.run("apply", "--snapshot", *arguments, expect=2)) == code

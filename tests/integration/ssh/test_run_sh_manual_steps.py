@@ -12,7 +12,7 @@ from tests.support.waiting import wait_for
 
 
 @pytest.fixture
-def moved(three_hosts: FakeRunbooks) -> FakeRunbooks:
+def moved_hosts(three_hosts: FakeRunbooks) -> FakeRunbooks:
     """Provide three hosts on which every address step is done."""
     for name in NAMES:
         three_hosts.add_new(name)
@@ -20,69 +20,69 @@ def moved(three_hosts: FakeRunbooks) -> FakeRunbooks:
     return three_hosts
 
 
-def steps_with_event(stubs: FakeRunbooks, event: str) -> list[object]:
-    return [entry["line"] for entry in events(stubs.scenario) if entry["event"] == event]
+def steps_with_event(runbooks: FakeRunbooks, event: str) -> list[object]:
+    return [entry["line"] for entry in events(runbooks.scenario) if entry["event"] == event]
 
 
-def test_the_next_host_does_not_move_until_the_network_plugin_has_restarted(moved: FakeRunbooks) -> None:
-    moved.set_phase("master1", "check-network", NOT_DONE)
-    running = moved.start("apply", "--yes", "--to", str(moved.step("master2", "move")))
-    wait_for(lambda: moved.calls("master1").count("apply check-network") >= 3, "it checks again")
-    assert "apply move" not in moved.calls("master2")
+def test_the_next_host_does_not_move_until_the_network_plugin_has_restarted(moved_hosts: FakeRunbooks) -> None:
+    moved_hosts.set_phase("master1", "check-network", NOT_DONE)
+    running = moved_hosts.start("apply", "--yes", "--to", str(moved_hosts.step("master2", "move")))
+    wait_for(lambda: moved_hosts.calls("master1").count("apply check-network") >= 3, "the check is repeated")
+    assert "apply move" not in moved_hosts.calls("master2")
     assert len(re.findall(r"^master1 +\| NOW: .*check-network", running.text, re.M)) == 1
     assert "restart flannel" in running.text.partition("NOW: ")[2]
 
-    moved.lab["master1"].write_text("/run/done", "")
-    ran = running.wait(60)
-    assert ran.exit == 0, ran.text
-    assert "apply move" in moved.calls("master2") and "| all is well" in ran.text
+    moved_hosts.lab["master1"].write_text("/run/done", "")
+    result = running.wait(60)
+    assert result.exit == 0, result.text
+    assert "apply move" in moved_hosts.calls("master2") and "| all is well" in result.text
 
 
-def test_a_confirmation_does_not_replace_a_check_that_fails(moved: FakeRunbooks) -> None:
-    moved.set_phase("master1", "check-balancers", NOT_DONE)
-    ran = moved.run("apply", "--yes", "--wait", "1", "--confirm", "check-balancers", expect=3)
-    assert error_code(ran) == "manual-step-not-done"
-    assert {*moved.calls("master1")} == {"apply preflight", "apply prepare", "apply check-balancers"}
-    assert next_step(moved.run()) == moved.step("master1", "check-balancers")
+def test_a_confirmation_does_not_replace_a_check_that_fails(moved_hosts: FakeRunbooks) -> None:
+    moved_hosts.set_phase("master1", "check-balancers", NOT_DONE)
+    result = moved_hosts.run("apply", "--yes", "--wait", "1", "--confirm", "check-balancers", expect=3)
+    assert error_code(result) == "manual-step-not-done"
+    assert {*moved_hosts.calls("master1")} == {"apply preflight", "apply prepare", "apply check-balancers"}
+    assert next_step(moved_hosts.run()) == moved_hosts.step("master1", "check-balancers")
 
 
-@pytest.mark.parametrize("by", ["number", "name"])
-def test_yes_does_not_confirm_a_step_but_confirm_does(moved: FakeRunbooks, by: str) -> None:
-    step = moved.step("master1", "check-balancers")
-    moved.set_phase("master1", "check-balancers", CANNOT_CHECK)
-    ran = moved.run("apply", "--yes", "--confirm", "check-network", stdin="y\n", expect=3)
-    assert error_code(ran) == "confirmation-required" and f"--confirm {step}" in ran.text
-    assert "add the backends" in ran.text.partition("NOW: ")[2] and "apply move" not in moved.calls("master1")
-    assert steps_with_event(moved, "confirmed") == []
+@pytest.mark.parametrize("confirm_by", ["number", "name"])
+def test_yes_does_not_confirm_a_step_but_confirm_does(moved_hosts: FakeRunbooks, confirm_by: str) -> None:
+    step = moved_hosts.step("master1", "check-balancers")
+    moved_hosts.set_phase("master1", "check-balancers", CANNOT_CHECK)
+    result = moved_hosts.run("apply", "--yes", "--confirm", "check-network", stdin="y\n", expect=3)
+    assert error_code(result) == "confirmation-required" and f"--confirm {step}" in result.text
+    assert "add the backends" in result.text.partition("NOW: ")[2] and "apply move" not in moved_hosts.calls("master1")
+    assert steps_with_event(moved_hosts, "confirmed") == []
 
-    value = str(step) if by == "number" else "check-balancers"
-    moved.apply_through("master1", "move", "--confirm", value, "--confirm", "check-network")
-    assert moved.calls("master1")[-2:] == ["apply check-balancers --confirm", "apply move"]
-    assert steps_with_event(moved, "confirmed") == [step]
-
-
-def test_a_phase_that_is_not_manual_can_be_confirmed_by_its_number(moved: FakeRunbooks) -> None:
-    step = moved.step("master1", "preflight")
-    moved.set_phase("master1", "preflight", CANNOT_CHECK)
-    ran = moved.run("apply", "--yes", *only_step(step), expect=3)
-    assert error_code(ran) == "confirmation-required" and f"--confirm {step}" in ran.text
-    moved.run("apply", "--yes", *only_step(step), "--confirm", str(step))
-    assert moved.calls("master1") == ["apply preflight", "apply preflight", "apply preflight --confirm"]
+    value = str(step) if confirm_by == "number" else "check-balancers"
+    moved_hosts.apply_through("master1", "move", "--confirm", value, "--confirm", "check-network")
+    assert moved_hosts.calls("master1")[-2:] == ["apply check-balancers --confirm", "apply move"]
+    assert steps_with_event(moved_hosts, "confirmed") == [step]
 
 
-def test_the_operator_is_asked_if_the_host_cannot_check(moved: FakeRunbooks) -> None:
-    step = moved.step("master1", "check-balancers")
-    moved.set_phase("master1", "check-balancers", CANNOT_CHECK)
-    assert error_code(moved.run("apply", *only_step(step), stdin="y\nn\n", expect=3)) == "confirmation-required"
-    assert moved.calls("master1") == ["apply check-balancers"]
-    moved.run("apply", *only_step(step), stdin="y\ny\n")
-    assert moved.calls("master1")[-1] == "apply check-balancers --confirm"
-    assert steps_with_event(moved, "confirmed") == [step]
+def test_a_phase_that_is_not_manual_can_be_confirmed_by_its_number(moved_hosts: FakeRunbooks) -> None:
+    step = moved_hosts.step("master1", "preflight")
+    moved_hosts.set_phase("master1", "preflight", CANNOT_CHECK)
+    result = moved_hosts.run("apply", "--yes", *only_step(step), expect=3)
+    assert error_code(result) == "confirmation-required" and f"--confirm {step}" in result.text
+    moved_hosts.run("apply", "--yes", *only_step(step), "--confirm", str(step))
+    assert moved_hosts.calls("master1") == ["apply preflight", "apply preflight", "apply preflight --confirm"]
 
 
-def test_from_passes_over_an_open_manual_step_only_with_a_confirmation(moved: FakeRunbooks) -> None:
-    step = moved.step("master1", "check-balancers")
-    assert error_code(moved.apply_only("master1", "move", expect=3)) == "manual-step-skipped"
-    assert moved.calls("master1") == []
-    moved.apply_only("master1", "move", "--confirm", str(step))
-    assert moved.calls("master1") == ["apply move"] and steps_with_event(moved, "passed") == [step]
+def test_the_operator_is_asked_if_the_host_cannot_check(moved_hosts: FakeRunbooks) -> None:
+    step = moved_hosts.step("master1", "check-balancers")
+    moved_hosts.set_phase("master1", "check-balancers", CANNOT_CHECK)
+    assert error_code(moved_hosts.run("apply", *only_step(step), stdin="y\nn\n", expect=3)) == "confirmation-required"
+    assert moved_hosts.calls("master1") == ["apply check-balancers"]
+    moved_hosts.run("apply", *only_step(step), stdin="y\ny\n")
+    assert moved_hosts.calls("master1")[-1] == "apply check-balancers --confirm"
+    assert steps_with_event(moved_hosts, "confirmed") == [step]
+
+
+def test_from_passes_over_an_open_manual_step_only_with_a_confirmation(moved_hosts: FakeRunbooks) -> None:
+    step = moved_hosts.step("master1", "check-balancers")
+    assert error_code(moved_hosts.apply_only("master1", "move", expect=3)) == "manual-step-skipped"
+    assert moved_hosts.calls("master1") == []
+    moved_hosts.apply_only("master1", "move", "--confirm", str(step))
+    assert moved_hosts.calls("master1") == ["apply move"] and steps_with_event(moved_hosts, "passed") == [step]

@@ -18,10 +18,12 @@ from tests.support.waiting import wait_for
 
 pytestmark = [AS_ROOT, pytest.mark.slow]
 # Appends the phase, and both ends of each login that is open while it runs.
-NOTE_LOGINS = """ss -Htn state established 'sport = :22' | awk -v phase="$2" '{ print phase, $3, $4 }' >>/run/logins"""
+RECORD_LOGINS = (
+    """ss -Htn state established 'sport = :22' | awk -v phase="$2" '{ print phase, $3, $4 }' >>/run/logins"""
+)
 
 
-class Desk:
+class Workstation:
     """The hosts with an sshd each. `run` starts a program that knows their keys only by the old addresses."""
 
     def __init__(self, cluster: FakeRunbooks, keys: Path) -> None:
@@ -38,21 +40,21 @@ class Desk:
 
 
 @pytest.fixture
-def workstation(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Desk]:
+def workstation(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Workstation]:
     with fake_cluster_move(tmp_path, [JUMP], **getattr(request, "param", {})) as cluster:
-        yield Desk(cluster, tmp_path / "keys")
+        yield Workstation(cluster, tmp_path / "keys")
 
 
-def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(workstation: Desk) -> None:
+def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(workstation: Workstation) -> None:
     cluster = workstation.cluster
     for phase in ("preflight", "switch", "gateway", "confirm-gateway", "release"):
-        cluster.set_phase("worker1", phase, NOTE_LOGINS)
+        cluster.set_phase("worker1", phase, RECORD_LOGINS)
     workstation.run("bash", cluster.scenario.folder / "run.sh", "apply", "--yes", "--only", "worker1")
 
     assert workstation.logins("worker1", "preflight") == workstation.logins("worker1", "switch") != set()
-    timed = [workstation.logins("worker1", phase) for phase in ("gateway", "confirm-gateway", "release")]
-    assert [[address for address, _ in logins] for logins in timed] == [["192.168.110.51"]] * 3
-    assert len(set().union(*timed)) == 3
+    separate_logins = [workstation.logins("worker1", phase) for phase in ("gateway", "confirm-gateway", "release")]
+    assert [[address for address, _ in logins] for logins in separate_logins] == [["192.168.110.51"]] * 3
+    assert len(set().union(*separate_logins)) == 3
     wait_for(
         lambda: not cluster.lab["worker1"].run_or_fail(["ss", "-Htn", "state", "established"]), "no login is left", 5
     )
@@ -60,13 +62,13 @@ def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(worksta
     assert cluster.calls("worker1")[-1] == "undo add-address"
 
 
-def test_ansible_confirms_each_host_at_once_over_a_new_login(workstation: Desk) -> None:
+def test_ansible_confirms_each_host_at_once_over_a_new_login(workstation: Workstation) -> None:
     cluster, names = workstation.cluster, ("worker1", "worker2")
     for name in names:
         cluster.add_new(name)
         cluster.state(name).mkdir(parents=True)
     for phase in ("gateway", "confirm-gateway"):
-        cluster.set_phase("worker1", phase, NOTE_LOGINS)
+        cluster.set_phase("worker1", phase, RECORD_LOGINS)
     cluster.set_phase("worker2", "confirm-gateway", ROLLED_BACK)
     first, last = (cluster.step(name, "gateway") for name in names)
 
@@ -83,15 +85,18 @@ def test_ansible_confirms_each_host_at_once_over_a_new_login(workstation: Desk) 
 
 
 @pytest.mark.parametrize("workstation", [{"host_network": "manual"}], indirect=True, ids=["manual"])
-def test_ansible_changes_the_addresses_of_a_worker(workstation: Desk, tmp_path: Path) -> None:
+def test_ansible_changes_the_addresses_of_a_worker(workstation: Workstation, tmp_path: Path) -> None:
     cluster = workstation.cluster
     cluster.state("worker3").mkdir(parents=True)
     workstation.run("etcd-renumber", "export", "ansible", cluster.scenario.folder)
-    (tmp_path / "fleet/mine.yml").write_text(ADDRESS_TASKS)
+    (tmp_path / "fleet/site_tasks.yml").write_text(ADDRESS_TASKS)
     for first, last in (("add", "add"), ("remove", "release")):
         steps = f"from_line={cluster.step('worker3', first)} to_line={cluster.step('worker3', last)}"
         workstation.run(
-            *PLAY, "fleet/hosts.yml", "-e", f"cluster=test address_tasks=mine.yml confirm=check-references {steps}"
+            *PLAY,
+            "fleet/hosts.yml",
+            "-e",
+            f"cluster=test address_tasks=site_tasks.yml confirm=check-references {steps}",
         )
     assert cluster.calls("worker3") == ["verify check-references", "apply release"]
     assert [cluster.lab["worker3"].has_address(f"192.168.{net}.53") for net in (100, 110)] == [False, True]

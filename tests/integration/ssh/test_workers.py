@@ -16,37 +16,38 @@ from tests.support.checksums import update_checksums
 from tests.support.fake_runbooks import FakeRunbooks, error_code, fake_runbooks, step_states
 from tests.support.workers import api_server_at, worker
 
-W1, W2 = "192.168.100.50", "192.168.100.51"
+WORKER1, WORKER2 = "192.168.100.50", "192.168.100.51"
 
 
-def two(tmp: Path, first: str = W1, second: str = W2) -> tuple[Scenario, list[HostSpec]]:
-    there = [
+def make_two_workers(tmp: Path, first_ssh: str = WORKER1, second_ssh: str = WORKER2) -> tuple[Scenario, list[HostSpec]]:
+    """Return a change of one member and two workers with these ssh targets, and the hosts of the workers."""
+    specs = [
         worker("worker1", api_server_at("192.168.100.10"), 50),
         worker("worker2", api_server_at("192.168.100.10"), 51),
     ]
-    mine = [{"name": "worker1", "ssh": first}, {"name": "worker2", "ssh": second}]
-    return make_scenario(tmp, hosts(1), workers=mine), there
+    entries = [{"name": "worker1", "ssh": first_ssh}, {"name": "worker2", "ssh": second_ssh}]
+    return make_scenario(tmp, hosts(1), workers=entries), specs
 
 
 @pytest.fixture
 def one_member(tmp_path: Path) -> Iterator[FakeRunbooks]:
-    made, there = two(tmp_path)
-    with fake_runbooks(made, there) as s:
-        yield s
+    scenario, specs = make_two_workers(tmp_path)
+    with fake_runbooks(scenario, specs) as runbooks:
+        yield runbooks
 
 
 def test_workers_get_their_folder_and_run_their_steps(one_member: FakeRunbooks) -> None:
-    text = one_member.run().text
-    found = re.findall(r"^ +(\d+) +worker1 +bash runbook.sh apply (\S+)", text, re.M)
-    assert found == [(str(one_member.step("worker1", phase)), phase) for phase in ("preflight", "move")]
+    output = one_member.run().text
+    listed = re.findall(r"^ +(\d+) +worker1 +bash runbook.sh apply (\S+)", output, re.M)
+    assert listed == [(str(one_member.step("worker1", phase)), phase) for phase in ("preflight", "move")]
     one_member.add_new("master1")
     one_member.apply_through("worker2", "move")
-    assert [one_member.calls(n) for n in ("worker1", "worker2")] == [["apply preflight", "apply move"]] * 2
+    assert [one_member.calls(name) for name in ("worker1", "worker2")] == [["apply preflight", "apply move"]] * 2
     state = one_member.state("worker1")
     assert sorted(p.name for p in (state / "folder").iterdir()) == ["SHA256SUMS", "lib", "runbook.sh"]
     evidence = one_member.scenario.folder / "evidence" / one_member.scenario.change.digest / "worker2"
-    (ended,) = (evidence / "output").glob("*-apply-move.exit")
-    assert (evidence / "journal.jsonl").is_file() and ended.read_text() == "0\n"
+    (exit_file,) = (evidence / "output").glob("*-apply-move.exit")
+    assert (evidence / "journal.jsonl").is_file() and exit_file.read_text() == "0\n"
     done = [step for step, state in step_states(one_member.run()).items() if state == "done"]
     assert done == list(range(1, one_member.step("worker2", "move") + 1))
     files, problems = render_change_report(one_member.scenario.folder)
@@ -58,15 +59,15 @@ def test_workers_get_their_folder_and_run_their_steps(one_member: FakeRunbooks) 
 
 
 def test_the_name_of_the_node_decides_which_worker_it_is(tmp_path: Path) -> None:
-    made, there = two(tmp_path, W2, W1)
-    with fake_runbooks(made, there) as s:
-        ran = s.run("apply", "--yes", "--to", "1", expect=4)
-        assert error_code(ran) == "wrong-host" and re.search(rf"^worker1 +\| {W2}: ", ran.text, re.M)
-    assert not s.lab.hosts
+    scenario, specs = make_two_workers(tmp_path, WORKER2, WORKER1)
+    with fake_runbooks(scenario, specs) as runbooks:
+        result = runbooks.run("apply", "--yes", "--to", "1", expect=4)
+        assert error_code(result) == "wrong-host" and re.search(rf"^worker1 +\| {WORKER2}: ", result.text, re.M)
+    assert not runbooks.lab.hosts
 
 
 def test_a_lost_worker_can_be_left_out_and_is_not_passed_to_runbooks(one_member: FakeRunbooks) -> None:
-    one_member.lab["worker2"].remove_address(f"{W2}/24")
+    one_member.lab["worker2"].remove_address(f"{WORKER2}/24")
     one_member.lab["worker2"].remove_address("192.168.110.51/24")
     one_member.apply_through("worker1", "preflight", expect=255)
     one_member.apply_through("worker2", "preflight", "--without", "worker2")
@@ -81,7 +82,7 @@ def test_an_edited_worker_runbook_does_not_run(one_member: FakeRunbooks) -> None
     update_checksums(one_member.scenario.folder)
     update_checksums(path.parent)
     update_checksums(one_member.scenario.folder)
-    ran = one_member.run("apply", "--yes", "--only", "worker1", expect=4)
-    assert error_code(ran) == "copy-differs" and one_member.calls("worker1") == []
+    result = one_member.run("apply", "--yes", "--only", "worker1", expect=4)
+    assert error_code(result) == "copy-differs" and one_member.calls("worker1") == []
     places = [p.place.rpartition("/workers/")[2] for p in review(one_member.scenario.folder) if "/workers/" in p.place]
     assert "runbook.sh" in places
