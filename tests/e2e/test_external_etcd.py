@@ -51,10 +51,8 @@ def prepare_without_ca_key(lab_change: LabChange, host: str) -> None:
     """
     output = lab_change.run_checked(host, "apply", "prepare", expect=3).text
     folders = sorted(lab_change[host].path(f"{lab_change.state}/reissue").iterdir())
-    assert [folder.name for folder in folders if f"/{folder.name}/crt is missing" in output] == [
-        "peer.crt",
-        "server.crt",
-    ]
+    requested = [folder.name for folder in folders if f"/{folder.name}/crt is missing" in output]
+    assert requested == ["peer.crt", "server.crt"]
     for number, folder in enumerate(folders, 100):
         openssl(
             "x509", "-req", "-in", folder / "csr",

@@ -62,9 +62,8 @@ def test_power_failure_between_renames(lab_change: LabChange) -> None:
     # kubelet.conf is not suitable here: it may point to a load balancer, and is then not rewritten.
     rename = "mv /etc/kubernetes/.scheduler.conf.etcd-renumber"
     assert lab_change.run_and_kill(HOST, "apply", "move", before=rename).exit == 137
-    assert cluster_checks.files_with(lab_change.cluster, "new", HOST) and cluster_checks.files_with(
-        lab_change.cluster, "old", HOST
-    )
+    assert cluster_checks.files_with(lab_change.cluster, "new", HOST)
+    assert cluster_checks.files_with(lab_change.cluster, "old", HOST)
     lab_change.cluster.reboot(HOST)
     lab_change.cluster.wait_healthy(120)
     undo_move_and_check(lab_change)

@@ -67,9 +67,8 @@ def test_a_lost_host_rejoins_with_the_commands_of_the_page(cluster: LabCluster, 
 def rejoin(lab_change: LabChange, host: str, healthy_host_commands: list[str], lost_host_commands: list[str]) -> None:
     """Join a lost host again with the commands of RUNBOOK.md."""
     new_addresses = {m.name: str(m.new) for m in lab_change.planned_members}
-    script = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *healthy_host_commands[3:]]).replace(
-        "NAME", host
-    )
+    script = "\n".join(["set -e; export KUBECONFIG=/etc/kubernetes/admin.conf", *healthy_host_commands[3:]])
+    script = script.replace("NAME", host)
     # The API is available only intermittently at this point.
     script = script.replace("kubectl delete", "until kubectl get nodes; do sleep 1; done\nkubectl delete")
     output = lab_change["master1"].run_or_fail(["bash", "-c", script], timeout=120)

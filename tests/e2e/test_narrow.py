@@ -71,8 +71,7 @@ def test_no_port_shows_an_old_address_and_nothing_is_restarted(cluster: LabClust
     cluster_checks.assert_administration_works(cluster)
     for name in ("apiserver", "etcd/server", "etcd/peer"):
         command = ["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", f"/etc/kubernetes/pki/{name}.crt"]
-        assert re.findall(ADDRESS_PATTERN, lab_change["master1"].run_or_fail(command)) == [
-            str(lab_change.member("master1").new)
-        ], name
+        addresses = re.findall(ADDRESS_PATTERN, lab_change["master1"].run_or_fail(command))
+        assert addresses == [str(lab_change.member("master1").new)], name
     cluster_checks.assert_works_without_old_addresses(cluster, lab_change)
     accept(cluster)

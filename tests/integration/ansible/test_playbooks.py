@@ -146,13 +146,8 @@ def test_the_steps_run_if_addresses_are_replaced(mapping_keys: dict[str, str], t
             simulation.crash_all()
         else:
             replace_step = next(step.line for step in scenario.change.order if step.action == "replace")
-            run(
-                *PLAY,
-                "fleet/hosts.yml",
-                "-e",
-                f"cluster=test from_line={replace_step} confirm=check-balancers",
-                expect=2,
-            )
+            extra_vars = f"cluster=test from_line={replace_step} confirm=check-balancers"
+            run(*PLAY, "fleet/hosts.yml", "-e", extra_vars, expect=2)
             assert not (tmp_path / "hook.calls").exists(), "the address is not replaced while etcd uses it"
         run(*PLAY, "fleet/hosts.yml", "-e", "cluster=test")
         assert members_are_on(simulation, "new") and "1 done" in run("etcd-renumber", "report", "fleet")

@@ -20,10 +20,8 @@ def unpack_change_folder(version: str, case: str, directory: Path) -> Path:
 
 @ON_EACH_RELEASE
 def test_an_earlier_signature_is_valid_and_a_second_one_can_be_added(version: str, tmp_path: Path) -> None:
-    folder, allowed_signers = (
-        unpack_change_folder(version, "finished", tmp_path),
-        unpack(version, "allowed_signers", tmp_path),
-    )
+    folder = unpack_change_folder(version, "finished", tmp_path)
+    allowed_signers = unpack(version, "allowed_signers", tmp_path)
     run_command(0, "verify", folder, "--allowed-signers", allowed_signers)
     allowed_signers.write_text(f"{allowed_signers.read_text()}bob {key_pair(tmp_path, 'bob')[1]}")
     assert run_command(0, "sign", folder, "--key", tmp_path / "bob").codes == []

@@ -169,9 +169,8 @@ def test_the_api_has_the_objects_of_this_host(host: LabHost) -> None:
     assert internal_ip(host) == pod_ip(host, "etcd") == OLD
     slices = api_get(host, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes")[1]
     assert slices["endpoints"][0]["addresses"] == [OLD]
-    assert api_get(host, "/api/v1/namespaces/default/endpoints/kubernetes")[1]["subsets"][0]["addresses"] == [
-        {"ip": OLD}
-    ]
+    endpoints = api_get(host, "/api/v1/namespaces/default/endpoints/kubernetes")[1]
+    assert endpoints["subsets"][0]["addresses"] == [{"ip": OLD}]
     names = [item["metadata"]["name"] for item in api_get(host, "/api/v1/pods")[1]["items"]]
     assert names == [f"{n}-master1" for n in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")]
     assert api_get(host, "/api/v1/nodes/another")[0] == 404

@@ -39,13 +39,8 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
             start_sshd(simulation[host.name], keys)
         config = ssh_config(keys, {host.old: host.name for host in hosts(3)})
         (tmp_path / "hook").write_text(HOOK)
-        follow_readme(
-            simulation,
-            partial(run_on_workstation, simulation["jump"], config),
-            f"sh {tmp_path}/hook",
-            tmp_path,
-            "review",
-        )
+        operator = partial(run_on_workstation, simulation["jump"], config)
+        follow_readme(simulation, operator, f"sh {tmp_path}/hook", tmp_path, "review")
         assert {name: member[1:] for name, member in simulation.members("master1").items()} == simulation.urls("new")
         simulation["master2"].write_text("/etc/sudoers", "root ALL=(ALL) ALL\n", 0o440)
         simulation["master3"].write_text("/etc/kubernetes/manifests/x.yml", "users:\n- user:\n    token: abc\n")

@@ -32,9 +32,8 @@ def assert_output_shown_once(jump: JumpHost, host: str, phase: str, text: str) -
 
 @pytest.mark.slow
 def test_move_survives_a_network_outage(tmp_path: Path) -> None:
-    with jump_host(
-        make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide_certificates=True
-    ) as jump:
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with jump_host(scenario, "3.5", tmp_path / "keys", wide_certificates=True) as jump:
         jump.simulation.prepare_all()
         with jump.simulation.writer() as writer:
             running = jump.start("apply", "--yes", *only_step(step_number(jump.simulation.scenario, "master1", "move")))
@@ -75,9 +74,8 @@ def test_restore_survives_a_network_outage(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_change_survives_killed_connections_and_the_removal_of_their_address(tmp_path: Path) -> None:
-    with jump_host(
-        make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", tmp_path / "keys", wide_certificates=True
-    ) as jump:
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with jump_host(scenario, "3.5", tmp_path / "keys", wide_certificates=True) as jump:
         jump.simulation.prepare_all()
         first, last = (str(step_number(jump.simulation.scenario, "master1", phase)) for phase in ("move", "release"))
         running = jump.start("apply", "--yes", "--from", first, "--to", last)

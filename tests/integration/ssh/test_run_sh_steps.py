@@ -125,11 +125,8 @@ def test_a_step_that_is_not_ready_is_retried_and_its_reason_is_not_repeated(thre
     three_hosts.set_phase("master2", "preflight.3", "echo third; echo '    # a command'")
     output = three_hosts.apply_through("master3", "preflight").text
     assert three_hosts.calls("master2") == ["apply preflight"] * 3
-    assert re.findall(r"\| (first|second|third|    # a command)$", output, re.M) == [
-        "first",
-        "third",
-        "    # a command",
-    ]
+    shown = re.findall(r"\| (first|second|third|    # a command)$", output, re.M)
+    assert shown == ["first", "third", "    # a command"]
     assert len(re.findall(r"\| (?!runbook\.sh: ).*\[no-space\]", output)) == 1
 
 
@@ -138,9 +135,8 @@ def test_it_exits_with_the_status_and_the_code_of_the_runbook(three_hosts: FakeR
     three_hosts.set_phase("master1", "prepare", 'echo "    # something"; ' + REFUSED.format(status))
     result = three_hosts.apply_through("master3", "prepare", "--wait", "1", expect=status)
     step = three_hosts.step("master1", "prepare")
-    assert error_code(result) == "no-space" and re.search(
-        rf"^run.sh: .*\b{step}\b.*master1.*no disk", result.text, re.M
-    )
+    assert error_code(result) == "no-space"
+    assert re.search(rf"^run.sh: .*\b{step}\b.*master1.*no disk", result.text, re.M)
     assert (
         f"bash run.sh apply --from {step}" in result.text and f"in {three_hosts.scenario.state}/folder" in result.text
     )

@@ -46,9 +46,8 @@ def test_the_whole_change_runs_and_is_rolled_back(cluster: FakeRunbooks, tmp_pat
         assert cluster.calls(name) == [f"apply {step.phase}" for step in order if step.host == name]
         new = str(cluster.addresses(name).new)
         for phase in ("gateway", "confirm-gateway", "remove-address", "release"):
-            assert [address for address in transport_calls(tmp_path, f"apply {phase}") if address[-2:] == new[-2:]] == [
-                new
-            ]
+            addresses = transport_calls(tmp_path, f"apply {phase}")
+            assert [address for address in addresses if address[-2:] == new[-2:]] == [new]
     assert len(transport_calls(tmp_path, "check_and_follow")) == len(order), "one round trip for each step"
     assert (
         sorted(steps_with_event(cluster, "begin"))
