@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, fields
-from typing import Any, Literal, TypeVar
+from dataclasses import asdict, dataclass, field
+from functools import cache
+from typing import Literal
 
-from etcd_renumber.model.control_plane_run import ControlPlane, ControlPlaneHost, Lease, Outage, PathResult, Traffic
+from pydantic import TypeAdapter
 
-T = TypeVar("T")
+from etcd_renumber.model.control_plane_run import ControlPlane
+
 FORMAT = 1
 # A change folder has the record of its last rehearsal in FOLDER/FILE.
 FOLDER = "rehearsal"
@@ -144,45 +146,17 @@ def to_json(run: Run) -> str:
 
 
 def from_json(text: str) -> Run:
-    """Parse run.json. Raises ValueError if `to_json` did not write the text in this format."""
-    data = json.loads(text)
+    """Parse run.json, and ignore unknown keys. Raises ValueError if the text is not a record in this format."""
     try:
-        if data["format"] != FORMAT:
-            raise ValueError(f"format {data['format']}, not {FORMAT}")
-        data |= {
-            "members": tuple(MappedMember(**member) for member in data["members"]),
-            "lines": tuple(_build(StepRecord, step) for step in data["lines"]),
-            "load": data["load"] and _build(LoadRecord, data["load"]),
-            "before": tuple(RegisteredMember(**member) for member in data["before"]),
-            "after": tuple(RegisteredMember(**member) for member in data["after"]),
-            "control_plane": _control_plane(data.get("control_plane")),
-        }
-        return _build(Run, data)
-    except (KeyError, TypeError) as error:
-        raise ValueError(f"this is not the record of a run: {error}") from None
+        data = json.loads(text)
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    run = _adapter().validate_python(data)
+    if data.get("format") != FORMAT:
+        raise ValueError(f"format {data.get('format')}, not {FORMAT}")
+    return run
 
 
-def _control_plane(data: Mapping[str, Any] | None) -> ControlPlane | None:
-    if not data:
-        return None
-    hosts = tuple(_build(ControlPlaneHost, host) for host in data["hosts"])
-    leases = tuple(_build(Lease, lease) for lease in data["leases"])
-    return _build(ControlPlane, {**data, "hosts": hosts, "leases": leases, "traffic": _traffic(data.get("traffic"))})
-
-
-def _traffic(data: Mapping[str, Any] | None) -> Traffic | None:
-    if not data:
-        return None
-    paths = []
-    for path in data["paths"]:
-        outages = [_build(Outage, outage) for outage in path["outages"]]
-        paths.append(_build(PathResult, {**path, "outages": outages}))
-    return _build(Traffic, {**data, "paths": paths})
-
-
-def _build(kind: type[T], data: Mapping[str, Any]) -> T:
-    """Build a dataclass from JSON data. Lists become tuples, unknown keys are ignored, and missing ones raise."""
-    names = {declared.name for declared in fields(kind)}  # type: ignore[arg-type]
-    return kind(
-        **{name: tuple(value) if isinstance(value, list) else value for name, value in data.items() if name in names}
-    )
+@cache
+def _adapter() -> TypeAdapter[Run]:
+    return TypeAdapter(Run)
