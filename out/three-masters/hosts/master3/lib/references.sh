@@ -185,7 +185,7 @@ search_objects_once() {
 # search_objects PATTERN
 search_objects() {
   local pattern=$1
-  local directory place text
+  local directory place text cause
 
   if ! directory=$(mktemp -d); then
     finding unchecked 'API objects' 'no temporary directory could be created'
@@ -193,8 +193,10 @@ search_objects() {
   fi
   # A failure of one kind does not stop kubectl from printing the others.
   if ! list_objects "$directory" >"$directory/objects" 2>"$directory/errors"; then
+    # kubectl also prints a warning for each deprecated kind. It prints no error after a timeout.
+    cause=$(sed '/^Warning: /d' "$directory/errors" | tail -n 1)
     finding unchecked 'Policies, webhooks and other API objects' \
-      "kubectl has failed: $(tail -n 1 "$directory/errors")"
+      "kubectl has failed: ${cause:-it has printed no error, so it has probably timed out}"
   fi
 
   while IFS=$'\t' read -r place text; do
