@@ -1,7 +1,4 @@
-"""Records what a release writes, as test data for later releases. See README.md in this folder.
-
-This script runs in a checkout of that release, and imports the release's own code and test modules.
-"""
+"""Records what this release writes, as test data for later releases. See README.md in this folder."""
 
 from __future__ import annotations
 
@@ -9,76 +6,72 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from dataclasses import replace
 from pathlib import Path
 
-from tests.external import external
-from tests.paper import Paper
-from tests.rig import ca_pem
-from tests.scenario import Host, Scenario, hosts, manifests, rendered, scenario
-from tests.ssh import OUT, jump, people
-from tests.unit_shapes import SHAPES, facts
+from harness.scenario import Host, Scenario, hosts, make_scenario, render_scenario
+from harness.simulated_change import ca_pem
+from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
+from tests.support.external_etcd import external_etcd_scenario
+from tests.support.fake_evidence import FakeEvidence
+from tests.support.ssh import OUT, changing_addresses, jump_host
 
-from etcd_renumber import __version__
-
-THREE = hosts(3)
+MEMBERS = hosts(3)
 
 
-def main(top: Path) -> None:
-    """Write one folder for each case below `top`, with mapping.yaml, facts/ and the change folder out/test/."""
-    record_plans(top)
-    made = scenario(top / "finished", hosts(1), ca_pem(), "3.5")
-    command("rehearse", made.folder, "--writers", "1")
+def main(directory: Path) -> None:
+    """Write one folder for each case below `directory`, with mapping.yaml, facts/ and the change folder out/test/."""
+    record_plans(directory)
+    scenario = make_scenario(directory / "finished", hosts(1), ca_pem(), "3.5")
+    run_tool("rehearse", scenario.folder, "--writers", "1")
     with tempfile.TemporaryDirectory() as keys:
-        sign(made.folder, Path(keys), top / "allowed_signers")
-        run_over_ssh(made, Path(keys) / "hosts")
-    command("report", made.folder)
-    checksum = command("bundle", made.folder).split()[0]
-    made.folder.with_suffix(".tar.gz").unlink()
-    (top / "bundle.sha256").write_text(f"{checksum}\n")
-    if __version__ != "0.2.0":
-        command("export", "ansible", made.folder, "-o", top / "fleet")
+        sign(scenario.folder, Path(keys), directory / "allowed_signers")
+        run_over_ssh(scenario, Path(keys) / "hosts")
+    run_tool("report", scenario.folder)
+    checksum = run_tool("bundle", scenario.folder).split()[0]
+    scenario.folder.with_suffix(".tar.gz").unlink()
+    (directory / "bundle.sha256").write_text(f"{checksum}\n")
+    run_tool("export", "ansible", scenario.folder, "-o", directory / "fleet")
 
 
-def record_plans(top: Path) -> None:
+def record_plans(directory: Path) -> None:
     """Render each method and the main topologies. The evidence of the three methods is simulated."""
     for method in ("rolling", "bridge", "restore"):
-        made = scenario(top / method, THREE, method=method)
-        # In release 0.2.0, the host "-" stands for the one that the operator chooses.
-        order = tuple(replace(step, host="master1") if step.host == "-" else step for step in made.change.order)
-        Paper(replace(made, change=replace(made.change, order=order)))
-    workers = [{"name": "worker1"}, {"name": "worker2", "calls": "master2"}]
-    stays = [*THREE[:2], Host("master3", THREE[2].old, THREE[2].old)]
-    scenario(top / "options", stays, workers=workers, objects="kubeadm", certificates="narrow", hosts_file=True)
-    scenario(top / "ipv6", hosts(3, "fd00:100::{}", "fd00:110::{}"), addresses="replace")
-    external(top / "external")
-    rendered(top / "service", THREE, {host.name: facts(SHAPES["Kubespray"], host, THREE) for host in THREE})
-    if __version__ == "0.2.0":
-        # Release 0.3.0 refused these inputs.
-        files = {host.name: manifests(host, THREE, ("--wal-dir=/var/lib/etcd/wal",)) for host in THREE}
-        files["master1"] |= {"README.md": "# Static pods\n\nAsk before you edit them.\n", "empty.yaml": ""}
-        rendered(top / "unusual", THREE, files, method="restore")
+        FakeEvidence(make_scenario(directory / method, MEMBERS, method=method))
+    make_scenario(
+        directory / "options",
+        [*MEMBERS[:2], Host("master3", MEMBERS[2].old, MEMBERS[2].old)],
+        workers=[{"name": "worker1"}, {"name": "worker2", "calls": "master2"}],
+        objects="kubeadm",
+        certificates="narrow",
+        hosts_file=True,
+    )
+    make_scenario(directory / "ipv6", hosts(3, "fd00:100::{}", "fd00:110::{}"), addresses="replace")
+    external_etcd_scenario(directory / "external")
+    facts = {host.name: service_facts(SERVICE_LAYOUTS["Kubespray"], host, MEMBERS) for host in MEMBERS}
+    render_scenario(directory / "service", MEMBERS, facts)
 
 
 def sign(folder: Path, keys: Path, allowed_signers: Path) -> None:
+    """Sign the folder with a new key, and write its public key to `allowed_signers`."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "ann", "-f", keys / "ann"], check=True)
-    command("sign", folder, "--key", keys / "ann")
+    run_tool("sign", folder, "--key", keys / "ann")
     allowed_signers.write_text(f"ann {(keys / 'ann.pub').read_text()}")
 
 
-def run_over_ssh(made: Scenario, keys: Path) -> None:
+def run_over_ssh(scenario: Scenario, keys: Path) -> None:
     """Make the change on real etcd with run.sh, and keep its evidence."""
-    with jump(made, "3.5", keys) as lab:
-        running = lab.start("apply", "--yes", "--wait", "180")
-        with people(lab.rig, running):
-            ran = running.wait(600)
-        assert ran.exit == 0, ran.text
-        shutil.copytree(lab.host.path(f"{OUT}/evidence"), made.folder / "evidence")
+    with jump_host(scenario, "3.5", keys) as jump:
+        running = jump.start("apply", "--yes", "--wait", "180")
+        with changing_addresses(jump.simulation, running):
+            result = running.wait(600)
+        assert result.exit == 0, result.text
+        shutil.copytree(jump.host.path(f"{OUT}/evidence"), scenario.folder / "evidence")
 
 
-def command(*words: object) -> str:
-    program = [sys.executable, "-m", "etcd_renumber", *map(str, words)]
-    return subprocess.run(program, stdout=subprocess.PIPE, text=True, check=True).stdout
+def run_tool(*arguments: object) -> str:
+    """Run etcd-renumber, and return its standard output."""
+    command = [sys.executable, "-m", "etcd_renumber", *map(str, arguments)]
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 if __name__ == "__main__":
