@@ -34,7 +34,7 @@ PLAYBOOK = """- hosts: all
 
 def table() -> Iterator[str]:
     """Yield a Markdown table. Each time runs from the start of the process until everything is written."""
-    yield "| | clusters | seconds | milliseconds a cluster | peak memory |"
+    yield "| | clusters | seconds | milliseconds per cluster | peak memory |"
     yield "|---|---|---|---|---|"
     with tempfile.TemporaryDirectory() as name:
         tmp = Path(name)
@@ -44,7 +44,7 @@ def table() -> Iterator[str]:
             *(copy_example(tmp / f"c{n}", n).relative_to(tmp) for n in range(CLUSTERS)),
         ]
         yield measure_row("`render`, the first time on a machine", CLUSTERS, tmp, *render, "-o", "first")
-        yield measure_row("`render`, ShellCheck's verdicts known", CLUSTERS, tmp, *render, "-o", "second")
+        yield measure_row("`render`, with ShellCheck's results cached", CLUSTERS, tmp, *render, "-o", "second")
         yield measure_row("the same with `-j 1`", CLUSTERS, tmp, *render, "-o", "third", "-j", "1")
         if release_checkout := unpack_commit(LAST_RELEASE, tmp):
             # Remove the key that the earlier release does not support.
@@ -59,14 +59,14 @@ def table() -> Iterator[str]:
                 *render[1:],
             ]
             yield measure_row("0.3.0, the first time on a machine", CLUSTERS, tmp, *release_render, "-o", "fourth")
-            yield measure_row("0.3.0, ShellCheck's verdicts known", CLUSTERS, tmp, *release_render, "-o", "fifth")
+            yield measure_row("0.3.0, with ShellCheck's results cached", CLUSTERS, tmp, *release_render, "-o", "fifth")
         for file in ("etcd.yaml", "kube-apiserver.yaml"):
             text = (EXAMPLE / "facts/master1/manifests" / file).read_text(encoding="utf-8")
             (tmp / f"{file}.j2").write_text(text.replace("192.168.100.10", "{{ new }}"), encoding="utf-8")
         (tmp / "hosts").write_text("".join(f"h{n} new=192.0.2.{n}\n" for n in range(3 * ANSIBLE_CLUSTERS)))
         (tmp / "play.yml").write_text(PLAYBOOK)
         yield measure_row(
-            "ansible-core, two templates a host",
+            "ansible-core, two templates per host",
             ANSIBLE_CLUSTERS,
             tmp,
             BIN / "ansible-playbook",

@@ -20,7 +20,7 @@ from etcd_renumber.render.page_cluster import cluster_move
 from etcd_renumber.render.page_steps import step_rows
 from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, path_of
 
-# Seconds on a slow machine; see docs/reference/benchmarks.md.
+# Estimates in seconds for a slow machine. `python -m bench change` measures the steps of a member.
 DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
 
 # The shortest prefix that an address must share with an old address to count as being in its network.
