@@ -16,6 +16,25 @@ from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
 
 ARCHIVES = Path(__file__).parent / "releases"
 
+# Code that compares the commands in journals with a plan. It runs in a release, so it uses that release's names.
+COMPARE_0_3 = """
+from etcd_renumber.reports.compared import compared
+from etcd_renumber.reports.evidence.commands import Ran
+exactly, problems = compared(request["change"], request["digest"], [Ran(**one) for one in request["commands"]])
+if not exactly and not problems:
+    # `compared` hides why it cannot load the plan. This raises that error.
+    from etcd_renumber.planning.plan import from_json
+    from_json(request["change"])
+result = exactly, [vars(problem) for problem in problems]
+"""
+COMPARE_SINCE_0_4 = """
+from etcd_renumber.reports.command_audit import audit_commands
+from etcd_renumber.reports.evidence.commands import JournalCommand
+commands = [JournalCommand(**fields) for fields in request["commands"]]
+is_exact, problems = audit_commands(request["change"], request["digest"], commands)
+result = is_exact, [vars(problem) for problem in problems]
+"""
+
 
 @dataclass(frozen=True)
 class Release:
@@ -24,6 +43,7 @@ class Release:
     version: str
     templates_sha256: str
     render_module: str
+    compare: str
 
 
 RELEASES = (
@@ -31,11 +51,14 @@ RELEASES = (
         "0.2.0",
         "6ae196a67021f961b8ba807c2714a19c45b4659cf66d36ee374b21c434299b1a",
         render_module="etcd_renumber.rendering.render",
+        # Its journals contain no commands.
+        compare="result = False, []",
     ),
     Release(
         "0.3.0",
         "a4c9ed63280ffa9170f30709f2d3fef807333a0529ec3a007c88c0122f5218d1",
         render_module="etcd_renumber.change_folder.rendering.render",
+        compare=COMPARE_0_3,
     ),
 )
 

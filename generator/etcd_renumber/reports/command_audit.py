@@ -16,18 +16,6 @@ from etcd_renumber.planning.command_values import Host, HostRules, audited_hosts
 from etcd_renumber.planning.plan import already_moved_members_of, from_json
 from etcd_renumber.reports.evidence.commands import JournalCommand
 
-# Runs in an earlier release, so it uses the names of release 0.3.0.
-# The journals of release 0.2.0 contain no commands, so it is never needed there.
-COMPARE = """
-from etcd_renumber.reports.compared import compared
-from etcd_renumber.reports.evidence.commands import Ran
-exactly, problems = compared(request["change"], request["digest"], [Ran(**one) for one in request["ran"]])
-if not exactly and not problems:
-    # `compared` hides why it cannot load the plan. This raises that error.
-    from etcd_renumber.planning.plan import from_json
-    from_json(request["change"])
-result = exactly, [vars(problem) for problem in problems]
-"""
 # Release 0.3.0 has no codes. Its archived wording cannot change, so the hint identifies each kind of problem.
 CODE_BY_HINT = {
     "find out who changed runbook.sh": "unexpected-command",
@@ -72,13 +60,13 @@ def _audit_with_release(
     release: Release, change_json: str, digest: str, commands: list[JournalCommand]
 ) -> tuple[bool, list[Problem]]:
     """Let an earlier release compare the commands, because its phases ran other commands than today's."""
-    # The keys are the field names of release 0.3.0.
+    # The keys are the field names of the archived releases.
     entries = [
         {"host": command.host, "verb": command.verb, "phase": command.phase, "line": command.line, "done": command.done}
         for command in commands
     ]
-    request = {"change": change_json, "digest": digest, "ran": entries}
-    is_exact, serialised_problems = run_in_release(release, COMPARE, request)
+    request = {"change": change_json, "digest": digest, "commands": entries}
+    is_exact, serialised_problems = run_in_release(release, release.compare, request)
     problems = []
     for fields in serialised_problems:
         code = fields.pop("code", None) or CODE_BY_HINT[fields["hint"]]

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from harness.scenario import Host, Scenario, hosts, make_scenario, render_scenario
 from harness.simulated_change import ca_pem
+from tests.support.cluster_facts import write_cluster
 from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
 from tests.support.external_etcd import external_etcd_scenario
 from tests.support.fake_evidence import FakeEvidence
@@ -49,6 +50,8 @@ def record_plans(directory: Path) -> None:
     external_etcd_scenario(directory / "external")
     facts = {host.name: service_facts(SERVICE_LAYOUTS["Kubespray"], host, MEMBERS) for host in MEMBERS}
     render_scenario(directory / "service", MEMBERS, facts)
+    mapping = write_cluster(directory / "whole-cluster", cluster="test")
+    run_tool("render", mapping, "-o", mapping.parent / "out")
 
 
 def sign(folder: Path, keys: Path, allowed_signers: Path) -> None:
