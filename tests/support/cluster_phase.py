@@ -93,7 +93,7 @@ class FakeMember:
     def start_killed(self, host: str, *arguments: str, after: int = 10000, before: str = "") -> FakeMember:
         """Prepare a run that is killed with SIGKILL.
 
-        The kill comes after `after` commands, or before the first kubectl command with the verb `extra_code`.
+        The kill comes after `after` commands, or before the first kubectl command with the verb `before`.
         """
         command = f"kubectl --kubeconfig={self.kubernetes}/admin.conf --request-timeout=20s {before}" if before else ""
         self.pending_kill = (*arguments, str(after), command)

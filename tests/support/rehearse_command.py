@@ -10,14 +10,27 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
+from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.run import Run
+from etcd_renumber.planning.plan import plan
+from etcd_renumber.render.change_folder import render
 from harness.paths import ROOT
 from tests.support.checksums import update_all_checksums
+from tests.support.cluster_facts import write_cluster
 from tests.support.non_root_user import CURRENT_USER, NOBODY, User, non_root_user
 
 RENDERED_EXAMPLE = ROOT / "out" / "three-masters"
 RESULTS = ["COMMANDS.md", "REPORT.html", "REPORT.md", "run.json"]
+
+
+def render_cluster_move(tmp: Path) -> tuple[Change, Path]:
+    """Render a move of the whole cluster. Return its plan and its change folder."""
+    change = plan(load(write_cluster(tmp)))
+    write_folder(tmp / "out/prod", render(change), change.digest)
+    return change, tmp / "out/prod"
 
 
 def rehearse_argv(folder: Path, *arguments: str, user: User = CURRENT_USER) -> list[str]:

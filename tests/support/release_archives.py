@@ -47,7 +47,7 @@ def unpack(version: str, case: str, directory: Path) -> Path:
 
 
 def run_command(status: int, *arguments: object, stdin: bytes | None = None) -> Result:
-    """Run `etcd-renumber WORDS` in this process, and require this exit status."""
+    """Run `etcd-renumber ARGUMENTS` in this process, and require this exit status."""
     invocation = CliRunner().invoke(app, [str(word) for word in arguments], input=stdin)
     if isinstance(invocation.exception, Refused):
         assert status == 2, invocation.exception.problems

@@ -72,9 +72,10 @@ def test_a_cluster_that_fails_to_start_leaves_nothing(etcd35: Path, tmp_path: Pa
     for tool in ("etcd", "etcdctl"):
         (tmp_path / tool).write_text("#!/bin/bash\necho broken >&2\nexit 1\n")
         (tmp_path / tool).chmod(0o755)
-    with pytest.raises(RuntimeError, match="broken"), SimulatedCluster(three_masters(), tmp_path, bootstrap_timeout=1):
+    broken_lab = SimulatedCluster(three_masters(), tmp_path, bootstrap_timeout=1)
+    with pytest.raises(RuntimeError, match="broken"), broken_lab:
         pass
-    assert lab.namespaces == []
+    assert broken_lab.namespaces == []
 
 
 def test_an_ordinary_user_can_start_a_simulated_cluster(each_etcd: Path) -> None:

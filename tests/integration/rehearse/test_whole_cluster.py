@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Refused
@@ -16,22 +15,15 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber.rehearsal.control_plane import cluster_move, lab_plan
 from etcd_renumber.rehearsal.etcd_steps import describe_steps, reduce_to_etcd_steps, skipped_steps
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import only_workers_in_their_subnet
-from tests.support.rehearse_command import rehearse
+from tests.support.rehearse_command import rehearse, render_cluster_move
 from tests.support.whole_cluster import plan_complete_move
 
 
 def lab_spec_of(change: Change) -> ClusterSpec:
     return cluster_move.with_moving_vip(ClusterSpec(nodes=lab_plan.nodes(change), workers=lab_plan.workers(change)))
-
-
-def render_cluster_move(tmp: Path) -> tuple[Change, Path]:
-    change = plan(load(write_cluster(tmp)))
-    write_folder(tmp / "out/prod", render(change), change.digest)
-    return change, tmp / "out/prod"
 
 
 @pytest.mark.slow
