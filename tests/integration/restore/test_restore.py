@@ -6,34 +6,33 @@ from pathlib import Path
 
 import pytest
 
-from harness.scenario import Host, hosts, make_scenario
+from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.networks import V6, Topology
+from tests.support.networks import SAME_SUBNET, STAYS, V6, Topology
 from tests.support.restored_cluster import DATA, assert_restored
 
 OWNER = "1234:1234"
-STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 
 
-def mounted(rig: SimulatedChange) -> None:
+def mount_data_directory(simulation: SimulatedChange) -> None:
     """Make the data directory a mount point that belongs to another user. It cannot be renamed or removed then."""
-    for member in rig.scenario.members:
-        host = rig[member.name]
-        rig.bootstrap_watcher.exempt_hosts.add(member.name)
+    for member in simulation.scenario.members:
+        host = simulation[member.name]
+        simulation.bootstrap_watcher.exempt_hosts.add(member.name)
         host.down()
         host.run_or_fail(["bash", "-c", f"mv {DATA} /root/was; mkdir {DATA}; mount -t tmpfs -o mode=700 tmpfs {DATA}"])
         host.run_or_fail(["bash", "-c", f"cp -a /root/was/. {DATA}/; rm -rf /root/was; chown -R {OWNER} {DATA}"])
         host.up()
-    rig.lab.wait_healthy()
-    rig.bootstrap_watcher.exempt_hosts.clear()
+    simulation.lab.wait_healthy()
+    simulation.bootstrap_watcher.exempt_hosts.clear()
 
 
-SHAPES = {
+TOPOLOGIES = {
     "3.5": Topology("3.5", setup=()),
-    "3.3, data on a disk of its own and of another owner": Topology("3.3", setup=(mounted,)),
+    "3.3, data on a separate disk with another owner": Topology("3.3", setup=(mount_data_directory,)),
     "3.4, IPv6": Topology("3.4", V6, bits=64, setup=()),
     "3.6": Topology("3.6", setup=()),
-    "3.7, a member that stays": Topology("3.7", [*hosts(2, new="192.168.100.1{}"), STAYS], setup=()),
+    "3.7, a member that stays": Topology("3.7", [*hosts(2, new=SAME_SUBNET), STAYS], setup=()),
     "one member": Topology("3.5", hosts(1), setup=()),
     "five members": Topology("3.5", hosts(5), setup=()),
 }
@@ -41,27 +40,33 @@ SHAPES = {
 
 @pytest.mark.parametrize(
     "name",
-    [pytest.param(n, marks=pytest.mark.smoke if n == "3.5" else pytest.mark.slow) for n in SHAPES],
+    [pytest.param(name, marks=pytest.mark.smoke if name == "3.5" else pytest.mark.slow) for name in TOPOLOGIES],
 )
 def test_every_write_acknowledged_before_the_last_etcd_stops_is_kept(name: str, tmp_path: Path) -> None:
-    shape = SHAPES[name]
-    made = make_scenario(tmp_path, shape.members, ca_pem(), shape.version, method="restore")
-    with SimulatedChange(made, shape.version, bits=shape.bits, wide_certificates=name != "3.5") as rig:
-        for prepare in shape.setup:
-            prepare(rig)
-        before, cluster = rig.ids("master1"), rig.cluster_id("master1")
-        rig.run_plan(until="master1 quiesce")
-        with rig.writer(16, 300) as writer:
+    topology = TOPOLOGIES[name]
+    scenario = make_scenario(tmp_path, topology.members, ca_pem(), topology.version, method="restore")
+    with SimulatedChange(scenario, topology.version, bits=topology.bits, wide_certificates=name != "3.5") as simulation:
+        for prepare in topology.setup:
+            prepare(simulation)
+        member_ids, cluster_id = simulation.ids("master1"), simulation.cluster_id("master1")
+        simulation.run_plan(until="master1 quiesce")
+        with simulation.writer(16, 300) as writer:
             writer.wait_for(200)
-            rig.run_plan(start="master1 quiesce", until="master1 restore")
-        print({name: held[0] for name, held in rig.snapshots.items()}, len(writer.acked), "acknowledged")
-        rig.run_plan(start="master1 restore")
+            simulation.run_plan(start="master1 quiesce", until="master1 restore")
+        print(
+            {host: snapshot.revision for host, snapshot in simulation.snapshots.items()},
+            len(writer.acked),
+            "acknowledged",
+        )
+        simulation.run_plan(start="master1 restore")
         assert writer.lost() == []
-        assert_restored(rig, before, cluster)
-        for member in made.members:
-            old = rig[member.name].run_or_fail(["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"])
-            assert old, "the old data is kept"
-            owner = rig[member.name].run_or_fail(["stat", "-c", "%u:%g %a", f"{DATA}/member"]).strip()
-            assert owner == (f"{OWNER} 700" if shape.setup else "0:0 700")
+        assert_restored(simulation, member_ids, cluster_id)
+        for member in scenario.members:
+            old_database = simulation[member.name].run_or_fail(
+                ["bash", "-c", f"ls {DATA}/.etcd-renumber-*/old-*/snap/db"]
+            )
+            assert old_database, "the old data must be kept"
+            owner = simulation[member.name].run_or_fail(["stat", "-c", "%u:%g %a", f"{DATA}/member"]).strip()
+            assert owner == (f"{OWNER} 700" if topology.setup else "0:0 700")
         if name == "3.5":
-            rig.assert_idempotent()
+            simulation.assert_idempotent()

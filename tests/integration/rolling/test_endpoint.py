@@ -13,29 +13,35 @@ from harness.scenario import Host, hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.problem_matcher import Expected
 
-OLD, NEW = "192.168.100.10", "192.168.110.10"
-FILES = ("/etc/kubernetes/kubelet.conf", "/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")
-OWN = "/etc/kubernetes/scheduler.conf"
+OLD_ADDRESS, NEW_ADDRESS = "192.168.100.10", "192.168.110.10"
+ENDPOINT_KUBECONFIGS = (
+    "/etc/kubernetes/kubelet.conf",
+    "/etc/kubernetes/admin.conf",
+    "/etc/kubernetes/super-admin.conf",
+)
+# This kubeconfig uses the API server of its own host, not the endpoint.
+LOCAL_KUBECONFIG = "/etc/kubernetes/scheduler.conf"
 
 
-def calling(tmp: Path, **mapping: object) -> SimulatedChange:
+def simulate_with_endpoint(directory: Path, **mapping: object) -> SimulatedChange:
+    """Return a change of three members whose kubeconfigs use the old address of master1."""
     return SimulatedChange(
-        make_scenario(tmp, hosts(3), ca_pem(), endpoint="master1", **mapping),
+        make_scenario(directory, hosts(3), ca_pem(), endpoint="master1", **mapping),
         "3.5",
         wide_certificates=True,
-        endpoint=f"{OLD}:6443",
+        endpoint=f"{OLD_ADDRESS}:6443",
     )
 
 
-def servers(rig: SimulatedChange, host: str) -> set[str]:
+def servers_of(simulation: SimulatedChange, host: str) -> set[str]:
     """Return the servers in the kubeconfigs that use the endpoint."""
-    texts = [rig[host].read_text(file) for file in FILES]
+    texts = [simulation[host].read_text(file) for file in ENDPOINT_KUBECONFIGS]
     return {line.strip() for text in texts for line in text.splitlines() if "server:" in line}
 
 
 def test_the_endpoints_old_address_is_removed_after_all_hosts_have_moved(tmp_path: Path) -> None:
     steps = make_scenario(tmp_path, hosts(3), endpoint="master1").change.order
-    order = [f"{n.host} {n.phase or n.action}" for n in steps if not n.phase.startswith("check-")]
+    order = [f"{step.host} {step.phase or step.action}" for step in steps if not step.phase.startswith("check-")]
     assert order[order.index("master1 move") :][:11] == [
         "master1 move", "master2 move", "master2 remove", "master2 release", "master3 move", "master3 remove",
         "master3 release", "master1 remove", "master1 release", "master1 finish", "master2 finish",
@@ -52,41 +58,47 @@ def test_the_page_explains_why_the_endpoint_is_removed_last(tmp_path: Path) -> N
 
 @pytest.mark.slow
 def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
-    with calling(tmp_path) as rig:
-        with rig.writer() as writer:
-            rig.run_plan(until="master2 move")
-            assert servers(rig, "master1") == {f"server: https://{NEW}:6443"}
-            assert servers(rig, "master2") == {f"server: https://{OLD}:6443"}
-            rig.apply("master2", "move")
-            assert servers(rig, "master2") == {f"server: https://{NEW}:6443"}
-            assert f"https://{rig.member('master2').new}:6443" in rig["master2"].read_text(OWN)
-            rig.undo("master2", "move")
-            assert servers(rig, "master2") == {f"server: https://{OLD}:6443"}
-            assert f"https://{rig.member('master2').old}:6443" in rig["master2"].read_text(OWN)
-            rig.run_plan(start="master2 move")
-        assert (writer.lost(), rig.old_connections()) == ([], [])
-        for member in rig.planned_members:
-            assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
-        rig.add_old("master3")
-        refused = rig.undo("master3", "move", expect=3)
-        assert "[api-not-ready]" in refused.err and OLD in refused.err
-        assert printed_commands(refused) == []
+    with simulate_with_endpoint(tmp_path) as simulation:
+        with simulation.writer() as writer:
+            simulation.run_plan(until="master2 move")
+            assert servers_of(simulation, "master1") == {f"server: https://{NEW_ADDRESS}:6443"}
+            assert servers_of(simulation, "master2") == {f"server: https://{OLD_ADDRESS}:6443"}
+            simulation.apply("master2", "move")
+            assert servers_of(simulation, "master2") == {f"server: https://{NEW_ADDRESS}:6443"}
+            assert f"https://{simulation.member('master2').new}:6443" in simulation["master2"].read_text(
+                LOCAL_KUBECONFIG
+            )
+            simulation.undo("master2", "move")
+            assert servers_of(simulation, "master2") == {f"server: https://{OLD_ADDRESS}:6443"}
+            assert f"https://{simulation.member('master2').old}:6443" in simulation["master2"].read_text(
+                LOCAL_KUBECONFIG
+            )
+            simulation.run_plan(start="master2 move")
+        assert (writer.lost(), simulation.old_connections()) == ([], [])
+        for member in simulation.planned_members:
+            assert servers_of(simulation, member.name) == {f"server: https://{NEW_ADDRESS}:6443"}
+        simulation.add_old("master3")
+        result = simulation.undo("master3", "move", expect=3)
+        assert "[api-not-ready]" in result.err and OLD_ADDRESS in result.err
+        assert printed_commands(result) == []
 
 
 @pytest.mark.slow
 def test_bridge_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
-    with calling(tmp_path, method="bridge") as rig:
-        rig.reboot_on_new_addresses(crash=True)
-        rig.run_plan()
-        for member in rig.planned_members:
-            assert servers(rig, member.name) == {f"server: https://{NEW}:6443"}
+    with simulate_with_endpoint(tmp_path, method="bridge") as simulation:
+        simulation.reboot_on_new_addresses(crash=True)
+        simulation.run_plan()
+        for member in simulation.planned_members:
+            assert servers_of(simulation, member.name) == {f"server: https://{NEW_ADDRESS}:6443"}
 
 
 def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
-    made = make_scenario(tmp_path, hosts(2), ca_pem())
-    with SimulatedChange(made, "3.5", endpoint=f"{OLD}:6443") as rig:
-        said = rig.apply("master2", "preflight", expect=4).text
-        assert all(value in said for value in ("[foreign-kubeconfig]", FILES[0], "endpoint: NAME")), said
+    scenario = make_scenario(tmp_path, hosts(2), ca_pem())
+    with SimulatedChange(scenario, "3.5", endpoint=f"{OLD_ADDRESS}:6443") as simulation:
+        output = simulation.apply("master2", "preflight", expect=4).text
+        assert all(value in output for value in ("[foreign-kubeconfig]", ENDPOINT_KUBECONFIGS[0], "endpoint: NAME")), (
+            output
+        )
 
 
 @pytest.mark.parametrize(
@@ -96,7 +108,7 @@ def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
         (hosts(3), {"endpoint": "master9"}, "endpoint-unknown-member"),
         (hosts(3), {"endpoint": "master1", "addresses": "replace"}, "endpoint-with-replace"),
         (
-            [Host("master1", OLD, OLD), *hosts(3)[1:]],
+            [Host("master1", OLD_ADDRESS, OLD_ADDRESS), *hosts(3)[1:]],
             {"endpoint": "master1"},
             "endpoint-stays",
         ),
@@ -112,8 +124,10 @@ def test_plan_refuses_an_invalid_endpoint(
 ) -> None:
     with pytest.raises(AssertionError):
         make_scenario(tmp_path, members, **mapping)
-    found = [
-        p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error" and p.key == "endpoint"
+    errors = [
+        problem
+        for problem in validate_cluster(load(tmp_path / "mapping.yaml"))
+        if problem.severity == "error" and problem.key == "endpoint"
     ]
     host = "master3" if code == "endpoint-with-staying-member" else str(mapping["endpoint"])
-    assert found == [Expected(code, host)]
+    assert errors == [Expected(code, host)]

@@ -11,112 +11,120 @@ import pytest
 
 from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
+from tests.support.restored_cluster import DATA
 
-DATA = "/var/lib/etcd"
-FOLDERS = ("etc/kubernetes", "var/lib/kubelet")
+COMPARED_FOLDERS = ("etc/kubernetes", "var/lib/kubelet")
 
 
 @dataclass(frozen=True)
 class Case:
-    """A phase to kill. `few` are the kill points that `make test-all` samples."""
+    """A phase to kill. `sampled_kill_points` are those that `make test-all` uses."""
 
     method: str
     host: str
     phase: str
     addresses: str = "both"
-    few: tuple[int, ...] = ()
+    sampled_kill_points: tuple[int, ...] = ()
 
     @property
-    def is_second_half(self) -> bool:
+    def follows_leave(self) -> bool:
         """Return whether the rollback must continue with the old address and `undo leave`."""
         return (self.addresses, self.phase) == ("replace", "move")
 
     @property
-    def line(self) -> str:
-        """Return the step of the plan at which the rollback ends."""
-        return f"{self.host} {'leave' if self.is_second_half else self.phase}"
+    def first_step(self) -> str:
+        """Return the earliest step of the plan that the rollback undoes."""
+        return f"{self.host} {'leave' if self.follows_leave else self.phase}"
 
 
 CASES = [
-    Case("rolling", "master2", "prepare", few=(6,)),
+    Case("rolling", "master2", "prepare", sampled_kill_points=(6,)),
     Case("rolling", "master2", "move"),
     Case("rolling", "master2", "leave", "replace"),
     Case("rolling", "master2", "move", "replace"),
 ]
 
 
-def named(case: Case) -> str:
+def case_id(case: Case) -> str:
     return f"{case.method}, {case.phase}" + (", replace" if case.addresses == "replace" else "")
 
 
 @contextmanager
-def just_before(case: Case, tmp: Path) -> Iterator[SimulatedChange]:
+def simulate_until_phase(case: Case, directory: Path) -> Iterator[SimulatedChange]:
     """Provide a cluster on which every step before this phase is done.
 
     Both addresses are in one subnet, so that a host whose address is replaced still reaches the others.
     """
     bits = 16 if case.addresses == "replace" else 24
-    method = {"method": case.method} | ({"addresses": "replace"} if case.addresses == "replace" else {})
-    with SimulatedChange(
-        make_scenario(tmp, hosts(3), ca_pem(), "3.5", **method), "3.5", wide_certificates=True, bits=bits
-    ) as rig:
-        rig.run_plan(until=case.line)
-        yield rig
+    mapping = {"method": case.method} | ({"addresses": "replace"} if case.addresses == "replace" else {})
+    scenario = make_scenario(directory, hosts(3), ca_pem(), "3.5", **mapping)
+    with SimulatedChange(scenario, "3.5", wide_certificates=True, bits=bits) as simulation:
+        simulation.run_plan(until=case.first_step)
+        yield simulation
 
 
-def world(rig: SimulatedChange, case: Case) -> dict[str, object]:
+def state_of(simulation: SimulatedChange, case: Case) -> dict[str, object]:
     """Return the files of kubelet and the control plane, the member list, and the arguments of etcd if it runs."""
-    host = rig[case.host]
+    host = simulation[case.host]
     root = host.path("/")
-    files = {str(p): p.read_bytes() for folder in FOLDERS for p in (root / folder).rglob("*") if p.is_file()}
-    up = case.method == "rolling"
-    members = rig.members("master1") if up else {}
-    if members and not host.processes("etcd"):  # it publishes its client URL when it starts
+    files = {
+        str(path): path.read_bytes()
+        for folder in COMPARED_FOLDERS
+        for path in (root / folder).rglob("*")
+        if path.is_file()
+    }
+    has_quorum = case.method == "rolling"
+    members = simulation.members("master1") if has_quorum else {}
+    if members and not host.processes("etcd"):  # etcd publishes its client URL only when it starts.
         members[case.host] = (*members[case.host][:2], "")
-    started = [Path(f"/proc/{pid}/cmdline").read_text() for pid in host.processes("etcd")] if up else []
+    command_lines = [Path(f"/proc/{pid}/cmdline").read_text() for pid in host.processes("etcd")] if has_quorum else []
     return {
         "files": files,
         "data": host.path(f"{DATA}/member/snap/db").exists(),
         "members": members,
-        "etcd": started,
+        "etcd": command_lines,
         "kubelet": "ActiveState=active" in host.run(["systemctl", "show", "-p", "ActiveState", "kubelet"]).out,
     }
 
 
-def goes_back(rig: SimulatedChange, case: Case, after: int, before: dict[str, object]) -> bool:
+def kill_and_undo(simulation: SimulatedChange, case: Case, kill_point: int, initial_state: dict[str, object]) -> bool:
     """Kill the phase once and undo it. Return False if the phase ends before the kill point."""
-    if case.is_second_half:
-        rig.run_plan(start=case.line, until=f"{case.host} move")
-    ran = rig.run_and_kill(case.host, case.phase, after)
-    assert ran.exit in (0, 137), ran.text
-    rig.undo(case.host, case.phase)
-    if case.is_second_half:
-        rig.remove_new(case.host)
-        rig.add_old(case.host)
-        rig.undo(case.host, "leave")
-    now = world(rig, case)
-    assert {key: now[key] for key in now if key != "files"} == {key: before[key] for key in before if key != "files"}
-    files, were = now["files"], before["files"]
-    assert isinstance(files, dict) and isinstance(were, dict)
-    assert {p for p in {*files, *were} if files.get(p) != were.get(p)} == set(), f"killed after {after} commands"
-    return ran.exit == 137
+    if case.follows_leave:
+        simulation.run_plan(start=case.first_step, until=f"{case.host} move")
+    result = simulation.run_and_kill(case.host, case.phase, kill_point)
+    assert result.exit in (0, 137), result.text
+    simulation.undo(case.host, case.phase)
+    if case.follows_leave:
+        simulation.remove_new(case.host)
+        simulation.add_old(case.host)
+        simulation.undo(case.host, "leave")
+    state = state_of(simulation, case)
+    assert {key: state[key] for key in state if key != "files"} == {
+        key: initial_state[key] for key in initial_state if key != "files"
+    }
+    files, files_before = state["files"], initial_state["files"]
+    assert isinstance(files, dict) and isinstance(files_before, dict)
+    assert {path for path in {*files, *files_before} if files.get(path) != files_before.get(path)} == set(), (
+        f"killed after {kill_point} commands"
+    )
+    return result.exit == 137
 
 
-@pytest.mark.parametrize("case", [c for c in CASES if c.few], ids=named)
+@pytest.mark.parametrize("case", [case for case in CASES if case.sampled_kill_points], ids=case_id)
 def test_a_phase_killed_at_sampled_commands_can_be_undone(case: Case, tmp_path: Path) -> None:
-    with just_before(case, tmp_path) as rig:
-        before = world(rig, case)
-        for after in case.few:
-            assert goes_back(rig, case, after, before)
+    with simulate_until_phase(case, tmp_path) as simulation:
+        initial_state = state_of(simulation, case)
+        for kill_point in case.sampled_kill_points:
+            assert kill_and_undo(simulation, case, kill_point, initial_state)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", CASES, ids=named)
+@pytest.mark.parametrize("case", CASES, ids=case_id)
 def test_a_phase_killed_at_any_command_can_be_undone_and_then_completed(case: Case, tmp_path: Path) -> None:
-    with just_before(case, tmp_path) as rig:
-        before, after = world(rig, case), 0
-        while goes_back(rig, case, after, before):
-            after += 1
-        assert after > 2
-        rig.run_plan(start=case.line)
-        assert {n: m[1:] for n, m in rig.members("master1").items()} == rig.urls("new")
+    with simulate_until_phase(case, tmp_path) as simulation:
+        initial_state, kill_point = state_of(simulation, case), 0
+        while kill_and_undo(simulation, case, kill_point, initial_state):
+            kill_point += 1
+        assert kill_point > 2
+        simulation.run_plan(start=case.first_step)
+        assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")

@@ -14,53 +14,60 @@ DROP_IN = "/etc/systemd/system/kubelet.service.d/99-later.conf"
 
 
 def test_a_drop_in_that_systemd_has_not_read_is_tried_while_etcd_runs(tmp_path: Path) -> None:
-    with SimulatedChange(make_scenario(tmp_path, hosts(1), ca_pem()), "3.5") as rig:
-        rig.prepare_all()
-        one = rig["master1"]
-        one.write_text(DROP_IN, '[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--max-pods=77"\n')
-        pid = one.etcd_pid()
-        assert rig.run_and_kill("master1", "move", before="systemctl stop kubelet").exit == 137
-        assert "--max-pods=77" in Path(f"/proc/{one.processes('kubelet')[0]}/cmdline").read_text()
-        assert one.etcd_pid() == pid
-        rig.apply("master1", "move")
+    scenario = make_scenario(tmp_path, hosts(1), ca_pem())
+    with SimulatedChange(scenario, "3.5") as simulation:
+        simulation.prepare_all()
+        master1 = simulation["master1"]
+        master1.write_text(DROP_IN, '[Service]\nEnvironment="KUBELET_EXTRA_ARGS=--max-pods=77"\n')
+        pid = master1.etcd_pid()
+        assert simulation.run_and_kill("master1", "move", before="systemctl stop kubelet").exit == 137
+        assert "--max-pods=77" in Path(f"/proc/{master1.processes('kubelet')[0]}/cmdline").read_text()
+        assert master1.etcd_pid() == pid
+        simulation.apply("master1", "move")
 
 
 @pytest.mark.slow
 def test_an_undo_that_is_refused_leaves_the_routes_of_the_move(tmp_path: Path) -> None:
-    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
-        rig.run_plan(until="master2 move")
-        one, three = rig["master1"], rig["master3"]
-        rig.add_old("master1")
-        three.run_or_fail(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
-        assert "[member-unreachable]" in rig.undo("master1", "move", expect=3).text
-        assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.12"])
-        rig.remove_old("master1")
-        rig.verify("master1", "release")
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
+        simulation.run_plan(until="master2 move")
+        master1, master3 = simulation["master1"], simulation["master3"]
+        simulation.add_old("master1")
+        master3.run_or_fail(["ip", "route", "add", "blackhole", "192.168.100.10/32"])
+        assert "[member-unreachable]" in simulation.undo("master1", "move", expect=3).text
+        assert " src 192.168.110.10 " in master1.run_or_fail(["ip", "-o", "route", "get", "192.168.100.12"])
+        simulation.remove_old("master1")
+        simulation.verify("master1", "release")
 
 
 @pytest.mark.slow
 def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: Path) -> None:
-    with SimulatedChange(make_scenario(tmp_path, hosts(3), ca_pem()), "3.5", wide_certificates=True) as rig:
-        rig.run_plan(until="master2 move")
-        one = rig["master1"]
-        rig.add_old("master1")
-        running = rig.start("master1", "undo", "move")
-        one.wait_for(lambda: "# systemctl stop kubelet" in running.text, 60, "it stops kubelet")
-        rig["master3"].stop_kubelet()
-        rig["master3"].kill_etcd()
-        ran = running.wait(120)
-        assert ran.exit == 5 and "[rolled-back]" in ran.text, ran.text
-        assert " src 192.168.110.10 " in one.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
-        assert undeclared_commands(rig.scenario.change, "master1", ("undo", "move"), ran) == []
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
+        simulation.run_plan(until="master2 move")
+        master1 = simulation["master1"]
+        simulation.add_old("master1")
+        running = simulation.start("master1", "undo", "move")
+        master1.wait_for(lambda: "# systemctl stop kubelet" in running.text, 60, "kubelet is stopped")
+        simulation["master3"].stop_kubelet()
+        simulation["master3"].kill_etcd()
+        result = running.wait(120)
+        assert result.exit == 5 and "[rolled-back]" in result.text, result.text
+        assert " src 192.168.110.10 " in master1.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
+        assert undeclared_commands(simulation.scenario.change, "master1", ("undo", "move"), result) == []
 
 
 @pytest.mark.slow
 def test_a_rollback_after_finish_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
     """Without a router, the other hosts can no longer reach an old address. RUNBOOK.md mentions this."""
-    with SimulatedChange(make_scenario(tmp_path, hosts(2), ca_pem()), "3.5", wide_certificates=True) as rig:
-        rig.run_plan()
-        rig.add_old("master2")
-        rig.undo("master2", "move", expect=3)
-        rig.add_old("master1")
-        rig.undo("master2", "move")
-        assert "After `finish`, first add the old address on **every** host" in (rig.folder / "RUNBOOK.md").read_text()
+    scenario = make_scenario(tmp_path, hosts(2), ca_pem())
+    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
+        simulation.run_plan()
+        simulation.add_old("master2")
+        simulation.undo("master2", "move", expect=3)
+        simulation.add_old("master1")
+        simulation.undo("master2", "move")
+        assert (
+            "After `finish`, first add the old address on **every** host"
+            in (simulation.folder / "RUNBOOK.md").read_text()
+        )

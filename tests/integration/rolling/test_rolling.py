@@ -18,23 +18,24 @@ from harness.simulated_change import SimulatedChange, ca_pem
     ],
 )
 def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
-    made = make_scenario(tmp_path, hosts(3), ca_pem())
-    with SimulatedChange(made, version) as rig:
-        before, cluster = rig.members("master1"), rig.cluster_id("master1")
-        rig["master1"].write_text("/etc/hosts.allow", "ALL: 192.168.100.11\n")
-        with rig.writer() as writer:
-            rig.run_plan()
-        for name in before:
-            after = rig.members(name)
-            assert {n: m[1:] for n, m in after.items()} == rig.urls("new")
-            assert {n: m[0] for n, m in after.items()} == {n: m[0] for n, m in before.items()}
-        assert rig.cluster_id("master3") == cluster
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with SimulatedChange(scenario, version) as simulation:
+        before, cluster_id = simulation.members("master1"), simulation.cluster_id("master1")
+        simulation["master1"].write_text("/etc/hosts.allow", "ALL: 192.168.100.11\n")
+        with simulation.writer() as writer:
+            simulation.run_plan()
+        for host in before:
+            after = simulation.members(host)
+            assert {name: row[1:] for name, row in after.items()} == simulation.urls("new")
+            assert {name: row[0] for name, row in after.items()} == {name: row[0] for name, row in before.items()}
+        assert simulation.cluster_id("master3") == cluster_id
         assert len(writer.acked) > 200
         assert writer.lost() == []
-        assert rig.old_connections() == []
+        assert simulation.old_connections() == []
         print(f"{version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
-        seen = rig.status("master1")
-        assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in seen
-        assert "Nothing is left to do on master1." in seen
-        if version == "3.6":  # in every run of the tests on one host: test_topologies.py
-            rig.assert_idempotent()
+        status = simulation.status("master1")
+        assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in status
+        assert "Nothing is left to do on master1." in status
+        # One version is enough here. test_topologies.py checks this on a single member in every `make test-all`.
+        if version == "3.6":
+            simulation.assert_idempotent()
