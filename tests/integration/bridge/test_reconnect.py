@@ -241,11 +241,8 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
     ]
     with SimulatedChange(scenario, "3.5", extra_hosts=extra_hosts) as simulation:
         simulation.crash_all()
-        other_machine, client, reused_address = (
-            simulation["other-machine"],
-            simulation["client"],
-            scenario.members[0].old,
-        )
+        other_machine, client = simulation["other-machine"], simulation["client"]
+        reused_address = scenario.members[0].old
         other_machine.add_address(f"{reused_address}/24")
         for name in (member.name for member in scenario.members):
             install_script(simulation, name)
@@ -415,7 +412,9 @@ def test_a_killed_run_can_be_completed_or_undone(tmp_path: Path) -> None:
             while was_killed:
                 kill_point += 1
                 run_reconnect(simulation, "master1", initial_verb)
-                killing_function = f"ran=0\nprint_command() {{ ((++ran <= {kill_point})) || kill -9 $$;"
+                killing_function = (
+                    f"printed_count=0\nprint_command() {{ ((++printed_count <= {kill_point})) || kill -9 $$;"
+                )
                 master1.write_text("/root/cut.sh", replace_once(text, "print_command() {", killing_function))
                 was_killed = master1.run(["bash", "/root/cut.sh", verb], timeout=60).exit == 137
                 case = f"{verb} killed after {kill_point} commands, then {next_verb}"

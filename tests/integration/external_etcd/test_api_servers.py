@@ -102,10 +102,8 @@ def test_a_killed_phase_resumes_and_reaches_the_same_state(tmp_path: Path, kill_
                 simulation.apply("master1", "widen")
                 assert etcd_servers_of(simulation, "master1") == [OLD_URLS[0], NEW_URLS[0]]
             simulation.undo("master1", "widen")
-            assert (
-                simulation["master1"].read_text(MANIFEST) == before
-                and etcd_servers_of(simulation, "master1") == OLD_URLS[:1]
-            )
+            assert simulation["master1"].read_text(MANIFEST) == before
+            assert etcd_servers_of(simulation, "master1") == OLD_URLS[:1]
             assert simulation["master1"].run_or_fail(FIND_STAGED_FILES) == ""
         assert printed_commands(simulation.undo("master1", "widen")) == []
         simulation.apply("master1", "widen")

@@ -93,10 +93,8 @@ def test_only_endpoints_change_and_a_killed_phase_can_be_resumed_and_undone(tmp_
         simulation.undo("master1", "switch")
         assert "[later-phase-applied]" in simulation.undo("master1", "widen", expect=3).err
         simulation.undo("master1", "cluster")
-        assert (
-            read_cluster_config(simulation) == OLD_CONFIG
-            and printed_commands(simulation.undo("master1", "cluster")) == []
-        )
+        assert read_cluster_config(simulation) == OLD_CONFIG
+        assert printed_commands(simulation.undo("master1", "cluster")) == []
         simulation.run_plan(start="master1 switch")
         assert read_cluster_config(simulation) == NEW_CONFIG
 

@@ -25,11 +25,8 @@ def checksum_of(simulation: SimulatedChange, host: str, file: str) -> str:
 def test_a_snapshot_other_than_the_newest_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore")
     with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
-        member_ids, cluster_id, file = (
-            simulation.ids("master1"),
-            simulation.cluster_id("master1"),
-            f"{simulation.scenario.state}/snapshot.db",
-        )
+        member_ids, cluster_id = simulation.ids("master1"), simulation.cluster_id("master1")
+        file = f"{simulation.scenario.state}/snapshot.db"
         simulation.run_plan(until="master1 quiesce")
         older_snapshot = "/root/own.db"
         assert simulation["master1"].etcdctl("snapshot", "save", older_snapshot).exit == 0

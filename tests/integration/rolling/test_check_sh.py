@@ -204,11 +204,11 @@ def test_a_failed_search_of_objects_is_reported(simulation: SimulatedChange) -> 
 def test_a_subnet_that_also_contains_the_new_address_is_not_listed(simulation: SimulatedChange, tmp_path: Path) -> None:
     same_subnet_members = [Host(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.100.2{n}") for n in range(3)]
     simulation["master3"].copy_in(
-        make_scenario(tmp_path, same_subnet_members, ca_pem()).host_folder("master3"), "/root/near"
+        make_scenario(tmp_path, same_subnet_members, ca_pem()).host_folder("master3"), "/root/same-subnet"
     )
     simulation["master3"].write_text("/etc/http-proxy.conf", "NO_PROXY=192.168.100.0/24\n")
     assert "http-proxy.conf" in run_check_sh(simulation, "master3", "addresses").out
-    assert "http-proxy.conf" not in run_check_sh(simulation, "master3", "addresses", folder="/root/near").out
+    assert "http-proxy.conf" not in run_check_sh(simulation, "master3", "addresses", folder="/root/same-subnet").out
 
 
 def test_wider_and_narrower_ranges_are_listed_if_a_host_leaves_them(simulation: SimulatedChange) -> None:
@@ -246,10 +246,8 @@ def test_the_status_during_and_after_a_change_shows_what_has_moved(simulation: S
     simulation.lab.wait_healthy(60)
     host.write_text(journal, "".join(PHASE_END_EVENT % phase for phase in ("preflight", "prepare", "move")))
     output = run_check_sh(simulation, "master2").out
-    assert member_row_of(output, "master2")[:2] == ["new", "yes"] and member_row_of(output, "master1")[:2] == [
-        "old",
-        "yes",
-    ]
+    assert member_row_of(output, "master2")[:2] == ["new", "yes"]
+    assert member_row_of(output, "master1")[:2] == ["old", "yes"]
     assert re.search(r"^    etcd: running as process \d+, with the new address$", output, re.M)
     assert "files: kube-apiserver.yaml old, etcd.yaml new\n" in output
     assert next_step_prefix_of(simulation, "master2", "check-references") in output
@@ -298,14 +296,14 @@ def test_ipv6_is_found_in_any_spelling_and_in_files_named_by_api_server_flags(
 ) -> None:
     ipv6_members = [Host(f"master{n}", f"fd00::{n}a", f"fd00:1::{n}a") for n in (1, 2, 3)]
     host = simulation.lab["non-member"]
-    host.copy_in(make_scenario(tmp_path, ipv6_members, ca_pem()).host_folder("master1"), "/root/six")
+    host.copy_in(make_scenario(tmp_path, ipv6_members, ca_pem()).host_folder("master1"), "/root/ipv6")
     host.write_text("/etc/kubernetes/manifests/etcd.yaml", "    - --name=master1\n")
     host.write_text(
         "/etc/kubernetes/manifests/kube-apiserver.yaml", "    - --audit-webhook-config-file=/srv/webhook.conf\n"
     )
     host.write_text("/srv/webhook.conf", "server: https://[FD00:0:0::002A]:443\n")
     host.write_text("/etc/list", "fd00::2a1\nfd00::2a:1\n1fd00::2a\nfd00::1a/64\nkey:fd00::3a:\n12:34:56\n")
-    references = references_of(run_check_sh(simulation, "non-member", "addresses", folder="/root/six").out)
+    references = references_of(run_check_sh(simulation, "non-member", "addresses", folder="/root/ipv6").out)
     assert references.pop("/srv/webhook.conf:1: FD00:0:0::002A") == (URGENT, "Webhook URLs")
     assert [reference for reference in references if reference.startswith("/")] == [
         "/etc/list:4: fd00::1a",

@@ -11,6 +11,7 @@ from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.validation.validator import validate_cluster
 from harness.scenario import Host, hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
+from tests.support.networks import STAYS
 from tests.support.problem_matcher import Expected
 
 OLD_ADDRESS, NEW_ADDRESS = "192.168.100.10", "192.168.110.10"
@@ -59,20 +60,17 @@ def test_the_page_explains_why_the_endpoint_is_removed_last(tmp_path: Path) -> N
 @pytest.mark.slow
 def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
     with simulate_with_endpoint(tmp_path) as simulation:
+        master2 = simulation["master2"]
         with simulation.writer() as writer:
             simulation.run_plan(until="master2 move")
             assert servers_of(simulation, "master1") == {f"server: https://{NEW_ADDRESS}:6443"}
             assert servers_of(simulation, "master2") == {f"server: https://{OLD_ADDRESS}:6443"}
             simulation.apply("master2", "move")
             assert servers_of(simulation, "master2") == {f"server: https://{NEW_ADDRESS}:6443"}
-            assert f"https://{simulation.member('master2').new}:6443" in simulation["master2"].read_text(
-                LOCAL_KUBECONFIG
-            )
+            assert f"https://{simulation.member('master2').new}:6443" in master2.read_text(LOCAL_KUBECONFIG)
             simulation.undo("master2", "move")
             assert servers_of(simulation, "master2") == {f"server: https://{OLD_ADDRESS}:6443"}
-            assert f"https://{simulation.member('master2').old}:6443" in simulation["master2"].read_text(
-                LOCAL_KUBECONFIG
-            )
+            assert f"https://{simulation.member('master2').old}:6443" in master2.read_text(LOCAL_KUBECONFIG)
             simulation.run_plan(start="master2 move")
         assert (writer.lost(), simulation.old_connections()) == ([], [])
         for member in simulation.planned_members:
@@ -96,9 +94,8 @@ def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(2), ca_pem())
     with SimulatedChange(scenario, "3.5", endpoint=f"{OLD_ADDRESS}:6443") as simulation:
         output = simulation.apply("master2", "preflight", expect=4).text
-        assert all(value in output for value in ("[foreign-kubeconfig]", ENDPOINT_KUBECONFIGS[0], "endpoint: NAME")), (
-            output
-        )
+        expected = ("[foreign-kubeconfig]", ENDPOINT_KUBECONFIGS[0], "endpoint: NAME")
+        assert all(value in output for value in expected), output
 
 
 @pytest.mark.parametrize(
@@ -113,7 +110,7 @@ def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:
             "endpoint-stays",
         ),
         (
-            [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")],
+            [*hosts(2), STAYS],
             {"endpoint": "master1"},
             "endpoint-with-staying-member",
         ),

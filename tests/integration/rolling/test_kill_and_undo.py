@@ -104,9 +104,8 @@ def kill_and_undo(simulation: SimulatedChange, case: Case, kill_point: int, init
     }
     files, files_before = state["files"], initial_state["files"]
     assert isinstance(files, dict) and isinstance(files_before, dict)
-    assert {path for path in {*files, *files_before} if files.get(path) != files_before.get(path)} == set(), (
-        f"killed after {kill_point} commands"
-    )
+    changed_files = {path for path in {*files, *files_before} if files.get(path) != files_before.get(path)}
+    assert changed_files == set(), f"killed after {kill_point} commands"
     return result.exit == 137
 
 

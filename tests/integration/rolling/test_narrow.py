@@ -75,17 +75,14 @@ def test_every_port_serves_new_addresses_only_and_nothing_is_restarted(tmp_path:
             simulation.run_plan(start="master1 finish", until="master1 narrow")
             assert "192.168.100.10" in served_sans_of(simulation, "master1")[6443]
             assert next_step_number_of(simulation) == step_numbers["narrow"][0]
-            pids, private_keys = (
-                {member.name: simulation[member.name].etcd_pid() for member in MEMBERS},
-                private_keys_of(simulation, "master1"),
-            )
+            pids = {member.name: simulation[member.name].etcd_pid() for member in MEMBERS}
+            private_keys = private_keys_of(simulation, "master1")
             simulation.run_plan(start="master1 narrow")
         for member in MEMBERS:
             for port, sans in served_sans_of(simulation, member.name).items():
                 assert set(re.findall(r"192\.168\.1[01]0\.1[012]", sans)) == {member.new}, (member.name, port)
-        assert {member.name: simulation[member.name].etcd_pid() for member in MEMBERS} == pids and private_keys_of(
-            simulation, "master1"
-        ) == private_keys
+        assert {member.name: simulation[member.name].etcd_pid() for member in MEMBERS} == pids
+        assert private_keys_of(simulation, "master1") == private_keys
         assert (writer.lost(), simulation.old_connections()) == ([], [])
         for member in MEMBERS:
             assert printed_commands(simulation.apply(member.name, "narrow")) == []

@@ -193,10 +193,8 @@ def test_a_failed_command_always_exits_with_status_1_and_the_phase_can_resume(tm
             master1.write_text(
                 "/root/sbin/systemctl", FAILING_WRAPPER.format(arguments=arguments, program="systemctl.real"), 0o755
             )
-            assert (
-                f"exit status 4 from: systemctl {arguments}: broken"
-                in simulation.apply("master1", "move", expect=1).text
-            )
+            result = simulation.apply("master1", "move", expect=1)
+            assert f"exit status 4 from: systemctl {arguments}: broken" in result.text
             assert master1.etcd_pid() == pid, "etcd was stopped before the failure of systemctl was detected"
         master1.run_or_fail(["umount", "/usr/local/sbin"])
         simulation.apply("master1", "move")

@@ -11,6 +11,7 @@ from etcd_renumber.rehearsal.driver import printed_commands
 from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
+from tests.support.networks import SAME_SUBNET
 
 REJECT_RULE = ["INPUT", "-d", "192.168.110.10", "-p", "tcp", "--dport", "2380", "-j", "REJECT"]
 EXISTING_ROUTE = "192.168.100.11 dev eth0 scope link mtu 1400"
@@ -103,7 +104,7 @@ def test_undo_prepare_repairs_a_certificate_with_which_etcd_does_not_answer(tmp_
         assert master1.read_text(f"{peer}.crt") == before
 
 
-@pytest.mark.parametrize(("new_pattern", "status"), [("192.168.110.{}", 3), ("192.168.100.1{}", 0)])
+@pytest.mark.parametrize(("new_pattern", "status"), [("192.168.110.{}", 3), (SAME_SUBNET, 0)])
 def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new_pattern: str, status: int) -> None:
     scenario = make_scenario(tmp_path, hosts(1, new=new_pattern), ca_pem())
     with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:

@@ -53,8 +53,12 @@ def assert_change_completes(directory: Path, case: Case) -> None:
     scenario = make_scenario(directory, case.members, ca_pem(), **case.mapping)
     network = across_router(case.members) if case.routed else {}
     with SimulatedChange(
-        scenario, case.version, bits=case.bits, wide_certificates=case.wide_certificates, **network
-    ) as simulation:  # type: ignore[arg-type]
+        scenario,
+        case.version,
+        bits=case.bits,
+        wide_certificates=case.wide_certificates,
+        **network,  # type: ignore[arg-type]
+    ) as simulation:
         case.setup(simulation)
         first_host = scenario.members[0].name
         before, cluster_id = simulation.members(first_host), simulation.cluster_id(first_host)
@@ -73,9 +77,8 @@ def assert_change_completes(directory: Path, case: Case) -> None:
         assert hosts_with_old_address == list(case.mapping.get("old_stays", []))  # type: ignore[call-overload]
         assert writer.acked and writer.lost() == []
         print(f"etcd {case.version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
-        assert (
-            printed_commands(simulation.apply(first_host, "move" if not scenario.members[0].stays else "finish")) == []
-        )
+        repeated_phase = "move" if not scenario.members[0].stays else "finish"
+        assert printed_commands(simulation.apply(first_host, repeated_phase)) == []
         if len(scenario.members) == 1:
             simulation.assert_idempotent()
 

@@ -19,13 +19,8 @@ ETCD_VERSIONS = {"Kubespray": "3.5", "kubeasz": "3.4", "Debian": "3.4"}
 def make_service_scenario(directory: Path, layout: ServiceLayout, count: int = 3, **mapping: object) -> Scenario:
     """Render a change of `count` members whose etcd service has this layout."""
     members = hosts(count)
-    return render_scenario(
-        directory,
-        members,
-        {member.name: service_facts(layout, member, members) for member in members},
-        ca_pem(),
-        **mapping,
-    )
+    facts = {member.name: service_facts(layout, member, members) for member in members}
+    return render_scenario(directory, members, facts, ca_pem(), **mapping)
 
 
 def service_files_of(simulation: SimulatedChange, layout: ServiceLayout, host: str) -> dict[str, tuple[bytes, int]]:

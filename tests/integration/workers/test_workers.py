@@ -13,6 +13,7 @@ from harness.simulated_change import ca_pem
 from tests.support.workers import CONF, ChangeWithWorkers, api_server_at, worker
 
 OLD_ADDRESS, NEW_ADDRESS = "192.168.100.10", "192.168.110.10"
+WORKER1 = worker("worker1", api_server_at(OLD_ADDRESS))
 FIND_STAGED_FILES = ["find", "/etc/kubernetes", "-name", ".*.etcd-renumber"]
 
 
@@ -25,9 +26,7 @@ def make_one_member_scenario(directory: Path, *names: str, **mapping: object) ->
 
 def test_a_worker_follows_its_control_plane_node_and_its_rollback(tmp_path: Path) -> None:
     scenario = make_one_member_scenario(tmp_path)
-    with ChangeWithWorkers(
-        scenario, "3.5", [worker("worker1", api_server_at(OLD_ADDRESS))], wide_certificates=True
-    ) as simulation:
+    with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         host = simulation["worker1"]
         before, pod_pids = host.read_text(CONF), simulation.pod("worker1")
         simulation.run_plan(until="worker1 move")
@@ -37,9 +36,8 @@ def test_a_worker_follows_its_control_plane_node_and_its_rollback(tmp_path: Path
         simulation.verify("worker1", "move", expect=1)
         result = simulation.apply("worker1", "move")
         assert "systemctl restart kubelet" in printed_commands(result)
-        assert host.read_text(CONF) == before.replace(OLD_ADDRESS, NEW_ADDRESS) and simulation.kubelet_peers(
-            "worker1"
-        ) == {NEW_ADDRESS}
+        assert host.read_text(CONF) == before.replace(OLD_ADDRESS, NEW_ADDRESS)
+        assert simulation.kubelet_peers("worker1") == {NEW_ADDRESS}
         assert host.path(CONF).stat().st_mode & 0o777 == 0o600 and host.run_or_fail(FIND_STAGED_FILES) == ""
         assert (
             f"/etc/kubernetes/manifests/nginx-proxy.yaml:13: {OLD_ADDRESS}"
@@ -65,9 +63,7 @@ ALL_KILL_POINTS = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="all
 @pytest.mark.parametrize("kill_points", [pytest.param(SAMPLED_KILL_POINTS, id="sampled"), ALL_KILL_POINTS])
 def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, kill_points: tuple[int, ...]) -> None:
     scenario = make_one_member_scenario(tmp_path)
-    with ChangeWithWorkers(
-        scenario, "3.5", [worker("worker1", api_server_at(OLD_ADDRESS))], wide_certificates=True
-    ) as simulation:
+    with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         simulation.run_plan(until="worker1 move")
         simulation.restart_kubelet("worker1")
         for kill_point in kill_points:
@@ -78,9 +74,8 @@ def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, kill_p
             if kill_point % 2 == 0:
                 simulation.apply("worker1", "move")
             simulation.undo("worker1", "move")
-            assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF) and simulation.kubelet_peers(
-                "worker1"
-            ) == {OLD_ADDRESS}
+            assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF)
+            assert simulation.kubelet_peers("worker1") == {OLD_ADDRESS}
             assert simulation["worker1"].run_or_fail(FIND_STAGED_FILES) == ""
         assert kill_point > 3
         simulation.apply("worker1", "move")
@@ -88,9 +83,7 @@ def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, kill_p
 
 def test_a_move_is_refused_until_the_control_plane_node_has_moved(tmp_path: Path) -> None:
     scenario = make_one_member_scenario(tmp_path)
-    with ChangeWithWorkers(
-        scenario, "3.5", [worker("worker1", api_server_at(OLD_ADDRESS))], wide_certificates=True
-    ) as simulation:
+    with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         output = simulation.apply("worker1", "preflight").text
         assert f"https://{OLD_ADDRESS}:6443" in output and NEW_ADDRESS in output
         result = simulation.apply("worker1", "move", expect=3)
@@ -130,9 +123,8 @@ def test_a_move_is_refused_while_a_balancer_has_only_the_old_address(tmp_path: P
         host.write_text(file, before + line.format(OLD_ADDRESS))
         result = simulation.apply("worker1", "move", expect=3)
         location = file if "nginx" in file else "api.example"
-        assert all(value in result.err for value in ("[endpoint-not-updated]", location, OLD_ADDRESS, NEW_ADDRESS)), (
-            result.err
-        )
+        expected = ("[endpoint-not-updated]", location, OLD_ADDRESS, NEW_ADDRESS)
+        assert all(value in result.err for value in expected), result.err
         host.write_text(file, before + line.format(OLD_ADDRESS) + line.format(NEW_ADDRESS))
         assert printed_commands(simulation.apply("worker1", "move")) == []
 
@@ -144,9 +136,8 @@ def test_an_unknown_worker_and_one_that_uses_another_node_are_refused(tmp_path: 
     workers = [worker("worker1", api_server_at("192.168.100.11")), worker("unplanned", api_server_at(OLD_ADDRESS), 51)]
     with ChangeWithWorkers(scenario, "3.5", workers, wide_certificates=True) as simulation:
         result = simulation.apply("worker1", "preflight", expect=4)
-        assert all(value in result.err for value in ("[wrong-member]", "192.168.100.11", "master2", "master1")), (
-            result.err
-        )
+        expected = ("[wrong-member]", "192.168.100.11", "master2", "master1")
+        assert all(value in result.err for value in expected), result.err
         result = simulation.apply("unplanned", "move", expect=4)
         assert "[wrong-host]" in result.err and "'unplanned'" in result.err
         result = simulation.runbook("unplanned", "status")
@@ -159,18 +150,15 @@ def test_an_unknown_worker_and_one_that_uses_another_node_are_refused(tmp_path: 
 @pytest.mark.slow
 def test_a_crashing_kubelet_is_reported_and_the_move_can_be_undone(tmp_path: Path) -> None:
     scenario = make_one_member_scenario(tmp_path)
-    with ChangeWithWorkers(
-        scenario, "3.5", [worker("worker1", api_server_at(OLD_ADDRESS))], wide_certificates=True
-    ) as simulation:
+    with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         simulation.run_plan(until="worker1 move")
         simulation["worker1"].write_text("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--no-such-flag\n")
         result = simulation.apply("worker1", "move", expect=5)
         assert re.search(r"\[(kubelet-down|old-connection)\]", result.err) and "journalctl -u kubelet" in result.err
         simulation["worker1"].write_text("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=\n")
         simulation.undo("worker1", "move")
-        assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF) and simulation.kubelet_peers(
-            "worker1"
-        ) == {OLD_ADDRESS}
+        assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF)
+        assert simulation.kubelet_peers("worker1") == {OLD_ADDRESS}
         simulation.apply("worker1", "move")
 
 
@@ -179,17 +167,14 @@ def test_a_crashing_kubelet_is_reported_and_the_move_can_be_undone(tmp_path: Pat
 def test_a_worker_follows_in_bridge_and_restore(tmp_path: Path, method: str) -> None:
     """The control plane node has already lost its old address, or loses it while the API is down."""
     scenario = make_one_member_scenario(tmp_path, version="3.5", method=method)
-    with ChangeWithWorkers(
-        scenario, "3.5", [worker("worker1", api_server_at(OLD_ADDRESS))], wide_certificates=True
-    ) as simulation:
+    with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         if method == "bridge":
             simulation.crash_all()
             simulation["worker1"].write_text("/root/reconnect.sh", (scenario.folder / "reconnect.sh").read_text())
             simulation["worker1"].run_or_fail(["bash", "/root/reconnect.sh", "on"])
         simulation.run_plan()
-        assert f"https://{NEW_ADDRESS}:6443" in simulation["worker1"].read_text(CONF) and simulation.kubelet_peers(
-            "worker1"
-        ) == {NEW_ADDRESS}
+        assert f"https://{NEW_ADDRESS}:6443" in simulation["worker1"].read_text(CONF)
+        assert simulation.kubelet_peers("worker1") == {NEW_ADDRESS}
         simulation.verify("worker1", "move")
         if method == "bridge":
             simulation["worker1"].run_or_fail(["bash", "/root/reconnect.sh", "off"])
