@@ -16,7 +16,7 @@ from etcd_renumber.model.checksums import sha256
 from harness.paths import EXAMPLE, ROOT
 from tests.support.command_line import cli, codes
 
-ARTICLE = "成员名称 旧IP 新IP\nmaster1 192.168.100.10 192.168.110.10\nmaster2 192.168.100.11 192.168.110.11\n"
+CHINESE_TABLE = "成员名称 旧IP 新IP\nmaster1 192.168.100.10 192.168.110.10\nmaster2 192.168.100.11 192.168.110.11\n"
 
 
 def test_the_oldest_allowed_typer_works_with_the_current_click() -> None:
@@ -32,9 +32,11 @@ def test_version_and_help_are_printed() -> None:
     assert [w for w in ("init", "plan", "render", "review") if w not in out] == []
 
 
-@pytest.mark.parametrize("words", [["bogus"], ["plan"], ["render", "x", "--nope"], ["init", "x", "--cluster", "a b"]])
-def test_wrong_usage_exits_with_2(words: list[str], tmp_path: Path) -> None:
-    assert cli(*words, cwd=tmp_path)[0] == 2
+@pytest.mark.parametrize(
+    "arguments", [["bogus"], ["plan"], ["render", "x", "--nope"], ["init", "x", "--cluster", "a b"]]
+)
+def test_wrong_usage_exits_with_2(arguments: list[str], tmp_path: Path) -> None:
+    assert cli(*arguments, cwd=tmp_path)[0] == 2
     assert list(tmp_path.iterdir()) == []
 
 
@@ -55,9 +57,9 @@ def test_plan_shows_addresses_steps_and_digest_and_writes_nothing(tmp_path: Path
 def test_plan_ends_with_the_command_that_renders_the_same_plan(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "my change")
     lines = cli("plan", "my change/mapping.yaml", "--method", "bridge", cwd=tmp_path)[1].splitlines()
-    label, program, *words = shlex.split(lines[-1])
+    label, program, *arguments = shlex.split(lines[-1])
     assert (label, program) == ("next:", "etcd-renumber")
-    code, out, _ = cli(*words, cwd=tmp_path)
+    code, out, _ = cli(*arguments, cwd=tmp_path)
     assert code == 0 and lines[0].split()[-1] in out
 
 
@@ -112,12 +114,12 @@ def test_a_missing_mapping_exits_with_2(tmp_path: Path) -> None:
 
 
 def test_a_rendered_folder_passes_review_and_has_the_digest_of_plan(tmp_path: Path) -> None:
-    _, planned, _ = cli("plan", str(EXAMPLE / "mapping.yaml"))
+    _, plan_output, _ = cli("plan", str(EXAMPLE / "mapping.yaml"))
     code, out, _ = cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)
     files = sum(path.is_file() for path in (tmp_path / "o").rglob("*"))
     assert code == 0 and f"{files} new" in out
     digest = sha256((tmp_path / "o/three-masters/change.json").read_text())[:12]
-    assert f"digest {digest}" in planned.splitlines()
+    assert f"digest {digest}" in plan_output.splitlines()
     subprocess.run(["sha256sum", "-c", "SHA256SUMS"], cwd=tmp_path / "o/three-masters", check=True)
     assert f"{files} unchanged" in cli("render", str(EXAMPLE / "mapping.yaml"), "-o", "o", cwd=tmp_path)[1]
     code, out, err = cli("review", "o/three-masters", cwd=tmp_path)
@@ -144,14 +146,14 @@ def test_the_committed_output_is_what_the_example_renders(tmp_path: Path) -> Non
 
 
 def test_init_reads_a_table_with_chinese_headers(tmp_path: Path) -> None:
-    code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=ARTICLE)
+    code, out, _ = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=CHINESE_TABLE)
     assert code == 0
     assert "master1  192.168.100.10 -> 192.168.110.10" in out
     assert "旧IP" in out and "skipped" not in out
     assert "next: etcd-renumber collect 'my cluster'" in out
     text = (tmp_path / "my cluster/mapping.yaml").read_text()
     assert "cluster: my-cluster\n" in text and "new: 192.168.110.11}" in text
-    code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=ARTICLE)
+    code, _, err = cli("init", "my cluster", "--from", "-", cwd=tmp_path, stdin=CHINESE_TABLE)
     assert code == 2 and "at my cluster/mapping.yaml" in err
     assert (tmp_path / "my cluster/mapping.yaml").read_text() == text
 
@@ -190,8 +192,10 @@ def test_the_example_is_complete_and_overwrites_nothing(tmp_path: Path) -> None:
 
 def test_the_planned_commands_work_in_the_folder_of_a_runbook(tmp_path: Path) -> None:
     assert cli("render", str(EXAMPLE / "mapping.yaml"), cwd=tmp_path)[0] == 0
-    here = tmp_path / "out" / "three-masters" / "hosts" / "master1"
-    ran = subprocess.run(["bash", "runbook.sh", "phases"], cwd=here, capture_output=True, text=True, check=False)
-    order = json.loads((here.parents[1] / "change.json").read_text())["order"]
-    assert (ran.returncode, ran.stderr) == (0, "")
-    assert ran.stdout.split() == [line["phase"] for line in order if line["host"] == "master1" and line["phase"]]
+    host_folder = tmp_path / "out" / "three-masters" / "hosts" / "master1"
+    result = subprocess.run(
+        ["bash", "runbook.sh", "phases"], cwd=host_folder, capture_output=True, text=True, check=False
+    )
+    order = json.loads((host_folder.parents[1] / "change.json").read_text())["order"]
+    assert (result.returncode, result.stderr) == (0, "")
+    assert result.stdout.split() == [line["phase"] for line in order if line["host"] == "master1" and line["phase"]]

@@ -72,29 +72,29 @@ def test_reconnect_needs_no_change_id(tmp_path: Path) -> None:
 
 
 def test_a_second_init_changes_nothing_and_prints_the_next_step(tmp_path: Path) -> None:
-    first = cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[1]
+    first_output = cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[1]
     before = (tmp_path / "prod/mapping.yaml").read_bytes()
-    code, again, _ = cli("init", "prod", cwd=tmp_path)
+    code, second_output, _ = cli("init", "prod", cwd=tmp_path)
     assert code == 0 and (tmp_path / "prod/mapping.yaml").read_bytes() == before
-    assert first.partition("next: ")[2] == again.partition("next: ")[2] != ""
+    assert first_output.partition("next: ")[2] == second_output.partition("next: ")[2] != ""
 
 
 def test_a_parsed_header_is_not_reported_as_skipped(tmp_path: Path) -> None:
     out = cli("init", "prod", "--from", "-", cwd=tmp_path, stdin=TABLE)[1]
     assert not re.search(r"note: line \d", out) and "old ip" in out and "skipped" not in out
-    assert cli("init", "again", "--from", "-", cwd=tmp_path, stdin=out)[0] == 0, "what init prints can be given to it"
+    assert cli("init", "again", "--from", "-", cwd=tmp_path, stdin=out)[0] == 0, "init accepts its own output"
 
 
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("option", ["-h", "--help"])
-def test_every_command_has_help_in_plain_words(command: str, option: str) -> None:
+def test_every_command_has_help_without_python_syntax(command: str, option: str) -> None:
     code, out, _ = cli(command, option)
     assert code == 0 and not re.search(r"[{}]|<(str|list|int)", out), out
 
 
 def test_the_list_of_commands_is_not_truncated() -> None:
-    words = [sys.executable, "-m", "etcd_renumber", "-h"]
-    out = subprocess.run(words, env=os.environ | {"COLUMNS": "80"}, capture_output=True, text=True, check=True).stdout
+    argv = [sys.executable, "-m", "etcd_renumber", "-h"]
+    out = subprocess.run(argv, env=os.environ | {"COLUMNS": "80"}, capture_output=True, text=True, check=True).stdout
     assert [c for c in COMMANDS if f"\n  {c} " not in out] == [] and "..." not in out.partition("Commands:")[2]
     assert "--install-completion" in out
 
@@ -102,28 +102,28 @@ def test_the_list_of_commands_is_not_truncated() -> None:
 def test_plan_and_review_print_json(tmp_path: Path) -> None:
     cli("init", "e", "--example", cwd=tmp_path)
     code, out, err = cli("plan", "e", "--json", cwd=tmp_path)
-    said = json.loads(out)
-    assert (code, err, said["format"], said["problems"]) == (0, "", 1, [])
+    document = json.loads(out)
+    assert (code, err, document["format"], document["problems"]) == (0, "", 1, [])
     cli("render", "e", cwd=tmp_path)
-    assert said["change"] == json.loads((tmp_path / "out/three-masters/change.json").read_text())
-    assert cli("plan", "e", cwd=tmp_path)[1].splitlines()[0].endswith(said["digest"])
+    assert document["change"] == json.loads((tmp_path / "out/three-masters/change.json").read_text())
+    assert cli("plan", "e", cwd=tmp_path)[1].splitlines()[0].endswith(document["digest"])
     (tmp_path / "out/three-masters/run.sh").write_text("edited")
-    for command, path, exit_ in ("review", "out/three-masters", 1), ("review", "e", 2), ("plan", "nowhere", 2):
+    for command, path, status in ("review", "out/three-masters", 1), ("review", "e", 2), ("plan", "nowhere", 2):
         code, out, err = cli(command, path, "--json", cwd=tmp_path)
-        assert (code, err) == (exit_, "") and cli(command, path, cwd=tmp_path)[0] == exit_
+        assert (code, err) == (status, "") and cli(command, path, cwd=tmp_path)[0] == status
         assert {*json.loads(out)["problems"][0]} == {"severity", "fact", "place", "key", "hint", "code"}
 
 
 def test_a_problem_has_the_same_code_in_json_on_the_terminal_and_in_the_table(tmp_path: Path) -> None:
     for name in ("a", "b"):
         assert cli("render", str(EXAMPLE), "-o", name, cwd=tmp_path)[0] == 0
-    one, two = "a/three-masters", "b/three-masters"
+    first, second = "a/three-masters", "b/three-masters"
     expected = ["library-of-this-release", "bootstrap-member", "not-rehearsed"]
-    assert [p["code"] for p in json.loads(cli("review", one, "--json", cwd=tmp_path)[1])["problems"]] == expected
-    assert codes(cli("review", one, cwd=tmp_path)[2], "note") == expected
-    clusters = json.loads(cli("review", one, two, "--json", cwd=tmp_path)[1])["clusters"]
+    assert [p["code"] for p in json.loads(cli("review", first, "--json", cwd=tmp_path)[1])["problems"]] == expected
+    assert codes(cli("review", first, cwd=tmp_path)[2], "note") == expected
+    clusters = json.loads(cli("review", first, second, "--json", cwd=tmp_path)[1])["clusters"]
     assert [[p["code"] for p in cluster["problems"]] for cluster in clusters] == [expected] * 2
-    rows = cli("review", one, two, cwd=tmp_path)[2].splitlines()
+    rows = cli("review", first, second, cwd=tmp_path)[2].splitlines()
     assert [row.split()[2] for row in rows] == ["CODE", *expected * 2]
 
 
@@ -138,40 +138,40 @@ def test_the_note_on_the_first_member_names_the_member_and_an_action(tmp_path: P
 
 @pytest.fixture(scope="module")
 def rendered(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    top = tmp_path_factory.mktemp("rendered")
-    assert cli("render", str(EXAMPLE), cwd=top)[0] == 0
-    return top
+    directory = tmp_path_factory.mktemp("rendered")
+    assert cli("render", str(EXAMPLE), cwd=directory)[0] == 0
+    return directory
 
 
 @pytest.mark.parametrize(
     "command", [["review"], ["report"], ["bundle"], ["rehearse"], ["verify"], ["sign", "--key", "k"]]
 )
-@pytest.mark.parametrize("where", ["out", "out/three-masters/hosts/master1", "out/three-masters/hosts"])
+@pytest.mark.parametrize("folder", ["out", "out/three-masters/hosts/master1", "out/three-masters/hosts"])
 def test_a_neighbouring_folder_is_refused_with_a_hint_to_the_change_folder(
-    rendered: Path, command: list[str], where: str
+    rendered: Path, command: list[str], folder: str
 ) -> None:
-    code, _, err = cli(*command, where, cwd=rendered)
+    code, _, err = cli(*command, folder, cwd=rendered)
     assert code == 2 and re.search(r"hint: .* out/three-masters(?![/\w])", err), err
 
 
 def test_commands_work_inside_of_the_change_folder(rendered: Path) -> None:
-    inside = rendered / "out/three-masters"
-    assert cli("review", ".", cwd=inside)[0] == 0
-    assert cli("report", ".", cwd=inside)[0] == 2, "no evidence yet"
-    assert cli("bundle", ".", cwd=inside)[1].endswith("  ../three-masters.tar.gz\n")
+    folder = rendered / "out/three-masters"
+    assert cli("review", ".", cwd=folder)[0] == 0
+    assert cli("report", ".", cwd=folder)[0] == 2, "no evidence yet"
+    assert cli("bundle", ".", cwd=folder)[1].endswith("  ../three-masters.tar.gz\n")
     assert (rendered / "out/three-masters.tar.gz").is_file()
 
 
 def test_sign_refuses_a_folder_whose_rehearsal_failed(rendered: Path) -> None:
     folder = rendered / "out/three-masters"
-    these = sha256((folder / "SHA256SUMS").read_text())
+    checksum = sha256((folder / "SHA256SUMS").read_text())
     (folder / "rehearsal").mkdir()
-    (folder / "rehearsal/run.json").write_text(to_json(replace(FAILED, folder_sha256=these)))
-    words = ["sign", str(folder), "--key", "no-key"]
-    code, _, err = cli(*words)
+    (folder / "rehearsal/run.json").write_text(to_json(replace(FAILED, folder_sha256=checksum)))
+    arguments = ["sign", str(folder), "--key", "no-key"]
+    code, _, err = cli(*arguments)
     assert (code, codes(err)) == (2, ["rehearsal-failed"])
     assert FAILED.faults[0] in err and "--despite-failed-rehearsal" in err
-    assert codes(cli(*words, "--despite-failed-rehearsal")[2]) == ["public-key-unreadable"], "it goes on"
+    assert codes(cli(*arguments, "--despite-failed-rehearsal")[2]) == ["public-key-unreadable"], "the check is skipped"
 
 
 PAGES = [*(ROOT / "templates/pages").rglob("*.*"), *(ROOT / "generator/etcd_renumber/cli").glob("*.py")]
@@ -183,20 +183,20 @@ def test_pages_and_commands_do_not_refer_to_uninstalled_docs(path: Path) -> None
 
 
 def test_the_readme_commands_work_in_an_empty_folder(tmp_path: Path) -> None:
-    first = (ROOT / "README.md").read_text().partition("## Try it")[2].partition("\n## ")[0]
-    commands = re.findall(r"^    etcd-renumber (.*?) *(?:#.*)?$", first, re.M)
+    section = (ROOT / "README.md").read_text().partition("## Try it")[2].partition("\n## ")[0]
+    commands = re.findall(r"^    etcd-renumber (.*?) *(?:#.*)?$", section, re.M)
     assert len(commands) == 3
-    said = [cli(*command.split(), cwd=tmp_path) for command in commands]
-    assert [code for code, _, _ in said] == [0, 0, 0] and (tmp_path / "out/three-masters/RUNBOOK.md").is_file()
-    shown = re.findall(r"^      \d\d  .*$", first, re.M)
-    assert shown and [line for line in shown if line[4:] not in said[1][1]] == []
+    results = [cli(*command.split(), cwd=tmp_path) for command in commands]
+    assert [code for code, _, _ in results] == [0, 0, 0] and (tmp_path / "out/three-masters/RUNBOOK.md").is_file()
+    documented_steps = re.findall(r"^      \d\d  .*$", section, re.M)
+    assert documented_steps and [line for line in documented_steps if line[4:] not in results[1][1]] == []
 
 
 def test_make_demo_prints_the_steps_and_the_next_command(tmp_path: Path) -> None:
     shutil.copy(ROOT / "Makefile", tmp_path)
     shutil.copytree(ROOT / "examples", tmp_path / "examples")
-    words = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
-    lines = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=True).stdout.splitlines()
+    argv = ["make", "-s", "-o", ".venv/tool", f"BIN={Path(sys.executable).parent}", "demo"]
+    lines = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=True).stdout.splitlines()
     order = json.loads((tmp_path / "out/three-masters/change.json").read_text())["order"]
     steps = [line for line in lines if re.match(r" *\d+  ", line)]
     assert [line.split(maxsplit=2)[2] for line in steps] == [step["text"] for step in order]
@@ -204,12 +204,12 @@ def test_make_demo_prints_the_steps_and_the_next_command(tmp_path: Path) -> None
 
 
 def test_make_demo_installs_only_the_tool(tmp_path: Path) -> None:
-    words = ["make", "--dry-run", f"VENV={tmp_path}", "demo"]
-    out = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    argv = ["make", "--dry-run", f"VENV={tmp_path}", "demo"]
+    out = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     assert [line.split()[-1] for line in out.splitlines() if "pip install" in line] == ["."]
 
 
 def test_no_text_refers_to_an_unpublished_package_or_repository() -> None:
-    paths = [path for where in ("*.md", "docs/**/*.md", "generator/**/*.py") for path in ROOT.glob(where)]
-    nowhere = re.compile(r"install '?etcd-renumber|git clone …")
-    assert [path.name for path in paths if nowhere.search(path.read_text())] == []
+    paths = [path for pattern in ("*.md", "docs/**/*.md", "generator/**/*.py") for path in ROOT.glob(pattern)]
+    unpublished = re.compile(r"install '?etcd-renumber|git clone …")
+    assert [path.name for path in paths if unpublished.search(path.read_text())] == []

@@ -23,7 +23,7 @@ from tests.support.command_line import codes
 from tests.support.fleet import FOLDERS, NAMES, edit, make_fetched_folder, run_tool
 
 
-def tree(folder: str) -> dict[Path, tuple[int, bytes]]:
+def read_tree(folder: str) -> dict[Path, tuple[int, bytes]]:
     return {
         p.relative_to(folder): (p.stat().st_mode, p.read_bytes() if p.is_file() else b"")
         for p in Path(folder).rglob("*")
@@ -50,14 +50,14 @@ def test_render_warns_if_it_voids_signatures(clusters: list[str]) -> None:
 
 def test_rendering_many_clusters_equals_rendering_each_one() -> None:
     assert "3 change folders: 3 new" in run_tool("render", *NAMES, "-j", "2")
-    run_tool("render", "c10", "-o", "alone")
-    assert tree("out/c10") == tree("alone/c10") and sorted(os.listdir("out")) == sorted(NAMES)
+    run_tool("render", "c10", "-o", "single")
+    assert read_tree("out/c10") == read_tree("single/c10") and sorted(os.listdir("out")) == sorted(NAMES)
     assert "3 of 3 folders" in run_tool("review", *FOLDERS)
     Path("out/c2/mine.txt").write_text("stays")
     edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
     assert "2 unchanged, 1 changed" in run_tool("render", *NAMES)
-    said = run_tool("review", *FOLDERS, "c1", expect=1)
-    assert "out/c2/mine.txt" in said and re.search(r"(?m)^c1 +error ", said) and "2 of 4 folders" in said
+    output = run_tool("review", *FOLDERS, "c1", expect=1)
+    assert "out/c2/mine.txt" in output and re.search(r"(?m)^c1 +error ", output) and "2 of 4 folders" in output
 
 
 def test_every_problem_is_in_one_table_and_nothing_is_written() -> None:
@@ -82,10 +82,10 @@ def test_an_edited_file_in_the_last_cluster_prevents_writing_the_first() -> None
     run_tool("render", *NAMES)
     edit("c1/mapping.yaml", "CHG-1042", "CHG-2")
     edit("out/c10/RUNBOOK.md", "CHG-1042", "mine")
-    before = tree("out")
-    assert "rendered-file-edited" in run_tool("render", *NAMES, expect=2) and tree("out") == before
-    said = run_tool("export", "ansible", *FOLDERS, shutil.copytree("out/c1", "twin"), expect=2)
-    assert "out/c10/RUNBOOK.md" in said and "at twin (cluster)" in said and not Path("fleet").exists()
+    before = read_tree("out")
+    assert "rendered-file-edited" in run_tool("render", *NAMES, expect=2) and read_tree("out") == before
+    output = run_tool("export", "ansible", *FOLDERS, shutil.copytree("out/c1", "twin"), expect=2)
+    assert "out/c10/RUNBOOK.md" in output and "at twin (cluster)" in output and not Path("fleet").exists()
 
 
 def test_an_export_has_signatures_omits_evidence_and_keeps_user_files() -> None:
@@ -98,8 +98,8 @@ def test_an_export_has_signatures_omits_evidence_and_keeps_user_files() -> None:
     files, _ = read_archive(Path("fleet/changes/c1.tar.gz"))
     assert "c1/signatures/ann.sig" in files and "c1/evidence/run.jsonl" not in files
     edit("fleet/clusters.yml", "[1, 5]", "[2]")
-    said = run_tool("export", "ansible", *FOLDERS, expect=2)
-    assert codes(said) == ["rendered-file-edited"] and "at fleet/clusters.yml" in said
+    output = run_tool("export", "ansible", *FOLDERS, expect=2)
+    assert codes(output) == ["rendered-file-edited"] and "at fleet/clusters.yml" in output
 
 
 @pytest.mark.parametrize(
@@ -109,27 +109,27 @@ def test_an_export_has_signatures_omits_evidence_and_keeps_user_files() -> None:
 def test_the_ssh_target_changes_for_a_host_known_only_by_its_old_address(
     ssh: object, targets: str, tmp_path: Path
 ) -> None:
-    made = make_scenario(tmp_path, hosts(1), ssh={"master1": ssh})
-    assert f" 192.168.110.10 {targets}'\n" in (made.folder / "run.sh").read_text()
+    scenario = make_scenario(tmp_path, hosts(1), ssh={"master1": ssh})
+    assert f" 192.168.110.10 {targets}'\n" in (scenario.folder / "run.sh").read_text()
 
 
 def test_an_export_does_not_overwrite_a_started_plan_or_a_change_folder(fleet: None) -> None:
     edit("c2/mapping.yaml", "CHG-1042", "CHG-2")
     edit("c1/mapping.yaml", "cluster: c1", "cluster: renamed")
     run_tool("render", *NAMES)
-    before = tree(".")
+    before = read_tree(".")
     assert "at fleet/fetched/c2/" in run_tool("export", "ansible", *FOLDERS, expect=2)
     assert codes(run_tool("export", "ansible", "out/c1", "-o", "out/c2", expect=2)) == ["output-wrong-kind"]
-    assert tree(".") == before
-    said = run_tool("export", "ansible", "out/c1", "out/renamed")
-    assert all(re.search(f"(?m)^warning: .*{names}", said) for names in ("c1, renamed", "c10, c2"))
+    assert read_tree(".") == before
+    output = run_tool("export", "ansible", "out/c1", "out/renamed")
+    assert all(re.search(f"(?m)^warning: .*{names}", output) for names in ("c1, renamed", "c10, c2"))
 
 
 def test_a_password_in_a_manifest_is_named_and_not_shown() -> None:
     env = "    env: [{name: AWS_SECRET_ACCESS_KEY, value: hunter2}, {name: P, value: 'http://a:hunter2@p'}]\n    image:"
     edit("c1/facts/master1/manifests/kube-scheduler.yaml", "    image:", env)
-    said = run_tool("plan", "c1")
-    assert "AWS_SECRET_ACCESS_KEY" in said and "URL" in said and "hunter2" not in said
+    output = run_tool("plan", "c1")
+    assert "AWS_SECRET_ACCESS_KEY" in output and "URL" in output and "hunter2" not in output
 
 
 def test_output_of_a_jump_host_is_treated_as_data(fleet: None, tmp_path: Path) -> None:
@@ -138,8 +138,8 @@ def test_output_of_a_jump_host_is_treated_as_data(fleet: None, tmp_path: Path) -
         for name in ("../../outside", f"{tmp_path}/outside"):
             archive.addfile(tarfile.TarInfo(name), io.BytesIO())
     assert "2 unreadable; 1 stopped" in run_tool("report", "fleet", expect=1)
-    found = re.findall(r"\[(archive-[a-z-]+)\]", Path("fleet/REPORT.html").read_text())
-    assert sorted(found) == ["archive-unreadable", "archive-unsafe-name", "archive-unsafe-name"]
+    archive_codes = re.findall(r"\[(archive-[a-z-]+)\]", Path("fleet/REPORT.html").read_text())
+    assert sorted(archive_codes) == ["archive-unreadable", "archive-unsafe-name", "archive-unsafe-name"]
     assert "not reached: &lt;script&gt;" in Path("fleet/REPORT.html").read_text() and not [*tmp_path.rglob("outside")]
 
 
@@ -155,12 +155,12 @@ def test_a_link_in_an_archive_is_reported(fleet: None, kind: str) -> None:
     assert "[archive-link]" in page and link.name in page
 
 
-def own_pid(result: many_clusters.ClusterResult) -> many_clusters.ClusterResult:
+def record_pid(result: many_clusters.ClusterResult) -> many_clusters.ClusterResult:
     return replace(result, summary=str(os.getpid()))
 
 
 def test_worker_processes_are_replaced_to_limit_memory() -> None:
-    given = [many_clusters.ClusterResult(n, Path()) for n in range(1000)]
-    results = many_clusters.run_for_each_cluster(own_pid, given, 1, "")
+    inputs = [many_clusters.ClusterResult(n, Path()) for n in range(1000)]
+    results = many_clusters.run_for_each_cluster(record_pid, inputs, 1, "")
     assert [r.number for r in results] == list(range(1000))
     assert max(Counter(r.summary for r in results).values()) <= 200

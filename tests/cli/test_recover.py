@@ -32,8 +32,8 @@ CA = (EXAMPLE / "facts/master1/pki/etcd/ca.crt").read_text()
 
 
 @dataclass
-class World:
-    """The cluster passes to its next state whenever run.sh repairs something."""
+class FakeEnvironment:
+    """Fakes the cluster and run.sh. The cluster passes to its next state whenever run.sh repairs something."""
 
     directory: Path
     states: list[MovedCluster] = field(default_factory=list)
@@ -50,10 +50,10 @@ class World:
             raise Refused(moved_cluster.unreachable(target))
         return self.states[0].at(target)
 
-    def apply(self, recovery: Recovery, found: RecoverySurvey, first: int, last: int, *options: str) -> int:
+    def apply(self, recovery: Recovery, recovery_survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
         self.runs.append((hosts, "repair" if first == 1 else "check"))
-        self.commands.append([*recover._run_sh_command(recovery, found), *options])
+        self.commands.append([*recover._run_sh_command(recovery, recovery_survey), *options])
         status = self.statuses.pop(0) if self.statuses else 0
         log = recovery.folder / "evidence" / recovery.digest / "run.jsonl"
         log.parent.mkdir(parents=True, exist_ok=True)
@@ -63,9 +63,9 @@ class World:
             del self.states[0]
         return status
 
-    def recover(self, *words: str, answers: str = "") -> int | set[str]:
+    def recover(self, *arguments: str, answers: str = "") -> int | set[str]:
         """Return the exit status, or the codes of a refusal."""
-        result = CliRunner().invoke(app, ["recover", "-o", str(self.directory), *words], input=answers)
+        result = CliRunner().invoke(app, ["recover", "-o", str(self.directory), *arguments], input=answers)
         self.output = result.output
         if isinstance(result.exception, Refused):
             return {problem.code for problem in result.exception.problems}
@@ -78,16 +78,16 @@ class World:
 
 
 @pytest.fixture
-def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> World:
-    made = World(tmp_path)
-    monkeypatch.setattr(survey, "collect_at_new_address", made.collect)
-    monkeypatch.setattr(recover, "_run_steps", made.apply)
+def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeEnvironment:
+    fake = FakeEnvironment(tmp_path)
+    monkeypatch.setattr(survey, "collect_at_new_address", fake.collect)
+    monkeypatch.setattr(recover, "_run_steps", fake.apply)
     monkeypatch.setattr(recover, "authenticate_sudo", lambda: None)
     monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SUDO_USER", raising=False)
-    return made
+    return fake
 
 
 @pytest.fixture
@@ -106,99 +106,109 @@ def workers_cut_off(*names: str) -> MovedCluster:
     return replace(recovered(edit=edit), configured={n: moved(NODES[n]) for n in NODES if n not in names})
 
 
-def test_a_healthy_cluster_is_not_changed(world: World) -> None:
-    world.states = [recovered()]
-    assert (world.recover(MASTER), world.runs, world.folders) == (0, [], [])
+def test_a_healthy_cluster_is_not_changed(environment: FakeEnvironment) -> None:
+    environment.states = [recovered()]
+    assert (environment.recover(MASTER), environment.runs, environment.folders) == (0, [], [])
 
 
-def test_the_workers_are_found_once_the_api_is_back(world: World) -> None:
-    world.states = [MovedCluster(), workers_cut_off("worker1", "worker2"), recovered()]
-    everybody = ["master1", "worker1", "worker2"]
-    assert world.recover("--yes") == 0
-    assert world.runs == [(["master1"], "repair"), (everybody, "repair"), (["master1"], "check"), (everybody, "check")]
-    # Only the last recovery knows whether a worker has an old address of the control plane.
-    assert ["--allow-reference" in command for command in world.commands] == [False, False, True, False]
+def test_the_workers_are_found_once_the_api_is_back(environment: FakeEnvironment) -> None:
+    environment.states = [MovedCluster(), workers_cut_off("worker1", "worker2"), recovered()]
+    all_nodes = ["master1", "worker1", "worker2"]
+    assert environment.recover("--yes") == 0
+    assert environment.runs == [
+        (["master1"], "repair"),
+        (all_nodes, "repair"),
+        (["master1"], "check"),
+        (all_nodes, "check"),
+    ]
+    # Only the last recovery can check whether a worker has an old address of the control plane.
+    assert ["--allow-reference" in command for command in environment.commands] == [False, False, True, False]
 
 
-def test_the_other_members_are_found_in_etcds_data(world: World) -> None:
-    world.states = [WITH_VIP]
-    assert world.recover(MASTER, "--render-only") == 0
-    assert (world.folders[0] / "hosts/master3").is_dir() and world.runs == []
+def test_the_other_members_are_found_in_etcds_data(environment: FakeEnvironment) -> None:
+    environment.states = [WITH_VIP]
+    assert environment.recover(MASTER, "--render-only") == 0
+    assert (environment.folders[0] / "hosts/master3").is_dir() and environment.runs == []
 
 
-def test_recover_writes_a_regular_change_folder(world: World) -> None:
-    world.states = [WITH_VIP]
-    assert world.recover(*(f"--host=admin@{moved(old)}" for old in NODES.values()), "--render-only") == 0
-    folder = world.folders[0]
-    fleet = str(world.directory / "fleet")
-    for words in (["review", folder], ["plan", folder.parents[1]], ["export", "ansible", folder, "-o", fleet]):
-        assert CliRunner().invoke(app, list(map(str, words))).exit_code == 0, words
+def test_recover_writes_a_regular_change_folder(environment: FakeEnvironment) -> None:
+    environment.states = [WITH_VIP]
+    assert environment.recover(*(f"--host=admin@{moved(old)}" for old in NODES.values()), "--render-only") == 0
+    folder = environment.folders[0]
+    fleet = str(environment.directory / "fleet")
+    for arguments in (["review", folder], ["plan", folder.parents[1]], ["export", "ansible", folder, "-o", fleet]):
+        assert CliRunner().invoke(app, list(map(str, arguments))).exit_code == 0, arguments
     refused = CliRunner().invoke(app, ["rehearse", str(folder)]).exception
     assert isinstance(refused, Refused) and refused.problems[0].code == "recovery-not-rehearsed"
 
 
-def test_nothing_runs_without_consent(world: World) -> None:
-    world.states = [MovedCluster(("master1",))]
-    assert (world.recover(), world.runs, len(world.folders)) == (1, [], 1)
+def test_nothing_runs_without_consent(environment: FakeEnvironment) -> None:
+    environment.states = [MovedCluster(("master1",))]
+    assert (environment.recover(), environment.runs, len(environment.folders)) == (1, [], 1)
 
 
 @pytest.mark.usefixtures("terminal")
-def test_the_user_chooses_an_address_and_names_a_worker(world: World) -> None:
-    far = {"worker1": "10.9.9.9"}
-    down = MovedCluster(present=far, extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
-    final = recovered(present=far)
-    world.states = [
+def test_the_user_chooses_an_address_and_names_a_worker(environment: FakeEnvironment) -> None:
+    other_network = {"worker1": "10.9.9.9"}
+    down = MovedCluster(present=other_network, extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
+    final = recovered(present=other_network)
+    environment.states = [
         down,
-        replace(workers_cut_off("worker1"), present=far),
-        replace(final, configured=final.configured | far),
+        replace(workers_cut_off("worker1"), present=other_network),
+        replace(final, configured=final.configured | other_network),
     ]
-    assert world.recover(MASTER, answers=f"10.0.0.6\n{NEW}\ny\n10.9.9.9\ny\n") == 0
-    assert "new: 10.9.9.9" in (world.folders[1].parents[1] / "mapping.yaml").read_text()
+    assert environment.recover(MASTER, answers=f"10.0.0.6\n{NEW}\ny\n10.9.9.9\ny\n") == 0
+    assert "new: 10.9.9.9" in (environment.folders[1].parents[1] / "mapping.yaml").read_text()
 
 
-def test_several_addresses_need_the_option_without_a_terminal(world: World) -> None:
-    world.states = [MovedCluster(("master1",), extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})]
-    assert world.recover("--yes") == {"several-addresses"}
-    assert world.recover("--render-only", "--address=10.0.0.5") == 0
-    assert "10.0.0.5" in (world.folders[0] / "hosts/master1/manifests/etcd.yaml").read_text()
+def test_several_addresses_need_the_option_without_a_terminal(environment: FakeEnvironment) -> None:
+    environment.states = [
+        MovedCluster(("master1",), extra_facts={"master1": ("address | 10.0.0.5/24 | eth1 | stays",)})
+    ]
+    assert environment.recover("--yes") == {"several-addresses"}
+    assert environment.recover("--render-only", "--address=10.0.0.5") == 0
+    assert "10.0.0.5" in (environment.folders[0] / "hosts/master1/manifests/etcd.yaml").read_text()
 
 
-def test_a_worker_without_ssh_gets_commands_and_the_cluster_is_not_recovered(world: World) -> None:
-    world.states = [MovedCluster(), workers_cut_off("worker2")]
-    world.without_ssh = (moved(NODES["worker2"]),)
-    assert world.recover("--yes") == 1
-    assert "[node-not-recovered]" in world.output and [what for _, what in world.runs] == ["repair"]
+def test_a_worker_without_ssh_gets_commands_and_the_cluster_is_not_recovered(environment: FakeEnvironment) -> None:
+    environment.states = [MovedCluster(), workers_cut_off("worker2")]
+    environment.without_ssh = (moved(NODES["worker2"]),)
+    assert environment.recover("--yes") == 1
+    assert "[node-not-recovered]" in environment.output and [action for _, action in environment.runs] == ["repair"]
 
-    file = world.directory / "files"
+    file = environment.directory / "files"
     file.write_text(f"server: https://{OLD}:6443\n--node-ip={NODES['worker2']}\n{OLD}0 other\n")
-    *commands, _ = (line for line in world.output.splitlines() if line.startswith("    "))
+    *commands, _ = (line for line in environment.output.splitlines() if line.startswith("    "))
     fakes = f'ip() {{ echo "$4 dev eth0 src 10.9.9.9 uid 0"; }}; sudo() {{ "${{@:1:3}}" {file}; }}'
     subprocess.run(["bash", "-ec", "\n".join([fakes, *commands])], check=True)
     assert file.read_text() == f"server: https://{NEW}:6443\n--node-ip=10.9.9.9\n{OLD}0 other\n"
 
-    world.states = [recovered()]
-    assert world.recover("--yes") == 0
-    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
+    environment.states = [recovered()]
+    assert environment.recover("--yes") == 0
+    assert [action for _, action in environment.runs] == ["repair", "repair", "check"] and len(environment.folders) == 1
 
 
-def test_a_failed_recovery_is_resumed_and_a_finished_one_is_not(world: World) -> None:
-    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
-    assert [world.recover("--yes") for _ in range(3)] == [1, 0, 0]
-    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 1
+def test_a_failed_recovery_is_resumed_and_a_finished_one_is_not(environment: FakeEnvironment) -> None:
+    environment.states, environment.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
+    assert [environment.recover("--yes") for _ in range(3)] == [1, 0, 0]
+    assert [action for _, action in environment.runs] == ["repair", "repair", "check"] and len(environment.folders) == 1
 
 
-def test_an_unfinished_recovery_is_dropped_after_another_address_change(world: World) -> None:
-    world.states, world.statuses = [MovedCluster(("master1",))], [5]
-    assert world.recover("--yes") == 1
-    again = {"master1": "192.168.120.10"}
-    world.states = [MovedCluster(("master1",), again), MovedCluster(("master1",), again, again, is_up=True)]
-    assert world.recover("--yes") == 0
-    assert [what for _, what in world.runs] == ["repair", "repair", "check"] and len(world.folders) == 2
+def test_an_unfinished_recovery_is_dropped_after_another_address_change(environment: FakeEnvironment) -> None:
+    environment.states, environment.statuses = [MovedCluster(("master1",))], [5]
+    assert environment.recover("--yes") == 1
+    later_addresses = {"master1": "192.168.120.10"}
+    environment.states = [
+        MovedCluster(("master1",), later_addresses),
+        MovedCluster(("master1",), later_addresses, later_addresses, is_up=True),
+    ]
+    assert environment.recover("--yes") == 0
+    assert [action for _, action in environment.runs] == ["repair", "repair", "check"] and len(environment.folders) == 2
 
 
-def test_a_failed_final_check_is_not_a_recovery(world: World) -> None:
-    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [0, 3]
-    assert world.recover("--yes") == 1
+def test_a_failed_final_check_is_not_a_recovery(environment: FakeEnvironment) -> None:
+    environment.states, environment.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [0, 3]
+    assert environment.recover("--yes") == 1
 
 
 @pytest.mark.parametrize(
@@ -215,147 +225,153 @@ def test_a_failed_final_check_is_not_a_recovery(world: World) -> None:
         *(("master1", f"distribution | {name}", "unsupported-distribution") for name in survey.VENDOR_PROCEDURES),
     ],
 )
-def test_other_causes_are_named_and_nothing_is_written(world: World, node: str, line: str, code: str) -> None:
-    world.states = [MovedCluster(extra_facts={node: (line,)})]
-    assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == {code}
-    assert list(world.directory.iterdir()) == []
+def test_other_causes_are_named_and_nothing_is_written(
+    environment: FakeEnvironment, node: str, line: str, code: str
+) -> None:
+    environment.states = [MovedCluster(extra_facts={node: (line,)})]
+    assert environment.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == {code}
+    assert list(environment.directory.iterdir()) == []
 
 
-def test_a_host_name_override_keeps_the_nodes_name(world: World) -> None:
-    world.states = [recovered(extra_facts={"master1": ("host-name | copy7", "hostname-override | master1")})]
-    assert world.recover(MASTER) == 0
+def test_a_host_name_override_keeps_the_nodes_name(environment: FakeEnvironment) -> None:
+    environment.states = [recovered(extra_facts={"master1": ("host-name | copy7", "hostname-override | master1")})]
+    assert environment.recover(MASTER) == 0
 
 
-def test_only_this_clusters_entry_in_the_users_kubeconfig_changes(world: World) -> None:
-    path = world.directory / ".kube/config"
+def test_only_this_clusters_entry_in_the_users_kubeconfig_changes(environment: FakeEnvironment) -> None:
+    path = environment.directory / ".kube/config"
     path.parent.mkdir()
     entry = (
         "- name: {}\r\n  cluster:\r\n    certificate-authority-data: {}\r\n    server: 'https://{}:6443' # größer\r\n"
     )
-    ours, other = base64.b64encode(CA.encode()).decode(), base64.b64encode(b"another CA").decode()
-    before = "clusters:\r\n" + entry.format("other", other, OLD) + entry.format("ours", ours, OLD)
+    own_ca, other_ca = base64.b64encode(CA.encode()).decode(), base64.b64encode(b"another CA").decode()
+    before = "clusters:\r\n" + entry.format("other", other_ca, OLD) + entry.format("ours", own_ca, OLD)
     path.write_bytes(before.encode())
     path.chmod(0o640)
-    world.states = [MovedCluster(("master1",)), recovered(("master1",))]
+    environment.states = [MovedCluster(("master1",)), recovered(("master1",))]
 
-    assert world.recover("--yes") == 0
+    assert environment.recover("--yes") == 0
 
-    assert path.read_bytes().decode() == "clusters:\r\n" + entry.format("other", other, OLD) + entry.format(
-        "ours", ours, NEW
+    assert path.read_bytes().decode() == "clusters:\r\n" + entry.format("other", other_ca, OLD) + entry.format(
+        "ours", own_ca, NEW
     )
     (backup,) = path.parent.glob("config.before-*")
     assert backup.read_bytes().decode() == before
     assert {file.stat().st_mode & 0o777 for file in path.parent.iterdir()} == {0o640}
 
 
-THREE = ("master1", "master2", "master3")
+THREE_MEMBERS = ("master1", "master2", "master3")
 
 
-def mapping_text(world: World) -> str:
-    return (world.folders[-1].parents[1] / "mapping.yaml").read_text()
+def mapping_text(environment: FakeEnvironment) -> str:
+    return (environment.folders[-1].parents[1] / "mapping.yaml").read_text()
 
 
-def test_a_clone_does_not_take_the_nodes_of_its_running_original(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    world.states = [MovedCluster(THREE, present={name: NODES[name] for name in THREE[1:]})]
-    assert world.recover(MASTER, "--render-only") == 0
+def test_a_clone_does_not_take_the_nodes_of_its_running_original(
+    environment: FakeEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    environment.states = [MovedCluster(THREE_MEMBERS, present={name: NODES[name] for name in THREE_MEMBERS[1:]})]
+    assert environment.recover(MASTER, "--render-only") == 0
 
-    original = MovedCluster(THREE, present=dict(NODES))
+    original = MovedCluster(THREE_MEMBERS, present=dict(NODES))
     monkeypatch.setattr(
-        survey, "collect_at_new_address", lambda to: original.at(to) if to.endswith(OLD) else world.collect(to)
+        survey, "collect_at_new_address", lambda to: original.at(to) if to.endswith(OLD) else environment.collect(to)
     )
-    assert world.recover(MASTER, "--render-only") == {"node-on-two-hosts"}
+    assert environment.recover(MASTER, "--render-only") == {"node-on-two-hosts"}
 
 
-def test_a_wrong_host_does_not_select_this_machines_cluster(world: World) -> None:
-    (world.directory / "kubelet.conf").touch()
-    world.states = [recovered()]
-    assert world.recover("--yes", "--host=admin@192.0.2.99") == {"ssh-failed"}
+def test_a_wrong_host_does_not_select_this_machines_cluster(environment: FakeEnvironment) -> None:
+    (environment.directory / "kubelet.conf").touch()
+    environment.states = [recovered()]
+    assert environment.recover("--yes", "--host=admin@192.0.2.99") == {"ssh-failed"}
 
 
-def test_the_vip_follows_the_chosen_addresses_unless_an_option_overrides_it(world: World) -> None:
-    second = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE)}
-    world.states, world.statuses = [replace(WITH_VIP, extra_facts=second)], [3, 3]
-    words = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE)]
-    assert world.recover(*words) == 1
-    assert f"new: {moved(VIP)}" in mapping_text(world)
-    assert world.recover(*words, "--api-address=192.168.110.77") == 1
-    assert "new: 192.168.110.77" in mapping_text(world) and len(world.runs) == 2
+def test_the_vip_follows_the_chosen_addresses_unless_an_option_overrides_it(environment: FakeEnvironment) -> None:
+    second_addresses = {name: (f"address | 10.0.0.{5 + n}/24 | eth1 | stays",) for n, name in enumerate(THREE_MEMBERS)}
+    environment.states, environment.statuses = [replace(WITH_VIP, extra_facts=second_addresses)], [3, 3]
+    arguments = ["--yes", MASTER, *(f"--address={moved(NODES[name])}" for name in THREE_MEMBERS)]
+    assert environment.recover(*arguments) == 1
+    assert f"new: {moved(VIP)}" in mapping_text(environment)
+    assert environment.recover(*arguments, "--api-address=192.168.110.77") == 1
+    assert "new: 192.168.110.77" in mapping_text(environment) and len(environment.runs) == 2
 
 
-def test_a_recovery_is_continued_without_a_worker_that_has_died(world: World) -> None:
-    world.states, world.statuses = [MovedCluster()], [1, 1, 1]
-    assert world.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == 1
-    assert world.recover("--yes", MASTER) == 1
-    world.without_ssh = (moved(NODES["worker1"]),)
-    assert world.recover("--yes", MASTER) == 1
-    assert [command[-2:] == ["--without", "worker1"] for command in world.commands] == [False, False, True]
+def test_a_recovery_is_continued_without_a_worker_that_has_died(environment: FakeEnvironment) -> None:
+    environment.states, environment.statuses = [MovedCluster()], [1, 1, 1]
+    assert environment.recover("--yes", MASTER, f"--host=admin@{moved(NODES['worker1'])}") == 1
+    assert environment.recover("--yes", MASTER) == 1
+    environment.without_ssh = (moved(NODES["worker1"]),)
+    assert environment.recover("--yes", MASTER) == 1
+    assert [command[-2:] == ["--without", "worker1"] for command in environment.commands] == [False, False, True]
 
 
-def test_a_recovery_is_continued_under_sudo(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    world.states, world.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
-    assert world.recover("--yes") == 1
+def test_a_recovery_is_continued_under_sudo(environment: FakeEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    environment.states, environment.statuses = [MovedCluster(("master1",)), recovered(("master1",))], [5]
+    assert environment.recover("--yes") == 1
     owner = os.geteuid() or 1234
-    os.chown(world.folders[0].parents[1], owner, -1)
+    os.chown(environment.folders[0].parents[1], owner, -1)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setenv("SUDO_UID", str(owner))
-    assert (world.recover("--yes"), len(world.folders)) == (0, 1)
+    assert (environment.recover("--yes"), len(environment.folders)) == (0, 1)
 
 
-def test_a_routed_vip_that_works_stays(world: World) -> None:
-    world.states = [recovered(THREE, vip="192.168.200.77")]
-    assert (world.recover(MASTER), world.folders) == (0, [])
+def test_a_routed_vip_that_works_stays(environment: FakeEnvironment) -> None:
+    environment.states = [recovered(THREE_MEMBERS, vip="192.168.200.77")]
+    assert (environment.recover(MASTER), environment.folders) == (0, [])
 
 
-def test_a_public_endpoint_is_not_the_new_vip(world: World) -> None:
+def test_a_public_endpoint_is_not_the_new_vip(environment: FakeEnvironment) -> None:
     public = {"master1": ("server | /etc/kubernetes/public.conf | https://203.0.113.7:6443",)}
-    world.states = [replace(WITH_VIP, extra_facts=public)]
-    assert world.recover(MASTER, "--render-only") == 0
-    assert f"new: {moved(VIP)}" in mapping_text(world)
+    environment.states = [replace(WITH_VIP, extra_facts=public)]
+    assert environment.recover(MASTER, "--render-only") == 0
+    assert f"new: {moved(VIP)}" in mapping_text(environment)
 
 
-def test_a_public_address_of_a_member_is_not_a_former_one(world: World) -> None:
+def test_a_public_address_of_a_member_is_not_a_former_one(environment: FakeEnvironment) -> None:
     def edit(node: str, path: str, text: str) -> str:
         text = text.replace("IP Address:127.0.0.1", "IP Address:127.0.0.1, IP Address:203.0.113.7")
         return text.replace(f"{NEW} master1", "203.0.113.7 master1")
 
-    world.states = [recovered(edit=edit)]
-    assert (world.recover(MASTER), world.folders) == (0, [])
+    environment.states = [recovered(edit=edit)]
+    assert (environment.recover(MASTER), environment.folders) == (0, [])
 
 
-def test_members_that_are_not_named_like_their_nodes_count_once(world: World) -> None:
+def test_members_that_are_not_named_like_their_nodes_count_once(environment: FakeEnvironment) -> None:
     def edit(node: str, path: str, text: str) -> str:
-        for name in THREE:
+        for name in THREE_MEMBERS:
             text = text.replace(f"member\t{name}", f"member\tetcd-{name}").replace(f"name={name}", f"name=etcd-{name}")
         return text
 
-    world.states = [recovered(THREE, edit=edit)]
+    environment.states = [recovered(THREE_MEMBERS, edit=edit)]
     assert [host.name for host in survey.survey_cluster([f"admin@{NEW}"])[0].hosts] == [
-        f"etcd-{name}" for name in THREE
+        f"etcd-{name}" for name in THREE_MEMBERS
     ]
-    world.without_ssh = tuple(moved(NODES[name]) for name in THREE[1:])
-    assert world.recover(MASTER) == 0
+    environment.without_ssh = tuple(moved(NODES[name]) for name in THREE_MEMBERS[1:])
+    assert environment.recover(MASTER) == 0
 
 
-def test_a_kubelet_is_not_moved_into_etcds_network(world: World) -> None:
+def test_a_kubelet_is_not_moved_into_etcds_network(environment: FakeEnvironment) -> None:
     lines = ("configured-node-ip | 10.0.0.5", "address | 10.0.0.9/24 | eth1 | stays")
-    world.states = [recovered(("master1",), extra_facts={"master1": lines})]
-    assert world.recover(MASTER) == {"kubelet-in-other-network"}
+    environment.states = [recovered(("master1",), extra_facts={"master1": lines})]
+    assert environment.recover(MASTER) == {"kubelet-in-other-network"}
 
 
-def test_an_expired_worker_does_not_block_the_other_one(world: World) -> None:
+def test_an_expired_worker_does_not_block_the_other_one(environment: FakeEnvironment) -> None:
     expired = {"worker2": ("expired | /etc/kubernetes/kubelet.conf | Jan  2 03:04:05 2020 GMT",)}
     later = [workers_cut_off("worker1", "worker2"), workers_cut_off("worker2")]
-    world.states = [MovedCluster(), *(replace(state, extra_facts=expired) for state in later)]
-    assert world.recover("--yes") == 1
-    assert world.runs == [(["master1"], "repair"), (["master1", "worker1"], "repair")]
-    assert "[kubelet-certificate-expired]" in world.output and "[node-not-recovered]" not in world.output
+    environment.states = [MovedCluster(), *(replace(state, extra_facts=expired) for state in later)]
+    assert environment.recover("--yes") == 1
+    assert environment.runs == [(["master1"], "repair"), (["master1", "worker1"], "repair")]
+    assert "[kubelet-certificate-expired]" in environment.output and "[node-not-recovered]" not in environment.output
 
 
-def test_a_connected_node_that_is_not_ready_is_not_healthy(world: World) -> None:
+def test_a_connected_node_that_is_not_ready_is_not_healthy(environment: FakeEnvironment) -> None:
     address = moved(NODES["worker2"])
-    world.states = [recovered(edit=lambda node, path, text: text.replace(f"{address}\tTrue", f"{address}\tFalse"))]
-    world.without_ssh = (address,)
-    assert world.recover(MASTER) == 1 and "[node-not-ready]" in world.output
+    environment.states = [
+        recovered(edit=lambda node, path, text: text.replace(f"{address}\tTrue", f"{address}\tFalse"))
+    ]
+    environment.without_ssh = (address,)
+    assert environment.recover(MASTER) == 1 and "[node-not-ready]" in environment.output
 
 
 def test_the_console_commands_replace_each_address_once() -> None:
@@ -365,5 +381,7 @@ def test_the_console_commands_replace_each_address_once() -> None:
         MissingNode("worker1", worker, False), {ip_address(OLD): worker}, worker
     )
     script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'
-    ran = subprocess.run(["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True)
-    assert ran.stdout == f"{worker}\n10.9.9.9\n"
+    result = subprocess.run(
+        ["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True
+    )
+    assert result.stdout == f"{worker}\n10.9.9.9\n"

@@ -23,23 +23,23 @@ def scenario(tmp_path: Path) -> Scenario:
 def test_sign_prints_what_review_could_not_compare_before_it_uses_the_key(
     scenario: Scenario, monkeypatch: pytest.MonkeyPatch, severity: Severity
 ) -> None:
-    found = [
+    problems = [
         Problem("not compared", severity=severity, code="other-release"),
         Problem("unrelated", severity="note", code="bootstrap-member"),
     ]
-    monkeypatch.setattr("etcd_renumber.artifacts.signatures.review", lambda folder: found)
-    ran = CliRunner().invoke(app, ["sign", str(scenario.folder), "--key", str(scenario.folder / "missing")])
-    assert codes(ran.stderr, "warning") == ["other-release"]
-    assert isinstance(ran.exception, Refused) and ran.exception.problems[0].code == "public-key-unreadable"
+    monkeypatch.setattr("etcd_renumber.artifacts.signatures.review", lambda folder: problems)
+    result = CliRunner().invoke(app, ["sign", str(scenario.folder), "--key", str(scenario.folder / "missing")])
+    assert codes(result.stderr, "warning") == ["other-release"]
+    assert isinstance(result.exception, Refused) and result.exception.problems[0].code == "public-key-unreadable"
 
 
-def signed(scenario: Scenario, keys: Path, whose: str, name: str) -> None:
+def sign_with_ssh_keygen(scenario: Scenario, keys: Path, key_name: str, name: str) -> None:
     """Sign the folder with ssh-keygen, because `sign` would refuse fake runbooks."""
-    words = ["-Y", "sign", "-f", str(keys / whose), "-n", "etcd-renumber"]
-    sums = (scenario.folder / "SHA256SUMS").read_bytes()
-    ran = subprocess.run(["ssh-keygen", *words], input=sums, capture_output=True, check=True)
+    arguments = ["-Y", "sign", "-f", str(keys / key_name), "-n", "etcd-renumber"]
+    checksums = (scenario.folder / "SHA256SUMS").read_bytes()
+    result = subprocess.run(["ssh-keygen", *arguments], input=checksums, capture_output=True, check=True)
     (scenario.folder / "signatures").mkdir(exist_ok=True)
-    (scenario.folder / "signatures" / f"{name}.sig").write_bytes(ran.stdout)
+    (scenario.folder / "signatures" / f"{name}.sig").write_bytes(result.stdout)
 
 
 # --- etcd-renumber verify: it runs no code from the folder ---
@@ -52,11 +52,11 @@ def test_verify_needs_a_list_of_signers_or_checksums_only(
     refused = CliRunner().invoke(app, ["verify", str(scenario.folder)]).exception
     assert isinstance(refused, Refused)
     assert [(p.code, "--checksums-only" in p.hint) for p in refused.problems] == [("allowed-signers-unreadable", True)]
-    words = ["verify", str(scenario.folder), "--checksums-only"]
-    ran = CliRunner().invoke(app, words)
-    assert (ran.exit_code, ran.stderr) == (0, "") and "signed" not in ran.stdout
+    arguments = ["verify", str(scenario.folder), "--checksums-only"]
+    result = CliRunner().invoke(app, arguments)
+    assert (result.exit_code, result.stderr) == (0, "") and "signed" not in result.stdout
     for option in ("--needed=1", "--allowed-signers=x"):
-        assert CliRunner().invoke(app, [*words, option]).exit_code == 2
+        assert CliRunner().invoke(app, [*arguments, option]).exit_code == 2
     (scenario.folder / "run.sh").write_text("edited")
-    ran = CliRunner().invoke(app, words)
-    assert (ran.exit_code, ran.stdout) == (1, "") and str(scenario.folder / "run.sh") in ran.stderr
+    result = CliRunner().invoke(app, arguments)
+    assert (result.exit_code, result.stdout) == (1, "") and str(scenario.folder / "run.sh") in result.stderr

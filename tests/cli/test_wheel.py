@@ -11,14 +11,14 @@ import pytest
 
 from harness.paths import ROOT
 
-WHERE = "import etcd_renumber; print(etcd_renumber.__file__)"
+PRINT_PACKAGE_PATH = "import etcd_renumber; print(etcd_renumber.__file__)"
 
 
-def build(to: Path, umask: int = -1) -> Path:
+def build(folder: Path, umask: int = -1) -> Path:
     """Run `make dist` into this folder, with the packages of this environment."""
-    words = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={to}"]
-    subprocess.run(words, cwd=ROOT, umask=umask, check=True, capture_output=True)
-    return to
+    argv = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={folder}"]
+    subprocess.run(argv, cwd=ROOT, umask=umask, check=True, capture_output=True)
+    return folder
 
 
 @pytest.fixture(scope="module")
@@ -40,13 +40,13 @@ def test_the_wheel_contains_the_templates_the_example_and_both_commands(dist: Pa
     with zipfile.ZipFile(wheel) as file:
         names = file.namelist()
         (entry,) = (n for n in names if n.endswith("entry_points.txt"))
-        points = file.read(entry).decode()
+        entry_points = file.read(entry).decode()
     templates = [p for p in (ROOT / "templates").rglob("*") if p.is_file()]
     assert templates and {f"etcd_renumber/{p.relative_to(ROOT)}" for p in templates} <= set(names)
     assert "etcd_renumber/examples/three-masters/mapping.yaml" in names
     assert (
-        "etcd-renumber = etcd_renumber.cli.main:main" in points
-        and "kubectl-etcd_renumber = etcd_renumber.cli.main:main" in points
+        "etcd-renumber = etcd_renumber.cli.main:main" in entry_points
+        and "kubectl-etcd_renumber = etcd_renumber.cli.main:main" in entry_points
     )
     assert {n.partition("/")[0].partition("-")[0] for n in names} == {"etcd_renumber"}, "nothing else in site-packages"
     assert "etcd_renumber/py.typed" in names
@@ -62,27 +62,27 @@ def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
 
 
 def test_the_build_is_reproducible(dist: Path, tmp_path: Path) -> None:
-    again = build(tmp_path, umask=0o077)
-    sums = (dist / "SHA256SUMS").read_text()
-    assert sums == (again / "SHA256SUMS").read_text() and len(sums.splitlines()) == 2
+    second_dist = build(tmp_path, umask=0o077)
+    checksums = (dist / "SHA256SUMS").read_text()
+    assert checksums == (second_dist / "SHA256SUMS").read_text() and len(checksums.splitlines()) == 2
     subprocess.run(["sha256sum", "--check", "--strict", "SHA256SUMS"], cwd=dist, check=True, capture_output=True)
 
 
-def python(cwd: Path, env: dict[str, str], *words: str) -> str:
-    ran = subprocess.run([sys.executable, *words], cwd=cwd, env=env, capture_output=True, text=True, check=False)
-    assert ran.returncode == 0, ran.stderr
-    return ran.stdout
+def run_python(cwd: Path, env: dict[str, str], *arguments: str) -> str:
+    result = subprocess.run([sys.executable, *arguments], cwd=cwd, env=env, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
 def test_the_source_archive_renders_the_same_bytes_as_the_checkout(site: Path, tmp_path: Path) -> None:
     folders = []
-    for name, where in (("archive", site), ("checkout", ROOT / "generator")):
-        env = os.environ | {"PYTHONPATH": str(where)}
-        for words in (["init", "e", "--example"], ["render", "e/mapping.yaml", "-o", "out"]):
+    for name, source in (("archive", site), ("checkout", ROOT / "generator")):
+        env = os.environ | {"PYTHONPATH": str(source)}
+        for arguments in (["init", "e", "--example"], ["render", "e/mapping.yaml", "-o", "out"]):
             cwd = tmp_path / name
             cwd.mkdir(exist_ok=True)
-            assert python(cwd, env, "-c", WHERE).startswith(str(where)), "the code of the other one ran"
-            python(cwd, env, "-m", "etcd_renumber", *words)
+            assert run_python(cwd, env, "-c", PRINT_PACKAGE_PATH).startswith(str(source)), "another copy was imported"
+            run_python(cwd, env, "-m", "etcd_renumber", *arguments)
         files = [p for p in cwd.rglob("*") if p.is_file()]
         folders.append({str(p.relative_to(cwd)): p.read_bytes() for p in files})
     assert folders[0] == folders[1]

@@ -17,13 +17,13 @@ from tests.support.release_archives import VERSIONS, recorded_files, run_command
 
 METHODS = ("rolling", "bridge", "restore")
 CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
-EVERY_FOLDER = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
-every_release = pytest.mark.parametrize("version", VERSIONS)
-every_folder = pytest.mark.parametrize(("version", "case"), EVERY_FOLDER)
+FOLDERS = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
+for_each_release = pytest.mark.parametrize("version", VERSIONS)
+for_each_folder = pytest.mark.parametrize(("version", "case"), FOLDERS)
 
 
-def change_folder(version: str, case: str, top: Path) -> Path:
-    return unpack(version, f"{case}/out/test", top)
+def change_folder(version: str, case: str, directory: Path) -> Path:
+    return unpack(version, f"{case}/out/test", directory)
 
 
 def replace_in(path: Path, old: str, new: str) -> None:
@@ -34,17 +34,17 @@ def replace_in(path: Path, old: str, new: str) -> None:
 
 def update_checksums(folder: Path) -> None:
     """Write every SHA256SUMS again, as somebody would after an edit."""
-    for top in (*folder.glob("hosts/*/"), folder):
-        lines = [f"{sha256((top / name).read_bytes())}  {name}\n" for name, _ in read_checksums(top)]
+    for directory in (*folder.glob("hosts/*/"), folder):
+        lines = [f"{sha256((directory / name).read_bytes())}  {name}\n" for name, _ in read_checksums(directory)]
         if lines:
-            (top / "SHA256SUMS").write_text("".join(lines))
+            (directory / "SHA256SUMS").write_text("".join(lines))
 
 
 def test_every_release_whose_code_is_kept_has_test_data() -> None:
     assert tuple(release.version for release in RELEASES) == VERSIONS
 
 
-@every_folder
+@for_each_folder
 def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     problems = json.loads(run_command(0, "review", folder, "--json").stdout)["problems"]
@@ -54,19 +54,19 @@ def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, t
     assert run_command(0, "verify", folder, "--checksums-only").codes == []
 
 
-@every_folder
+@for_each_folder
 def test_earlier_input_is_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
     source = unpack(version, case, tmp_path)
-    then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
-    now = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
-    for before, after in zip(then["members"], now["members"], strict=True):
+    released = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
+    current = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
+    for before, after in zip(released["members"], current["members"], strict=True):
         assert before["facts"].items() <= after["facts"].items()
-        assert {file: one["new_sha256"] for file, one in before["manifests"].items()} == {
-            file: one["new_sha256"] for file, one in after["manifests"].items()
+        assert {file: manifest["new_sha256"] for file, manifest in before["manifests"].items()} == {
+            file: manifest["new_sha256"] for file, manifest in after["manifests"].items()
         }
 
 
-@every_folder
+@for_each_folder
 def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     text = (folder / "change.json").read_bytes()
@@ -77,7 +77,7 @@ def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: s
     ]
 
 
-@every_release
+@for_each_release
 @pytest.mark.parametrize(
     ("file", "old", "new"),
     [("RUNBOOK.md", "192.168.110.10", "192.168.110.99"), ("hosts/master2/runbook.sh", "stop kubelet", "stop sshd")],
@@ -91,18 +91,18 @@ def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: 
     assert not (folder / "signatures").exists()
 
 
-@every_release
+@for_each_release
 def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     (folder / "json.py").write_text("raise SystemExit('code from the folder was run')\n")
-    with (folder / "SHA256SUMS").open("a") as sums:
-        sums.write(f"{sha256((folder / 'json.py').read_bytes())}  json.py\n")
+    with (folder / "SHA256SUMS").open("a") as checksums:
+        checksums.write(f"{sha256((folder / 'json.py').read_bytes())}  json.py\n")
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         assert "differs-from-plan" in run_command(1, "review", ".").codes
 
 
-@every_release
+@for_each_release
 def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     replace_in(folder / "change.json", '"ca_fingerprint"', '"renamed"')
@@ -110,7 +110,7 @@ def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path:
     assert "change-json-unusable" in run_command(1, "review", folder).codes
 
 
-@every_release
+@for_each_release
 def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     run_command(0, "bundle", folder)
@@ -119,7 +119,7 @@ def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: P
     assert "earlier-release" in run_command(0, "review", archive).codes
 
 
-@every_release
+@for_each_release
 @pytest.mark.parametrize("case", [*METHODS, "finished"])
 def test_report_accepts_earlier_evidence(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
@@ -136,7 +136,7 @@ def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> N
     assert set(run_command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
 
 
-@every_release
+@for_each_release
 def test_an_earlier_rehearsal_is_read(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     run = last_rehearsal(folder)
@@ -153,7 +153,7 @@ def test_report_reads_an_earlier_ansible_export(tmp_path: Path) -> None:
     run_command(0, "export", "ansible", folder, "-o", fleet)
 
 
-@every_release
+@for_each_release
 def test_render_replaces_an_earlier_folder_only_if_the_change_has_not_begun(version: str, tmp_path: Path) -> None:
     source = unpack(version, "rolling", tmp_path)
     assert run_command(2, "render", source, "-o", source / "out").codes == ["change-already-started"]

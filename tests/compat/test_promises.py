@@ -54,18 +54,18 @@ def example(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize("name", OPTIONS)
 def test_a_command_has_its_arguments_and_options(name: str) -> None:
-    found: Any = typer.main.get_command(app)
+    command: Any = typer.main.get_command(app)
     for word in name.split():
-        found = found.commands[word]
-    assert set(OPTIONS[name].split()) <= {word for given in found.params for word in given.opts}
+        command = command.commands[word]
+    assert set(OPTIONS[name].split()) <= {word for parameter in command.params for word in parameter.opts}
     assert run_command(0, *name.split(), "-h").stdout == run_command(0, *name.split(), "--help").stdout != ""
 
 
 def test_python_m_runs_the_program_and_exits_with_2_for_bad_input(tmp_path: Path) -> None:
-    words = [sys.executable, "-m", "etcd_renumber", "plan", str(tmp_path), "--json"]
-    ran = subprocess.run(words, capture_output=True, text=True, check=False)
-    assert (ran.returncode, ran.stderr) == (2, "")
-    assert json.loads(ran.stdout)["problems"][0]["severity"] == "error"
+    argv = [sys.executable, "-m", "etcd_renumber", "plan", str(tmp_path), "--json"]
+    result = subprocess.run(argv, capture_output=True, text=True, check=False)
+    assert (result.returncode, result.stderr) == (2, "")
+    assert json.loads(result.stdout)["problems"][0]["severity"] == "error"
 
 
 def test_the_version_is_printed() -> None:
@@ -101,41 +101,49 @@ def test_commands_write_to_their_default_places(example: Path) -> None:
 # ------------------------------------------------------------------------------------------------------------ --json
 
 
-def document(status: int, *words: object) -> Any:
-    result = run_command(status, *words, "--json")
+def run_with_json(status: int, *arguments: object) -> Any:
+    result = run_command(status, *arguments, "--json")
     assert result.stderr == ""
-    found = json.loads(result.stdout)
-    assert found["format"] == 1
-    return found
+    document = json.loads(result.stdout)
+    assert document["format"] == 1
+    return document
 
 
 def test_json_of_one_argument(example: Path) -> None:
-    assert {"problems", "digest", "change"} <= document(0, "plan", example).keys()
+    assert {"problems", "digest", "change"} <= run_with_json(0, "plan", example).keys()
     folder = unpack("0.3.0", "finished/out/test", Path())
     (folder / "RUNBOOK.md").write_text("edited\n")
-    problems = document(1, "review", folder)["problems"]
+    problems = run_with_json(1, "review", folder)["problems"]
     assert {problem["severity"] for problem in problems} == {"error", "note"}
     assert all({"severity", "fact", "place", "key", "hint"} <= problem.keys() for problem in problems)
 
 
 def test_json_of_several_arguments(example: Path) -> None:
     other = unpack("0.3.0", "ipv6", Path())
-    clusters = document(0, "plan", example, other, "-j", "1")["clusters"]
+    clusters = run_with_json(0, "plan", example, other, "-j", "1")["clusters"]
     assert [{"path", "problems", "digest"} <= cluster.keys() for cluster in clusters] == [True, True]
-    clusters = document(1, "review", example, other, "-j", "1")["clusters"]
+    clusters = run_with_json(1, "review", example, other, "-j", "1")["clusters"]
     assert [{"path", "problems"} <= cluster.keys() for cluster in clusters] == [True, True]
 
 
 # ------------------------------------------------------------------------------------------------------- init --from
 
-BOTH, OLD = import_samples.MOVES, import_samples.OLD
-RECORDS = [{"name": name, "old": old, "new": new} for name, old, new in BOTH]
+MOVES, OLD = import_samples.MOVES, import_samples.OLD
+RECORDS = [{"name": name, "old": old, "new": new} for name, old, new in MOVES]
 NODES = json.loads(import_samples.NODES_JSON)
+SEPARATORS = ",;\t |"
 TABLES = {
-    **{f"titles and {sign!r}": (import_samples.table(sign.join(["new", "old", "name"]), "won", sign), BOTH) for sign in ",;\t |"},
-    **{f"no titles and {sign!r}": (import_samples.table("", "now", sign), BOTH) for sign in ",;\t |"},
-    "arrows": ("cp1: 10.2.0.1 -> 10.3.0.1\ncp2: 10.2.0.2 -> 10.3.0.2", BOTH),
-    "old= new=": ("cp1 old=10.2.0.1 new=10.3.0.1\ncp2 new=10.3.0.2 old=10.2.0.2", BOTH),
+    **{
+        f"header and {separator!r}": (
+            import_samples.table(separator.join(["new", "old", "name"]), "won", separator), MOVES
+        )
+        for separator in SEPARATORS
+    },
+    **{
+        f"no header and {separator!r}": (import_samples.table("", "now", separator), MOVES) for separator in SEPARATORS
+    },
+    "arrows": ("cp1: 10.2.0.1 -> 10.3.0.1\ncp2: 10.2.0.2 -> 10.3.0.2", MOVES),
+    "old= new=": ("cp1 old=10.2.0.1 new=10.3.0.1\ncp2 new=10.3.0.2 old=10.2.0.2", MOVES),
     "etcdctl member list": (import_samples.SIMPLE, OLD),
     "nodes, wide": (import_samples.NODES, OLD),
     "nodes, JSON": (import_samples.NODES_JSON, OLD[:1]),
@@ -150,8 +158,8 @@ TABLES = {
     "k0sctl": (installers.K0SCTL, OLD),
     "RKE": (installers.RKE, OLD),
     "ClusterStatus": (installers.STATUS, OLD),
-    "JSON": (json.dumps(RECORDS), BOTH),
-    "JSON Lines": ("\n".join(map(json.dumps, RECORDS)), BOTH),
+    "JSON": (json.dumps(RECORDS), MOVES),
+    "JSON Lines": ("\n".join(map(json.dumps, RECORDS)), MOVES),
     "/etc/hosts": (import_samples.HOSTS, OLD),
     "--initial-cluster": (import_samples.INITIAL_CLUSTER, OLD),
 }  # fmt: skip
@@ -171,11 +179,11 @@ def test_init_reads_each_table_format(form: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("encoding", "titles"),
+    ("encoding", "headers"),
     [("utf-8-sig", "新IP,旧IP,主机名"), ("utf-16", "新IP,旧IP,主机名"), ("gbk", "新IP,旧IP,主机名"), ("cp1252", "Neu,Alt,Gerät")],
 )  # fmt: skip
-def test_init_reads_an_encoding(encoding: str, titles: str, tmp_path: Path) -> None:
-    assert members_from(import_samples.table(titles, "won").encode(encoding), tmp_path) == BOTH
+def test_init_reads_an_encoding(encoding: str, headers: str, tmp_path: Path) -> None:
+    assert members_from(import_samples.table(headers, "won").encode(encoding), tmp_path) == MOVES
 
 
 def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -> None:
@@ -187,7 +195,7 @@ def test_init_takes_a_number_as_a_name_unless_a_line_is_broken(tmp_path: Path) -
 
 @pytest.mark.parametrize("columns", ["new,old,name", "name=c,old=b,new=a"])
 def test_init_selects_columns_by_order_and_by_header(columns: str, tmp_path: Path) -> None:
-    assert members_from(import_samples.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == BOTH
+    assert members_from(import_samples.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == MOVES
 
 
 # ------------------------------------------------------------------------------------------------------ mapping.yaml
@@ -206,13 +214,14 @@ KEYS: dict[str, tuple[object, ...]] = {
 }
 KEYS_OF_RESTORE: dict[str, tuple[object, ...]] = {"accept_loss": (True, False), "bump_revision": (0, 1000000000)}
 DEFAULTS = {
-    "method": "rolling", "addresses": "both", "snapshots": "one", "objects": "list", "certificates": "wide", "tools": None,
+    "method": "rolling", "addresses": "both", "snapshots": "one", "objects": "list", "certificates": "wide",
+    "tools": None,
     "accept_loss": False, "bump_revision": 1000000000, "address_command": None, "hosts_file": False,
 }  # fmt: skip
 MEMBER = {"name": "m", "old": "10.0.0.1", "new": "10.0.1.1"}
 
 
-def mapping(tmp_path: Path, **keys: object) -> Path:
+def write_mapping(tmp_path: Path, **keys: object) -> Path:
     path = tmp_path / "mapping.yaml"
     path.write_text(yaml.safe_dump({"cluster": "a", "change": "b", "members": [MEMBER], **keys}))
     return path
@@ -222,11 +231,11 @@ def mapping(tmp_path: Path, **keys: object) -> Path:
 def test_a_mapping_key_accepts_its_published_values(key: str, tmp_path: Path) -> None:
     method = {"method": "restore"} if key in KEYS_OF_RESTORE else {}
     for value in (KEYS | KEYS_OF_RESTORE)[key]:
-        assert getattr(load_mapping(mapping(tmp_path, **(method | {key: value}))), key) == value
+        assert getattr(load_mapping(write_mapping(tmp_path, **(method | {key: value}))), key) == value
 
 
 def test_the_nested_keys_of_the_mapping(tmp_path: Path) -> None:
-    path = mapping(
+    path = write_mapping(
         tmp_path,
         facts="elsewhere",
         contacts={"decides": "Ann", "on_call": "Bob"},
@@ -237,28 +246,28 @@ def test_the_nested_keys_of_the_mapping(tmp_path: Path) -> None:
         workers=[{"name": "w1", "calls": "m", "ssh": "root@10.0.0.9"}],
         apiservers=[{"name": "a1", "address": "10.0.0.8", "calls_from": ["10.0.0.7"], "ssh": "a1"}],
     )
-    found = load_mapping(path)
-    assert found.facts == tmp_path / "elsewhere"
-    assert found.contacts == {"decides": "Ann", "on_call": "Bob"}
-    members = [(m.stays, m.old_stays, m.ssh) for m in found.members]
+    loaded = load_mapping(path)
+    assert loaded.facts == tmp_path / "elsewhere"
+    assert loaded.contacts == {"decides": "Ann", "on_call": "Bob"}
+    members = [(m.stays, m.old_stays, m.ssh) for m in loaded.members]
     assert members == [(False, True, ("root@m",)), (True, False, ("n", "10.0.0.2"))]
-    assert [(w.name, w.calls, w.ssh) for w in found.workers] == [("w1", "m", ("root@10.0.0.9",))]
-    servers = [(str(a.address), a.calls_from, a.ssh) for a in found.apiservers or ()]
+    assert [(w.name, w.calls, w.ssh) for w in loaded.workers] == [("w1", "m", ("root@10.0.0.9",))]
+    servers = [(str(a.address), a.calls_from, a.ssh) for a in loaded.apiservers or ()]
     assert servers == [("10.0.0.8", (ip_address("10.0.0.7"),), ("a1",))]
 
 
 def test_the_defaults_of_the_mapping(tmp_path: Path) -> None:
     stays = {"name": "first", "old": "10.0.0.2", "stays": True}
-    found = load_mapping(mapping(tmp_path, members=[stays, MEMBER], workers=[{"name": "w1"}]))
-    assert {key: getattr(found, key) for key in DEFAULTS} == DEFAULTS
-    assert found.facts == tmp_path / "facts"
-    assert (found.members[1].stays, found.members[1].old_stays) == (False, False)
-    assert found.workers[0].calls == "m"
+    loaded = load_mapping(write_mapping(tmp_path, members=[stays, MEMBER], workers=[{"name": "w1"}]))
+    assert {key: getattr(loaded, key) for key in DEFAULTS} == DEFAULTS
+    assert loaded.facts == tmp_path / "facts"
+    assert (loaded.members[1].stays, loaded.members[1].old_stays) == (False, False)
+    assert loaded.workers[0].calls == "m"
 
 
 @pytest.mark.parametrize("typo", ["old_stays:true", "w2"])
 def test_an_unknown_key_without_a_value_is_refused(typo: str, tmp_path: Path) -> None:
-    path = mapping(tmp_path, members=[MEMBER | {typo: None}])
+    path = write_mapping(tmp_path, members=[MEMBER | {typo: None}])
     assert run_command(2, "reconnect", path, "-o", tmp_path / "reconnect.sh").codes == ["unknown-key"]
 
 
@@ -289,17 +298,29 @@ def test_host_txt_has_its_lines_and_may_be_missing(example: Path) -> None:
     (example / "facts/master1/host.txt").write_text(HOST_TXT)
     (example / "facts/master2/host.txt").unlink()
     facts = load(example).facts
-    about, old = facts["master1"].about, "192.168.100.10"
+    host_facts, old = facts["master1"].about, "192.168.100.10"
     assert facts["master2"].about is None
-    assert about and about.collected and about.collected.year == 2026
-    assert (about.reached, about.resolves, about.kubelet, about.etcd) == (old, old, "1.20.2", "3.4.13")
-    assert about.node_ips == about.certificate_addresses == (ip_address(old),)
-    assert about.addresses == ((ip_interface(f"{old}/24"), True),)
-    assert [str(route.gateway) for route in about.default_routes] == ["192.168.100.1"]
-    assert (about.free, about.data, about.has_ca_key) == (9000000, 20000, False)
-    assert [len(found) for found in (about.networks, about.servers, about.virtual, about.members, about.callers)] == [
-        1
-    ] * 5
+    assert host_facts and host_facts.collected and host_facts.collected.year == 2026
+    assert (host_facts.reached, host_facts.resolves, host_facts.kubelet, host_facts.etcd) == (
+        old,
+        old,
+        "1.20.2",
+        "3.4.13",
+    )
+    assert host_facts.node_ips == host_facts.certificate_addresses == (ip_address(old),)
+    assert host_facts.addresses == ((ip_interface(f"{old}/24"), True),)
+    assert [str(route.gateway) for route in host_facts.default_routes] == ["192.168.100.1"]
+    assert (host_facts.free, host_facts.data, host_facts.has_ca_key) == (9000000, 20000, False)
+    assert [
+        len(entries)
+        for entries in (
+            host_facts.networks,
+            host_facts.servers,
+            host_facts.virtual,
+            host_facts.members,
+            host_facts.callers,
+        )
+    ] == [1] * 5
 
 
 def test_the_facts_have_their_files(tmp_path: Path) -> None:
@@ -314,5 +335,5 @@ def test_the_facts_have_their_files(tmp_path: Path) -> None:
 def test_collect_prints_a_bash_script() -> None:
     """tests/scripts/collect/test_files.py runs the script and unpacks its archive."""
     script = run_command(0, "collect", "--script").stdout
-    ran = subprocess.run(["bash", "-n"], input=script, text=True, check=False)
-    assert script.startswith("#!/usr/bin/env bash\n") and ran.returncode == 0
+    result = subprocess.run(["bash", "-n"], input=script, text=True, check=False)
+    assert script.startswith("#!/usr/bin/env bash\n") and result.returncode == 0

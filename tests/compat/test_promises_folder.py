@@ -31,16 +31,18 @@ from tests.support.topologies import files_of
 WORKERS, API_SERVERS = "rolling with workers and options", "external API servers"
 
 
-def write_folder(topology: str, top: Path) -> Path:
+def write_topology(topology: str, directory: Path) -> Path:
     for name, text in files_of(topology).items():
-        (top / name).parent.mkdir(parents=True, exist_ok=True)
-        (top / name).write_text(text, encoding="utf-8")
-    return top
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(text, encoding="utf-8")
+    return directory
 
 
-def bash(*words: object, **environment: str) -> subprocess.CompletedProcess[str]:
+def run_bash(*arguments: object, **environment: str) -> subprocess.CompletedProcess[str]:
     env = os.environ | environment
-    return subprocess.run(["bash", *map(str, words)], input="", capture_output=True, text=True, env=env, check=False)
+    return subprocess.run(
+        ["bash", *map(str, arguments)], input="", capture_output=True, text=True, env=env, check=False
+    )
 
 
 def missing_words(words: str, text: str) -> list[str]:
@@ -83,38 +85,38 @@ def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json() -> None:
 
 
 def test_rehearse_takes_both_kinds_of_failure(three_members: Scenario) -> None:
-    none = parse_drills([], three_members.change)
+    no_drills = parse_drills([], three_members.change)
     assert (
         parse_drills(["master1:move:2"], three_members.change)
-        != none
+        != no_drills
         != parse_drills(["master3:down"], three_members.change)
     )
 
 
-def key_paths(data: Any, above: str = "") -> set[str]:
+def key_paths(data: Any, prefix: str = "") -> set[str]:
     """Return the dotted path of every key. The items of a list share one path."""
     if isinstance(data, list):
-        return {path for item in data for path in key_paths(item, above)}
+        return {path for item in data for path in key_paths(item, prefix)}
     if isinstance(data, dict):
-        return {path for key, value in data.items() for path in (above + key, *key_paths(value, f"{above}{key}."))}
+        return {path for key, value in data.items() for path in (prefix + key, *key_paths(value, f"{prefix}{key}."))}
     return set()
 
 
 @pytest.mark.parametrize("case", ["options", "external", "service"])
 def test_change_json_has_every_key_that_it_had(case: str, tmp_path: Path) -> None:
     source = unpack("0.3.0", case, tmp_path)
-    then = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
-    now = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
-    assert now["format"] == 1
-    assert key_paths(then) - key_paths(now) == set()
+    released = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
+    current = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
+    assert current["format"] == 1
+    assert key_paths(released) - key_paths(current) == set()
 
 
 def test_the_digest_names_the_state_directory(three_members: Scenario) -> None:
     digest = sha256((three_members.folder / "change.json").read_bytes())[:12]
-    ran = bash(
+    result = run_bash(
         "-c", """trap 'echo "$STATE"' EXIT; cd "$0"; source runbook.sh phases""", three_members.host_folder("master1")
     )
-    assert ran.stdout.splitlines()[-1] == f"/var/lib/etcd-renumber/test/CHG-1-{digest}"
+    assert result.stdout.splitlines()[-1] == f"/var/lib/etcd-renumber/test/CHG-1-{digest}"
 
 
 # ------------------------------------------------------------------------------------------------------------ phases
@@ -141,8 +143,8 @@ def test_a_host_has_its_steps(topology: str, host: str, kept: str) -> None:
 def test_bridge_keeps_the_other_names_of_its_phases(tmp_path: Path) -> None:
     host = make_scenario(tmp_path, hosts(3), method="bridge").host_folder("master1")
     code = """trap 'for name in readdress settle unbridge; do select_phase $name; echo $PHASE; done' EXIT"""
-    ran = bash("-c", f'{code}; cd "$0"; source runbook.sh phases', host)
-    assert ran.stdout.split()[-3:] == ["reconnect", "move", "release"]
+    result = run_bash("-c", f'{code}; cd "$0"; source runbook.sh phases', host)
+    assert result.stdout.split()[-3:] == ["reconnect", "move", "release"]
 
 
 # ----------------------------------------------------------------------------------------------------------- scripts
@@ -164,24 +166,26 @@ HELP = [
 ]
 
 
-@pytest.mark.parametrize(("topology", "script", "words"), HELP, ids=[f"{one[0]}: {one[1]}" for one in HELP])
-def test_a_script_has_its_verbs_options_and_statuses(topology: str, script: str, words: str, tmp_path: Path) -> None:
-    path = write_folder(topology, tmp_path) / script
-    ran = bash(path, "--help")
-    assert ran.returncode == 0 and missing_words(words, ran.stdout) == []
-    assert bash(path, "no-such-verb", "and", "more").returncode == 2
+@pytest.mark.parametrize(("topology", "script", "expected_words"), HELP, ids=[f"{case[0]}: {case[1]}" for case in HELP])
+def test_a_script_has_its_verbs_options_and_statuses(
+    topology: str, script: str, expected_words: str, tmp_path: Path
+) -> None:
+    path = write_topology(topology, tmp_path) / script
+    result = run_bash(path, "--help")
+    assert result.returncode == 0 and missing_words(expected_words, result.stdout) == []
+    assert run_bash(path, "no-such-verb", "and", "more").returncode == 2
 
 
 def test_phases_lists_the_phases_of_change_json(three_members: Scenario) -> None:
-    phases = bash(three_members.host_folder("master1") / "runbook.sh", "phases").stdout.split()
+    phases = run_bash(three_members.host_folder("master1") / "runbook.sh", "phases").stdout.split()
     assert phases == list(dict.fromkeys(s.phase for s in three_members.change.order if s.host == "master1" and s.phase))
 
 
 @pytest.mark.parametrize(
-    "words", ["", "status", "plan", "plan move", "verify", "verify move", "undo move", "apply restore SHA256 older"]
+    "arguments", ["", "status", "plan", "plan move", "verify", "verify move", "undo move", "apply restore SHA256 older"]
 )
-def test_a_runbook_accepts_its_arguments(words: str, tmp_path: Path) -> None:
-    assert call(tmp_path, f"check_usage {words}", verb=(words or "status").split()[0]).returncode == 0
+def test_a_runbook_accepts_its_arguments(arguments: str, tmp_path: Path) -> None:
+    assert call(tmp_path, f"check_usage {arguments}", verb=(arguments or "status").split()[0]).returncode == 0
 
 
 @pytest.mark.parametrize(("signal", "status"), [("HUP", 129), ("INT", 130), ("TERM", 143)])
@@ -224,13 +228,13 @@ show_ticket"""
 def test_run_sh_calls_the_ssh_of_the_environment_and_exits_with_255(tmp_path: Path) -> None:
     fake_ssh = tmp_path / "ssh.sh"
     fake_ssh.write_text(f'echo "$# $1 $2" >>{tmp_path}/calls\nexit 255\n')
-    folder = write_folder("one member", tmp_path / "folder")
-    ran = bash(folder / "run.sh", "status", "--wait", "1", ETCD_RENUMBER_SSH=f"bash {fake_ssh} word")
-    assert ran.returncode == 255
+    folder = write_topology("one member", tmp_path / "folder")
+    result = run_bash(folder / "run.sh", "status", "--wait", "1", ETCD_RENUMBER_SSH=f"bash {fake_ssh} word")
+    assert result.returncode == 255
     assert "3 word 192.168.100.10" in (tmp_path / "calls").read_text().splitlines()
 
 
-def test_reconnect_sh_keeps_the_list_that_people_edit() -> None:
+def test_reconnect_sh_keeps_the_list_that_operators_edit() -> None:
     assert "MEMBERS=(\n  'master1 192.168.100.10 192.168.110.10'\n" in files_of("rolling")["reconnect.sh"]
 
 
@@ -265,7 +269,7 @@ ADDRESS_COMMAND='printf <%s> $HOME'
 print_for() { :; }
 print_stream_for() { cat; }
 run_address_command m add"""
-    assert bash("-c", code, ROOT / "templates/run_sh/addresses.sh").stdout == "<$HOME><m><add><10.0.0.1><10.0.1.1>"
+    assert run_bash("-c", code, ROOT / "templates/run_sh/addresses.sh").stdout == "<$HOME><m><add><10.0.0.1><10.0.1.1>"
 
 
 # ----------------------------------------------------------------------------------------------------------- Ansible
@@ -278,19 +282,19 @@ PLAYBOOK_NAMES = {
 
 
 def test_the_export_keeps_its_files_groups_and_variables(three_members: Scenario, tmp_path: Path) -> None:
-    own = [tmp_path / "group_vars/clusters.yml", tmp_path / "host_vars/test.yml"]
+    user_files = [tmp_path / "group_vars/clusters.yml", tmp_path / "host_vars/test.yml"]
     run_command(0, "export", "ansible", three_members.folder, "-o", tmp_path)
-    for path in own:
+    for path in user_files:
         path.parent.mkdir()
         path.write_text("jump_host: mine\n")
     run_command(0, "export", "ansible", three_members.folder, "-o", tmp_path)
-    assert [path.read_text() for path in own] == ["jump_host: mine\n"] * 2
+    assert [path.read_text() for path in user_files] == ["jump_host: mine\n"] * 2
     assert all((tmp_path / name).is_file() for name in ("changes/test.tar.gz", "changes/test.yml", "SHA256SUMS"))
 
     inventory = yaml.safe_load((tmp_path / "inventory.yml").read_text())
     assert list(inventory["clusters"]["hosts"]) == ["test"] and "master1@test" in inventory["nodes"]["hosts"]
     assert inventory["clusters"]["vars"]["jump_host"] == "localhost"
-    for name, words in PLAYBOOK_NAMES.items():
-        assert missing_words(words, (tmp_path / name).read_text()) == []
+    for name, expected_words in PLAYBOOK_NAMES.items():
+        assert missing_words(expected_words, (tmp_path / name).read_text()) == []
     assert "waves | default([1, 5])" in (tmp_path / "clusters.yml").read_text()
     assert '"ansible-core>=2.16"' in (ROOT / "pyproject.toml").read_text(encoding="utf-8")

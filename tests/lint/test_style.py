@@ -38,8 +38,10 @@ LINTERS = [
 
 @pytest.mark.parametrize("command", LINTERS, ids=[" ".join(c[:2]) for c in LINTERS])
 def test_linter_passes(command: list[str]) -> None:
-    ran = subprocess.run([str(BIN / command[0]), *command[1:]], cwd=ROOT, capture_output=True, text=True, check=False)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    result = subprocess.run(
+        [str(BIN / command[0]), *command[1:]], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 # Each of these files is a part of a larger script, so ShellCheck cannot see where its names are defined or used. These
@@ -51,20 +53,20 @@ SHELLCHECK = [str(BIN / "shellcheck"), "--norc", "--shell=bash"]
 def test_shellcheck_passes_for_each_file_outside_the_library() -> None:
     files = [name for name in SHELL if not name.startswith("templates/lib/")]
     command = [*SHELLCHECK, f"--exclude={NEEDS_WHOLE_SCRIPT}", *files]
-    ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert ran.returncode == 0, ran.stdout
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout
 
 
 def test_shellcheck_passes_for_the_library_as_one_program() -> None:
     """`render` does not check the library. A runbook is appended, because it uses functions and variables."""
     parts = {path.name: path.read_text() for path in sorted((ROOT / "templates/lib").glob("*.sh"))}
     parts["runbook.sh"] = runbooks_of("rolling")["hosts/master1/runbook.sh"]
-    places = [f"{name}:{n}" for name, text in parts.items() for n in range(1, text.count("\n") + 1)]
+    locations = [f"{name}:{n}" for name, text in parts.items() for n in range(1, text.count("\n") + 1)]
     # These two report optional arguments that only the runbooks of other topologies pass.
     command = [*SHELLCHECK, "--exclude=SC2119,SC2120", "--format=gcc", "-"]
-    ran = subprocess.run(command, input="".join(parts.values()), capture_output=True, text=True, check=False)
-    findings = re.sub(r"(?m)^-:(\d+)", lambda match: places[int(match[1]) - 1], ran.stdout)
-    assert ran.returncode == 0, findings + ran.stderr
+    result = subprocess.run(command, input="".join(parts.values()), capture_output=True, text=True, check=False)
+    findings = re.sub(r"(?m)^-:(\d+)", lambda match: locations[int(match[1]) - 1], result.stdout)
+    assert result.returncode == 0, findings + result.stderr
 
 
 def test_bash_templates_fit_in_100_columns() -> None:
@@ -85,8 +87,8 @@ def test_rendered_runbooks_fit_in_100_columns_and_pass_shfmt(topology: str) -> N
     for path, text in {**runbooks_of(topology), **reconnect}.items():
         assert [line for line in text.splitlines() if len(line) > WIDTH] == [], path
         command = [str(BIN / "shfmt"), "-i", "2", "-ci", "-d"]
-        ran = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
-        assert ran.returncode == 0, path + ran.stdout + ran.stderr
+        result = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+        assert result.returncode == 0, path + result.stdout + result.stderr
 
 
 def lines_of(names: Iterable[str]) -> Iterator[tuple[str, str]]:

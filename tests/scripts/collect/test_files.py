@@ -26,27 +26,27 @@ def host(tmp_path: Path) -> FakeHost:
     return FakeHost(tmp_path)
 
 
-def lines_by_file(about: HostFacts) -> dict[tuple[str, str], tuple[str, ...]]:
-    return {(file.kind, file.path): file.lines for file in about.files}
+def lines_by_file(host_facts: HostFacts) -> dict[tuple[str, str], tuple[str, ...]]:
+    return {(file.kind, file.path): file.lines for file in host_facts.files}
 
 
-def comparable(about: HostFacts) -> HostFacts:
-    """Leave out what varies, and the facts for a recovery, which tests/support/moved_cluster.py models."""
-    cluster = replace(about.cluster, cluster_info_server=None, connected_nodes=None)
-    files = sorted((replace(file, sha256="") for file in about.files), key=lambda file: file.path)
+def comparable(host_facts: HostFacts) -> HostFacts:
+    """Remove the values that vary, and the facts for a recovery, which tests/support/moved_cluster.py models."""
+    cluster = replace(host_facts.cluster, cluster_info_server=None, connected_nodes=None)
+    files = sorted((replace(file, sha256="") for file in host_facts.files), key=lambda file: file.path)
     return replace(
-        about, collected=None, files=tuple(files), has_ca_key=True, free=0, cluster=cluster, state=NodeState()
+        host_facts, collected=None, files=tuple(files), has_ca_key=True, free=0, cluster=cluster, state=NodeState()
     )
 
 
 def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> None:
     host = control_plane_node(tmp_path)
-    own = MEMBERS["master2"]
-    host.write("/etc/kubernetes/kubelet.conf", f"    server: https://{own}:6443\n")
+    address = MEMBERS["master2"]
+    host.write("/etc/kubernetes/kubelet.conf", f"    server: https://{address}:6443\n")
     host.write("/etc/cni/net.d/10-flannel.conflist", '{"name": "cbr0", "plugins": [{"type": "flannel"}]}')
     host.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{old}\t{name}\n" for name, old in NODES.items()))
     host.write(NETWORKD_STATE, "ADMIN_STATE=configured\nNETWORK_FILE=/run/systemd/network/10-netplan-eth0.network\n")
-    host.write(NETPLAN, f"    eth0:\n      addresses:\n      - {own}/24\n      routes:\n      - to: default\n"
+    host.write(NETPLAN, f"    eth0:\n      addresses:\n      - {address}/24\n      routes:\n      - to: default\n"
                "        via: 192.168.100.1\n")  # fmt: skip
     host.write(HAPROXY, "  bind *:8443\n" + "".join(f"  server {n} {old}:6443 check\n" for n, old in MEMBERS.items()))
     host.write(
@@ -58,9 +58,9 @@ def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> Non
     host.start("keepalived", "keepalived", "--dont-fork")
     host.start("kube-proxy", "kube-proxy")
     host.start("etcd", "etcd")
-    about = host.host_facts()
-    assert comparable(about) == comparable(parse_host_facts(cluster_facts.host_text("master2")))
-    assert all(file.sha256 == sha256(host.path(file.path).read_bytes()).hexdigest() for file in about.files)
+    host_facts = host.host_facts()
+    assert comparable(host_facts) == comparable(parse_host_facts(cluster_facts.host_text("master2")))
+    assert all(file.sha256 == sha256(host.path(file.path).read_bytes()).hexdigest() for file in host_facts.files)
 
 
 def test_a_worker_sends_only_host_txt_and_does_not_query_the_api(host: FakeHost) -> None:
@@ -72,15 +72,15 @@ def test_a_worker_sends_only_host_txt_and_does_not_query_the_api(host: FakeHost)
     flags = ["--node-ip=10.0.0.1", "--node-ip", f"{OWN},2001:db8::20", "--cloud-provider=external"]
     host.start("kubelet", "kubelet", *flags, "--hostname-override=Node-7")
     files = host.collect()
-    about = parse_host_facts(files["host.txt"].decode())
+    host_facts = parse_host_facts(files["host.txt"].decode())
     assert list(files) == ["host.txt"] and not host.path("/run/queries").exists()
-    assert (about.role, about.node_name, about.cloud_provider) == ("worker", "node-7", "external")
-    assert about.node_ips == (ip_address(OWN), ip_address("2001:db8::20")) and not about.lacks_node_ip
-    assert about.server_tls_bootstrap and about.kubelet_address == ip_address(OWN)
-    assert about.server_names == (("api.example.com", (ip_address(OWN),)),)
+    assert (host_facts.role, host_facts.node_name, host_facts.cloud_provider) == ("worker", "node-7", "external")
+    assert host_facts.node_ips == (ip_address(OWN), ip_address("2001:db8::20")) and not host_facts.lacks_node_ip
+    assert host_facts.server_tls_bootstrap and host_facts.kubelet_address == ip_address(OWN)
+    assert host_facts.server_names == (("api.example.com", (ip_address(OWN),)),)
 
 
-# Each line of a file, and what the facts have of it.
+# Each line of a file, and what the facts contain of it.
 REDACTED = {
     f"server {SECRET} 192.0.2.1:6443 check ssl crt /{SECRET}.pem # {SECRET}": "server ... 192.0.2.1:6443 check ...",
     f"http-check connect https://user:{SECRET}@192.0.2.2:6443/{SECRET}": "... 192.0.2.2 ...",
@@ -126,10 +126,10 @@ def test_only_the_configuration_that_a_service_uses_is_collected(host: FakeHost)
     host.write(KEEPALIVED, 'include conf.d/*.conf\n  script "/bin/bash /etc/keepalived/check.sh"\n! 192.0.2.2\n')
     host.write("/etc/keepalived/check.sh", f"if ! curl -u {SECRET} https://192.0.2.1:6443/; then\n")
     host.write("/run/enabled/keepalived", "")
-    about = host.host_facts()
-    assert {file.path for file in about.files} == {*used, "/etc/keepalived/check.sh"}
-    assert about.programs == (("haproxy", "service"), ("nginx", "service"), ("keepalived", "service"))
-    assert about.vips == ((ip_address("192.0.2.1"), used[2]),) and len(about.virtual) == 2
+    host_facts = host.host_facts()
+    assert {file.path for file in host_facts.files} == {*used, "/etc/keepalived/check.sh"}
+    assert host_facts.programs == (("haproxy", "service"), ("nginx", "service"), ("keepalived", "service"))
+    assert host_facts.vips == ((ip_address("192.0.2.1"), used[2]),) and len(host_facts.virtual) == 2
 
 
 def test_installed_packages_and_ingress_controllers_do_not_count(host: FakeHost) -> None:
@@ -137,8 +137,8 @@ def test_installed_packages_and_ingress_controllers_do_not_count(host: FakeHost)
         host.write(path, "virtual_ipaddress { 192.0.2.1 }\n")
     host.start("nginx", "nginx: master process nginx -c /etc/nginx/nginx.conf", in_container=True)
     host.start("haproxy", "haproxy", "-f", HAPROXY, in_container=True)
-    about = host.host_facts()
-    assert (about.files, about.vips, about.programs) == ((), (), (("haproxy", "container"),))
+    host_facts = host.host_facts()
+    assert (host_facts.files, host_facts.vips, host_facts.programs) == ((), (), (("haproxy", "container"),))
 
 
 def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
@@ -151,15 +151,15 @@ def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
     for path in (HAPROXY, "/etc/nginx/nginx.conf"):
         host.write(path, "server 192.0.2.1:6443\n")
     host.write(KEEPALIVED, "virtual_router_id 7\nunicast_peer {\nauth_pass 1111\n")
-    about = host.host_facts()
-    assert lines_by_file(about) == {
+    host_facts = host.host_facts()
+    assert lines_by_file(host_facts) == {
         ("haproxy", HAPROXY): ("server 192.0.2.1:6443",),
         ("nginx", "/etc/nginx/nginx.conf"): ("server 192.0.2.1:6443",),
         ("keepalived", KEEPALIVED): ("virtual_router_id 7", "unicast_peer {"),
         ("kube-vip", f"{MANIFESTS}/d.yaml"): (f"value: {VIP}", f"value: {OWN}"),
     }
-    assert {how for _, how in about.programs} == {"static-pod"}
-    assert about.vips == ((ip_address(VIP), f"{MANIFESTS}/d.yaml"),)
+    assert {how for _, how in host_facts.programs} == {"static-pod"}
+    assert host_facts.vips == ((ip_address(VIP), f"{MANIFESTS}/d.yaml"),)
 
 
 KEYFILE = "/etc/NetworkManager/system-connections/eth0.nmconnection"
@@ -196,9 +196,9 @@ def test_only_the_files_of_the_manager_in_charge_are_collected(
         host.write(f"{path}.bak", f"address {OWN}/24\n")
     host.write(INTERFACES, f"address {OWN}/24\nsource-directory interfaces.d\nsource /run/network/ifstate")
     configure_with(host, reported)
-    about = host.host_facts()
-    assert about.manager_of(ip_address(OWN)) == manager
-    assert list(lines_by_file(about)) == [(manager, path) for path in expected]
+    host_facts = host.host_facts()
+    assert host_facts.manager_of(ip_address(OWN)) == manager
+    assert list(lines_by_file(host_facts)) == [(manager, path) for path in expected]
 
 
 def test_the_default_profile_of_networkmanager_has_spaces_in_its_path(host: FakeHost) -> None:
@@ -210,8 +210,8 @@ def test_the_default_profile_of_networkmanager_has_spaces_in_its_path(host: Fake
 @pytest.mark.parametrize("name", ["a\tb", "a\x1bb"])
 def test_a_path_with_a_control_character_is_refused(host: FakeHost, name: str) -> None:
     configure_with(host, KEYFILE.replace("eth0", name))
-    about = host.host_facts()
-    assert about.files == () and [kind for kind, _ in about.refused_files] == ["networkmanager"]
+    host_facts = host.host_facts()
+    assert host_facts.files == () and [kind for kind, _ in host_facts.refused_files] == ["networkmanager"]
 
 
 @pytest.mark.parametrize("setting", ["# network: {config: disabled}", "network: {config: disabled}"])
@@ -222,8 +222,10 @@ def test_cloud_init_counts_unless_its_network_configuration_is_disabled(host: Fa
     host.program("cloud-init", "true")
     host.write("/etc/cloud/cloud.cfg", "")
     host.write("/etc/cloud/cloud.cfg.d/99-network.cfg", setting)
-    about = host.host_facts()
-    assert about.cloud_init_network == ((NETPLAN,) if setting.startswith("#") else ()) and about.cloud_init_hosts
+    host_facts = host.host_facts()
+    assert (
+        host_facts.cloud_init_network == ((NETPLAN,) if setting.startswith("#") else ()) and host_facts.cloud_init_hosts
+    )
 
 
 def test_the_default_route_is_kept_among_many_routes(host: FakeHost) -> None:
@@ -236,7 +238,7 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
         f'{{"name":"PASSWORD","value":"{SECRET}"}} {{"name":"IP_AUTODETECTION_METHOD","value":"cidr=10.0.0.0/8"}} '
         '{"name":"FLANNELD_IFACE","valueFrom":{"configMapKeyRef":{"key":"canal_iface"}}} {"name":"IP"}'
     )
-    answers = {
+    responses = {
         "nodes": facts(f"/a | 192.0.2.1 2001:db8::1 | Unknown | {{}} | aws:///{SECRET} | windows"),
         "daemonsets": facts(
             f'a/canal | 2 | true | {{"k8s-app":"canal"}} | node:v3 flannel:v0.24.4 | ["sh","-c","run --iface=eth1"] | '
@@ -257,7 +259,7 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
             "a/ovn | m1 | true | ovn-central |  | ",
         ),
     }
-    text = control_plane_node(tmp_path, **answers).collect()["host.txt"].decode()
+    text = control_plane_node(tmp_path, **responses).collect()["host.txt"].decode()
     settings = (("IP_AUTODETECTION_METHOD", "cidr=10.0.0.0/8"), ("FLANNELD_IFACE", "..."), ("IP", ""))
     arguments = ("--iface=eth1", "--etcd-password", "--key")
     assert SECRET not in text
@@ -281,17 +283,17 @@ def test_without_the_api_nothing_is_checked_and_at_most_one_query_is_made(tmp_pa
     (host.bin / "kubectl").unlink()
     if kubectl:
         host.program("kubectl", kubectl)
-    about = host.host_facts()
-    assert about.cluster == ClusterFacts() and [query for query, _ in about.not_checked] == ["api"]
+    host_facts = host.host_facts()
+    assert host_facts.cluster == ClusterFacts() and [query for query, _ in host_facts.not_checked] == ["api"]
     assert len(host.path("/run/queries").read_text()) <= 1
 
 
 def test_a_failed_query_is_not_an_empty_result(tmp_path: Path) -> None:
     host = control_plane_node(tmp_path)
     host.path("/run/api/daemonsets").unlink()
-    about = host.host_facts()
-    assert about.cluster.daemon_sets is None and [query for query, _ in about.not_checked] == ["daemonsets"]
-    assert about.cluster.pods_with_node_address == ()
+    host_facts = host.host_facts()
+    assert host_facts.cluster.daemon_sets is None and [query for query, _ in host_facts.not_checked] == ["daemonsets"]
+    assert host_facts.cluster.pods_with_node_address == ()
 
 
 def test_in_a_large_cluster_only_labelled_pods_are_listed(tmp_path: Path) -> None:

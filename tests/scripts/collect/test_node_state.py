@@ -208,13 +208,13 @@ ID1, ID2, ID3 = 0x8E9E05C52164694D, 0x0A1B2C3D4E5F6071, 0x1234567890123456
 URL1, URL2, URL3 = "https://192.0.2.1:2380", "https://192.0.2.2:2380", "https://[fd00::3]:2380"
 
 
-def entry(member_id: int, name: str, url: str) -> str:
+def member_entry(member_id: int, name: str, url: str) -> str:
     """Return a key and its value in the bucket "members". etcd writes the key without leading zeros."""
     value = {"id": member_id, "peerURLs": [url], "name": name, "clientURLs": [url.replace("2380", "2379")]}
     return f"{member_id:x}{json.dumps(value, separators=(',', ':'))}"
 
 
-def removed(member_id: int) -> str:
+def removal_entry(member_id: int) -> str:
     """Return a key and its value in the bucket "members_removed"."""
     return f"{member_id:x}removed"
 
@@ -224,7 +224,11 @@ def write_database(host: FakeHost, *pages: str) -> None:
 
 
 def test_the_members_of_a_stopped_etcd_come_from_its_database(member: FakeHost) -> None:
-    members = entry(ID2, "master2", URL2) + entry(ID3, "m3.example.com", URL3) + entry(ID1, "master1", URL1)
+    members = (
+        member_entry(ID2, "master2", URL2)
+        + member_entry(ID3, "m3.example.com", URL3)
+        + member_entry(ID1, "master1", URL1)
+    )
     write_database(member, members, f'{{"name":"{SECRET}"}}', members)
     text = member.collect()["host.txt"].decode()
     assert parse_node_state(FactLines(text)).stored_members == (
@@ -236,20 +240,20 @@ def test_the_members_of_a_stopped_etcd_come_from_its_database(member: FakeHost) 
 
 
 def test_a_member_is_listed_with_its_earlier_addresses_unless_it_was_removed(member: FakeHost) -> None:
-    earlier = entry(ID1, "master1", URL1) + entry(ID3, "master3", URL3)
-    write_database(member, removed(ID3), earlier, entry(ID1, "master1", URL2))
+    earlier = member_entry(ID1, "master1", URL1) + member_entry(ID3, "master3", URL3)
+    write_database(member, removal_entry(ID3), earlier, member_entry(ID1, "master1", URL2))
     assert member.host_facts().state.stored_members == (("master1", URL1), ("master1", URL2))
 
 
 @pytest.mark.parametrize("ids", [(ID1, ID2), (ID2, ID1)], ids=["removed-first", "removed-last"])
 def test_a_member_that_has_joined_again_is_listed(member: FakeHost, ids: tuple[int, int]) -> None:
     """It has a new ID, with the same name and address. Pages are reused, so their order means nothing."""
-    write_database(member, *(entry(member_id, "master1", URL1) for member_id in ids), removed(ID1))
+    write_database(member, *(member_entry(member_id, "master1", URL1) for member_id in ids), removal_entry(ID1))
     assert member.host_facts().state.stored_members == (("master1", URL1),)
 
 
 def test_the_database_of_a_running_etcd_is_not_searched(member: FakeHost) -> None:
-    write_database(member, entry(ID1, "master1", URL1))
+    write_database(member, member_entry(ID1, "master1", URL1))
     member.start("etcd", "etcd")
     assert member.host_facts().state.stored_members == ()
 
@@ -260,6 +264,6 @@ def test_a_search_that_times_out_is_not_an_empty_result(member: FakeHost, times_
     if times_out:
         (member.bin / "timeout").unlink()
         member.program("timeout", "exit 124")
-    about = member.host_facts()
-    assert about.state.stored_members == ()
-    assert ("stored-members" in dict(about.not_checked)) == times_out
+    host_facts = member.host_facts()
+    assert host_facts.state.stored_members == ()
+    assert ("stored-members" in dict(host_facts.not_checked)) == times_out

@@ -18,7 +18,7 @@ from tests.support.cluster_moves import CALICO
 FELIX = "felixconfigurations.crd.projectcalico.org/default"
 INFORMATION = "clusterinformations.crd.projectcalico.org/default"
 METHOD = "IP_AUTODETECTION_METHOD"
-BOTH = {f"192.168.{subnet}.{host}/32" for subnet in (100, 110) for host in (10, 11, 51)}
+TUNNEL_SOURCES = {f"192.168.{subnet}.{host}/32" for subnet in (100, 110) for host in (10, 11, 51)}
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +41,7 @@ def cluster_with(root: Path, change: Change, ip: str = "autodetect", **variables
 
 def variables_of(cluster: FakeCluster) -> dict[str, Any]:
     container = cluster.objects["daemonset/calico-node"]["spec"]["template"]["spec"]["containers"][0]
-    return {one["name"]: one["value"] for one in container["env"]}
+    return {variable["name"]: variable["value"] for variable in container["env"]}
 
 
 def sources_of(cluster: FakeCluster) -> set[str]:
@@ -58,7 +58,7 @@ def test_a_rollback_restores_everything_after_runs_that_were_killed(
 
     assert [cluster.run("apply", "widen-addons", kill_after=1).returncode for _ in range(3)] == [-9, -9, 0]
     assert variables_of(cluster)[METHOD] == "kubernetes-internal-ip"
-    assert sources_of(cluster) == BOTH | {"10.9.0.0/24"}
+    assert sources_of(cluster) == TUNNEL_SOURCES | {"10.9.0.0/24"}
 
     assert cluster.run("undo", "widen-addons", kill_after=1).returncode == -9
     cluster.run_or_fail("undo", "widen-addons")
@@ -74,7 +74,7 @@ def test_tunnel_sources_are_removed_at_the_end_and_the_method_stays(tmp_path: Pa
     cluster.run_or_fail("apply", "restore-addons")
     assert (cluster.objects[FELIX]["spec"], variables_of(cluster)[METHOD]) == ({}, "kubernetes-internal-ip")
     cluster.run_or_fail("undo", "restore-addons")
-    assert sources_of(cluster) == BOTH
+    assert sources_of(cluster) == TUNNEL_SOURCES
 
 
 @pytest.mark.parametrize("case", ["no autodetection", "another network"])
@@ -117,17 +117,17 @@ def test_a_version_without_a_working_method_is_refused(tmp_path: Path, version: 
 def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
     tmp_path: Path, change: Change, published: str, count: int
 ) -> None:
-    ran = lib_call.call(
+    result = lib_call.call(
         tmp_path,
         f"""own_node() {{ echo {published}; }}; own_pods() {{ echo kube-system calico-node-x7k2p 1; }}; node_api() {{ :; }}
         ip() {{ echo '2: eth0    inet 192.168.110.10/23 scope global eth0'; }}
         switch_calico 192.168.100.10 192.168.110.10""",
     )
-    *patches, deletion = commands_of(ran)
-    assert ran.returncode == 0 and deletion.endswith("/pods/calico-node-x7k2p")
+    *patches, deletion = commands_of(result)
+    assert result.returncode == 0 and deletion.endswith("/pods/calico-node-x7k2p")
     assert ['IPv4Address":"192.168.110.10/23"' in line for line in patches] == [True] * count
     member = change.cluster.mapping.members[0]
-    assert all(is_allowed(change, member, "apply", "switch", line, completed=True) for line in commands_of(ran))
+    assert all(is_allowed(change, member, "apply", "switch", line, completed=True) for line in commands_of(result))
 
 
 @pytest.mark.parametrize(("server", "status"), [("192.168.100.10", 3), ("192.168.110.10", 0)])

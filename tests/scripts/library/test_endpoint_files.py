@@ -118,54 +118,54 @@ spec:
 """
 
 
-def output(tmp: Path, editor: str, text: str, change: str = VIP_MOVES) -> str:
+def output_of(tmp: Path, editor: str, text: str, change: str = VIP_MOVES) -> str:
     (tmp / "file").write_text(text)
-    ran = call(tmp, f"{change}{editor} {tmp}/file", verb="plan")
-    assert (ran.returncode, ran.stderr) == (0, "")
-    return ran.stdout
+    result = call(tmp, f"{change}{editor} {tmp}/file", verb="plan")
+    assert (result.returncode, result.stderr) == (0, "")
+    return result.stdout
 
 
 def renumbered(text: str) -> str:
     return re.sub(r"192\.168\.100\.(5|10|11)\b", r"192.168.110.\1", text)
 
 
-def changes(before: str, after: str) -> tuple[list[str], list[str]]:
-    """Return the lines that have gone and those that have come."""
+def changed_lines(before: str, after: str) -> tuple[list[str], list[str]]:
+    """Return the removed lines and the added lines."""
     old, new = before.splitlines(), after.splitlines()
     return [line.strip() for line in old if line not in new], [line.strip() for line in new if line not in old]
 
 
 def test_haproxy_gets_the_new_api_backends_and_a_second_bind(tmp_path: Path) -> None:
-    assert changes(HAPROXY_CFG, output(tmp_path, "balancer_config opened haproxy", HAPROXY_CFG))[1] == [
+    assert changed_lines(HAPROXY_CFG, output_of(tmp_path, "balancer_config opened haproxy", HAPROXY_CFG))[1] == [
         "bind 192.168.110.5:8443 name api  # the VIP",
         "acl nodes src 192.168.100.10 192.168.110.10 192.168.100.100",
         "server 192.168.110.10 192.168.110.10:6443 check",
         "server master2 192.168.110.11:6443 check check-ssl verify none",
     ]
-    assert "192.168.100.5:8443" in output(tmp_path, "balancer_config opened haproxy", HAPROXY_CFG)
+    assert "192.168.100.5:8443" in output_of(tmp_path, "balancer_config opened haproxy", HAPROXY_CFG)
 
 
 def test_nginx_gets_the_new_backends_and_a_second_listen(tmp_path: Path) -> None:
-    gone, come = changes(NGINX_CONF, output(tmp_path, "balancer_config opened nginx", NGINX_CONF))
-    assert gone == ["server 192.168.100.10:6443;", "server 192.168.100.11:6443 max_fails=3;"]
-    assert come == [*map(renumbered, gone), "listen 192.168.110.10:8443;", "allow 192.168.110.11;"]
+    removed, added = changed_lines(NGINX_CONF, output_of(tmp_path, "balancer_config opened nginx", NGINX_CONF))
+    assert removed == ["server 192.168.100.10:6443;", "server 192.168.100.11:6443 max_fails=3;"]
+    assert added == [*map(renumbered, removed), "listen 192.168.110.10:8443;", "allow 192.168.110.11;"]
 
 
 @pytest.mark.parametrize(("kind", "text"), [("haproxy", HAPROXY_CFG), ("nginx", NGINX_CONF)], ids=["haproxy", "nginx"])
 def test_a_balancer_ends_as_the_original_with_new_addresses(tmp_path: Path, kind: str, text: str) -> None:
-    assert output(tmp_path, f"balancer_obstacles {kind}", text) == ""
-    assert output(tmp_path, f"balancer_config closed {kind}", text) == renumbered(text)
+    assert output_of(tmp_path, f"balancer_obstacles {kind}", text) == ""
+    assert output_of(tmp_path, f"balancer_config closed {kind}", text) == renumbered(text)
 
 
 def test_a_backend_on_the_vip_follows_it(tmp_path: Path) -> None:
     text = "  server vip 192.168.100.5:8443\n"
-    assert output(tmp_path, "balancer_config opened haproxy", text) == renumbered(text)
+    assert output_of(tmp_path, "balancer_config opened haproxy", text) == renumbered(text)
 
 
 def test_ipv6_backends_are_found_with_and_without_brackets(tmp_path: Path) -> None:
     change = NODES_MOVE + "OLD_ADDRESS[master1]=fd00::a NEW_ADDRESS[master1]=fd01::a\n"
     text = "server a [FD00::A]:6443\nserver b fd00::a:6443\nserver c [fd00::a:6443]:6443\nserver d fd00::aa:6443\n"
-    assert changes(text, output(tmp_path, "balancer_config opened haproxy", text, change))[1] == [
+    assert changed_lines(text, output_of(tmp_path, "balancer_config opened haproxy", text, change))[1] == [
         "server a [fd01::a]:6443",
         "server b fd01::a:6443",
     ]
@@ -188,13 +188,13 @@ vrrp_instance VI_1_new
     track_script { check_apiserver }
 }
 """
-    assert output(tmp_path, "keepalived_obstacles", MULTICAST) == ""
-    opened = output(tmp_path, f"keepalived_config opened {SETTINGS}", MULTICAST)
+    assert output_of(tmp_path, "keepalived_obstacles", MULTICAST) == ""
+    opened = output_of(tmp_path, f"keepalived_config opened {SETTINGS}", MULTICAST)
     assert opened == MULTICAST.replace("# Another service", second + "# Another service")
 
 
 def test_the_new_instance_ends_under_the_old_name(tmp_path: Path) -> None:
-    assert changes(MULTICAST, output(tmp_path, f"keepalived_config closed {SETTINGS}", MULTICAST))[1] == [
+    assert changed_lines(MULTICAST, output_of(tmp_path, f"keepalived_config closed {SETTINGS}", MULTICAST))[1] == [
         'script "curl -k https://192.168.110.5:8443/"',
         "virtual_router_id 137  # as on the other nodes",
         "mcast_src_ip 192.168.110.10",
@@ -203,38 +203,38 @@ def test_the_new_instance_ends_under_the_old_name(tmp_path: Path) -> None:
 
 
 def test_the_new_instance_follows_the_node_to_another_interface(tmp_path: Path) -> None:
-    come = changes(MULTICAST, output(tmp_path, "keepalived_config opened 137 - eth0 eth1", MULTICAST))[1]
-    assert {"interface eth1", "192.168.110.5/24 dev eth1 label eth0:1"} < set(come)
+    added = changed_lines(MULTICAST, output_of(tmp_path, "keepalived_config opened 137 - eth0 eth1", MULTICAST))[1]
+    assert {"interface eth1", "192.168.110.5/24 dev eth1 label eth0:1"} < set(added)
 
 
 def test_a_second_move_works_from_the_final_file(tmp_path: Path) -> None:
-    final = output(tmp_path, f"keepalived_config closed {SETTINGS}", UNICAST)
+    final = output_of(tmp_path, f"keepalived_config closed {SETTINGS}", UNICAST)
     assert final == renumbered(UNICAST).replace("id 51", "id 137")
-    back = """OLD_ADDRESS=([master1]=192.168.110.10 [master2]=192.168.110.11 [master3]=192.168.100.12)
+    reverse_move = """OLD_ADDRESS=([master1]=192.168.110.10 [master2]=192.168.110.11 [master3]=192.168.100.12)
         NEW_ADDRESS=([master1]=192.168.100.10 [master2]=192.168.100.11 [master3]=192.168.100.12)
         this_member master1; whole_cluster; api_address 192.168.110.5 192.168.100.5\n"""
-    opened = output(tmp_path, "keepalived_config opened 51 24 eth0 eth0", final, back)
+    opened = output_of(tmp_path, "keepalived_config opened 51 24 eth0 eth0", final, reverse_move)
     assert opened == final + "\n" + UNICAST.replace("api", "api_new")
-    assert output(tmp_path, "keepalived_config closed 51 24 eth0 eth0", final, back) == UNICAST
+    assert output_of(tmp_path, "keepalived_config closed 51 24 eth0 eth0", final, reverse_move) == UNICAST
 
 
 @pytest.mark.parametrize("source", ["  unicast_src_ip 192.168.100.10\n", ""], ids=["with a source", "without"])
 def test_a_unicast_vip_that_stays_changes_peers_then_source(tmp_path: Path, source: str) -> None:
     text = UNICAST.replace("  unicast_src_ip 192.168.100.10\n", source)
     opened, switched, closed = (
-        output(tmp_path, f"keepalived_config {stage} 0 - eth0 eth0", text, NODES_MOVE)
+        output_of(tmp_path, f"keepalived_config {stage} 0 - eth0 eth0", text, NODES_MOVE)
         for stage in ("opened", "switched", "closed")
     )
-    assert changes(text, opened) == ([], ["192.168.110.11"])
-    assert changes(opened, switched) == (source.strip().splitlines(), ["unicast_src_ip 192.168.110.10"])
-    assert changes(switched, closed) == (["192.168.100.11"], [])
+    assert changed_lines(text, opened) == ([], ["192.168.110.11"])
+    assert changed_lines(opened, switched) == (source.strip().splitlines(), ["unicast_src_ip 192.168.110.10"])
+    assert changed_lines(switched, closed) == (["192.168.100.11"], [])
 
 
 def test_a_check_script_keeps_the_old_vip_as_long_as_it_exists(tmp_path: Path) -> None:
     script = "#!/bin/sh\nerrorExit() {\n  exit 1\n}\nip addr | grep -q \\\n  192.168.100.5\n"
-    assert output(tmp_path, "keepalived_obstacles", script) == ""
-    assert output(tmp_path, f"keepalived_config switched {SETTINGS}", script) == script
-    assert output(tmp_path, f"keepalived_config closed {SETTINGS}", script) == renumbered(script)
+    assert output_of(tmp_path, "keepalived_obstacles", script) == ""
+    assert output_of(tmp_path, f"keepalived_config switched {SETTINGS}", script) == script
+    assert output_of(tmp_path, f"keepalived_config closed {SETTINGS}", script) == renumbered(script)
 
 
 OBSTACLES = {
@@ -259,8 +259,8 @@ def test_a_file_that_cannot_be_rewritten_is_refused(tmp_path: Path, case: str) -
     kind, text = OBSTACLES[case]
     (tmp_path / "file").write_text(text)
     fakes = f"require_known_configs() {{ :; }}; config_files() {{ [[ $1 != {kind} ]] || echo {tmp_path}/file; }}\n"
-    ran = call(tmp_path, VIP_MOVES + fakes + "require_endpoint_files")
-    assert (ran.returncode, "[unsupported-endpoint-file]" in ran.stderr) == (3, True)
+    result = call(tmp_path, VIP_MOVES + fakes + "require_endpoint_files")
+    assert (result.returncode, "[unsupported-endpoint-file]" in result.stderr) == (3, True)
 
 
 def kube_vip_pods(tmp: Path, stage: str) -> dict[str, dict[str, str]]:
@@ -272,8 +272,8 @@ def kube_vip_pods(tmp: Path, stage: str) -> dict[str, dict[str, str]]:
           cmp -s "$file" "$(original_of {manifest})" || is_own_manifest "$file"
         done
         [[ -e {manifest} ]] || is_own_manifest {manifest}"""
-    ran = call(tmp, VIP_MOVES + code)
-    assert ran.returncode == 0, ran.stderr
+    result = call(tmp, VIP_MOVES + code)
+    assert result.returncode == 0, result.stderr
     pods = [yaml.safe_load(path.read_text()) for path in manifest.parent.iterdir()]
     return {
         pod["metadata"]["name"]: {entry["name"]: entry.get("value") for entry in pod["spec"]["containers"][0]["env"]}
@@ -286,7 +286,7 @@ def test_kube_vip_gets_a_second_pod_that_is_never_restarted(tmp_path: Path, serv
     original = KUBE_VIP.replace('"false"', f'"{services}"')
     (tmp_path / "manifests").mkdir()
     (tmp_path / "manifests/kube-vip.yaml").write_text(original)
-    assert output(tmp_path, "kube_vip_obstacles", original) == ""
+    assert output_of(tmp_path, "kube_vip_obstacles", original) == ""
 
     opened = kube_vip_pods(tmp_path, "opened")
     assert dict(opened["kube-vip-137"].items() - opened["kube-vip"].items()) == {

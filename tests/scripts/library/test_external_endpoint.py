@@ -53,9 +53,9 @@ CASES = {
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 def test_only_what_cannot_be_checked_can_be_confirmed(tmp_path: Path, case: Case) -> None:
-    ran = call(tmp_path, case.script())
-    assert ran.returncode == (3 if case.code else 0), ran.stderr
+    result = call(tmp_path, case.script())
+    assert result.returncode == (3 if case.code else 0), result.stderr
     if case.code:
-        assert f"[{case.code}]" in ran.stderr
+        assert f"[{case.code}]" in result.stderr
         confirmed = call(tmp_path, "confirmed=yes; " + case.script())
         assert confirmed.returncode == (0 if case.code == "confirmation-required" else 3)

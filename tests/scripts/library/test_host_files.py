@@ -23,14 +23,14 @@ install_staged_files
 """
 
 
-def exchange(root: Path, old: str = OLD, new: str = NEW) -> None:
+def replace_address(root: Path, old: str = OLD, new: str = NEW) -> None:
     library = library_source().replace("/etc/hosts", f"{root}/etc/hosts")
-    script = put(root, "move.sh", SETTINGS + library + MOVE.format(root=root, old=old, new=new))
-    ran = subprocess.run(["bash", script], capture_output=True, text=True, timeout=60, check=False)
-    assert ran.returncode == 0, ran.stderr
+    script = write_file(root, "move.sh", SETTINGS + library + MOVE.format(root=root, old=old, new=new))
+    result = subprocess.run(["bash", script], capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 0, result.stderr
 
 
-def put(root: Path, name: str, text: str) -> Path:
+def write_file(root: Path, name: str, text: str) -> Path:
     path = root / name
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text, newline="")
@@ -73,7 +73,7 @@ LINES = [
     ("hosts", "192.168.100.11 master2 192.168.100.10", False),
     ("hosts", "192.168.100.10", False),
 ]
-PLACES = {
+PATHS = {
     "server": "etc/kubernetes/controller-manager.conf", "config": "var/lib/kubelet/config.yaml",
     "flags": "etc/default/kubelet", "hosts": "etc/hosts",
 }  # fmt: skip
@@ -84,22 +84,22 @@ def test_only_the_hosts_own_address_in_a_known_setting_is_replaced(
     tmp_path: Path, kind: str, line: str, changes: bool
 ) -> None:
     before = f"# {OLD} in a comment stays\n{line}\nlast: {OLD} without an end of line"
-    path = put(tmp_path, PLACES[kind], before)
-    exchange(tmp_path)
+    path = write_file(tmp_path, PATHS[kind], before)
+    replace_address(tmp_path)
     assert path.read_bytes().decode() == (before.replace(line, line.replace(OLD, NEW)) if changes else before)
 
 
 def test_an_ipv6_address_has_brackets_in_a_url_but_not_in_a_flag(tmp_path: Path) -> None:
-    conf = put(tmp_path, PLACES["server"], f"    server: https://[{OLD6}]:6443\n")
-    flags = put(tmp_path, PLACES["flags"], f"KUBELET_EXTRA_ARGS=--node-ip={OLD6}\n")
-    exchange(tmp_path, OLD6, NEW6)
+    conf = write_file(tmp_path, PATHS["server"], f"    server: https://[{OLD6}]:6443\n")
+    flags = write_file(tmp_path, PATHS["flags"], f"KUBELET_EXTRA_ARGS=--node-ip={OLD6}\n")
+    replace_address(tmp_path, OLD6, NEW6)
     assert conf.read_text() == f"    server: https://[{NEW6}]:6443\n"
     assert flags.read_text() == f"KUBELET_EXTRA_ARGS=--node-ip={NEW6}\n"
 
 
 def test_undo_restores_the_address_and_keeps_renewed_credentials(tmp_path: Path) -> None:
-    path = put(tmp_path, PLACES["server"], f"    server: https://{OLD}:6443\n    key: one\n")
-    exchange(tmp_path)
+    path = write_file(tmp_path, PATHS["server"], f"    server: https://{OLD}:6443\n    key: one\n")
+    replace_address(tmp_path)
     path.write_text(path.read_text().replace("one", "two"))
-    exchange(tmp_path, NEW, OLD)
+    replace_address(tmp_path, NEW, OLD)
     assert path.read_text() == f"    server: https://{OLD}:6443\n    key: two\n"

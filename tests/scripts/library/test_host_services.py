@@ -25,8 +25,8 @@ def test_the_drop_ins_of_kubelet_are_rewritten(tmp_path: Path) -> None:
     (tmp_path / "flags").write_text(f'KUBELET_EXTRA_ARGS="--config-dir={drop_in.parent}"\n')
     (tmp_path / "unit").write_text(f"[Service]\nEnvironmentFile=-{tmp_path}/flags\n")
     fake = systemctl(FragmentPath=tmp_path / "unit")
-    ran = call(tmp_path, f"{fake}stage_kubelet_files {OLD} {NEW}\ninstall_staged_files")
-    assert ran.returncode == 0, ran.stderr
+    result = call(tmp_path, f"{fake}stage_kubelet_files {OLD} {NEW}\ninstall_staged_files")
+    assert result.returncode == 0, result.stderr
     assert drop_in.read_text() == f"address: {NEW}\n"
 
 
@@ -69,28 +69,28 @@ def test_collect_copies_the_environment_file_of_etcd(tmp_path: Path, printed: st
 def test_systemd_is_reloaded_only_for_a_changed_unit(tmp_path: Path, unit: str, needed: str, reloads: bool) -> None:
     (tmp_path / "unit").write_text(unit)
     fakes = systemctl(FragmentPath=tmp_path / "unit", NeedDaemonReload=needed) + "is_reconnected() { false; }\n"
-    ran = call(tmp_path, f"{fakes}HAS_KUBELET=yes\nstart_control_plane")
-    assert ran.returncode == 0, ran.stderr
-    assert ("# systemctl daemon-reload" in ran.stdout) == reloads
+    result = call(tmp_path, f"{fakes}HAS_KUBELET=yes\nstart_control_plane")
+    assert result.returncode == 0, result.stderr
+    assert ("# systemctl daemon-reload" in result.stdout) == reloads
 
 
 def test_a_failed_reset_does_not_keep_etcd_down(tmp_path: Path) -> None:
     fakes = "systemctl() { [[ $1 != reset-failed ]]; }\nis_reconnected() { false; }\n"
-    ran = call(tmp_path, f"{fakes}SYSTEMD_SERVICE=etcd.service\nstart_control_plane")
-    assert ran.returncode == 0, ran.stderr
-    assert "# systemctl start --no-block etcd.service" in ran.stdout
+    result = call(tmp_path, f"{fakes}SYSTEMD_SERVICE=etcd.service\nstart_control_plane")
+    assert result.returncode == 0, result.stderr
+    assert "# systemctl start --no-block etcd.service" in result.stdout
 
 
 @pytest.mark.parametrize(("required_by", "warns"), [("agent.service multi-user.target", True), ("a.target", False)])
 def test_services_that_stop_with_kubelet_are_named(tmp_path: Path, required_by: str, warns: bool) -> None:
-    ran = call(tmp_path, f"{systemctl(RequiredBy=required_by)}HAS_KUBELET=yes\nshow_dependent_services")
-    assert ran.returncode == 0, ran.stderr
-    assert ("systemctl start agent.service [dependent-services]" in ran.stdout) == warns
+    result = call(tmp_path, f"{systemctl(RequiredBy=required_by)}HAS_KUBELET=yes\nshow_dependent_services")
+    assert result.returncode == 0, result.stderr
+    assert ("systemctl start agent.service [dependent-services]" in result.stdout) == warns
 
 
 @pytest.mark.parametrize("reconnected", [True, False])
 def test_firewalld_is_named_while_reconnect_is_on(tmp_path: Path, reconnected: bool) -> None:
     fakes = f"systemctl() {{ echo active; }}\nis_reconnected() {{ {str(reconnected).lower()}; }}\n"
-    ran = call(tmp_path, f"{fakes}CLIENT_PORT=2379 PEER_PORT=2380\nshow_firewalld_warning")
-    assert ran.returncode == 0, ran.stderr
-    assert ("[firewalld-bypassed]" in ran.stdout) == reconnected
+    result = call(tmp_path, f"{fakes}CLIENT_PORT=2379 PEER_PORT=2380\nshow_firewalld_warning")
+    assert result.returncode == 0, result.stderr
+    assert ("[firewalld-bypassed]" in result.stdout) == reconnected

@@ -38,9 +38,9 @@ def test_every_client_works_under_an_intermediate_ca(tmp_path: Path, pki: Pki, t
     ca, certificate = (pki.root, pki.chain) if trusted == "root" else (pki.intermediate, pki.leaf)
     code = "members_at 127.0.0.1; api_get 127.0.0.1 /; kubelet_api_get 127.0.0.1 /; node_api GET /"
     with server(pki, ca) as port:
-        ran = call(tmp_path, port, certificate, pki.key, ca, code)
+        result = call(tmp_path, port, certificate, pki.key, ca, code)
         collected = collect_members(tmp_path, port, certificate, pki.key, ca)
-    assert ran.stdout.splitlines() == ["1 https://127.0.0.1:2380 master1", MEMBERS, MEMBERS, MEMBERS], ran.stderr
+    assert result.stdout.splitlines() == ["1 https://127.0.0.1:2380 master1", MEMBERS, MEMBERS, MEMBERS], result.stderr
     assert (collected.stdout, collected.stderr) == ("member\tmaster1\thttps://127.0.0.1:2380\n", "")
 
 
@@ -61,15 +61,15 @@ def test_every_client_works_under_an_intermediate_ca(tmp_path: Path, pki: Pki, t
 )
 def test_a_check_reports_the_error_of_openssl(tmp_path: Path, pki: Pki, check: str, code: str) -> None:
     with server(pki, pki.root) as port:
-        ran = call(tmp_path, port, pki.chain, pki.key, pki.other_ca, f"{check} || fail 3")
-    assert ran.returncode == 3 and f"[{code}]" in ran.stderr, ran.stderr
-    assert "unable to get local issuer certificate" in ran.stderr
+        result = call(tmp_path, port, pki.chain, pki.key, pki.other_ca, f"{check} || fail 3")
+    assert result.returncode == 3 and f"[{code}]" in result.stderr, result.stderr
+    assert "unable to get local issuer certificate" in result.stderr
 
 
 def test_collect_reports_the_error_of_openssl(tmp_path: Path, pki: Pki) -> None:
     with server(pki, pki.root) as port:
-        ran = collect_members(tmp_path, port, pki.chain, pki.key, pki.other_ca)
-    assert ran.stdout == "" and "unable to get local issuer certificate" in ran.stderr
+        result = collect_members(tmp_path, port, pki.chain, pki.key, pki.other_ca)
+    assert result.stdout == "" and "unable to get local issuer certificate" in result.stderr
 
 
 def test_a_refused_connection_is_reported_and_forgotten_after_a_success(tmp_path: Path, pki: Pki) -> None:
@@ -77,8 +77,8 @@ def test_a_refused_connection_is_reported_and_forgotten_after_a_success(tmp_path
         closed.bind(("127.0.0.1", 0))
         code = f"""PEER_PORT={closed.getsockname()[1]}; members_at 127.0.0.1; request_error
             PEER_PORT={port}; members_at 127.0.0.1 >/dev/null; request_error"""
-        refused, afterwards = call(tmp_path, port, pki.chain, pki.key, pki.root, code).stdout.splitlines()
-    assert "Connection refused" in refused and afterwards == ""
+        refused, later_error = call(tmp_path, port, pki.chain, pki.key, pki.root, code).stdout.splitlines()
+    assert "Connection refused" in refused and later_error == ""
 
 
 def test_a_wrong_address_is_rejected_even_if_openssl_needs_the_verify_option(tmp_path: Path, pki: Pki) -> None:
@@ -91,8 +91,8 @@ def test_a_wrong_address_is_rejected_even_if_openssl_needs_the_verify_option(tmp
     old_openssl.chmod(0o755)
     code = f"PATH={tmp_path}:$PATH; members_at 127.0.0.1 192.0.2.1; request_error"
     with server(pki, pki.root) as port:
-        ran = call(tmp_path, port, pki.chain, pki.key, pki.root, code)
-    assert "IP address mismatch" in ran.stdout and "master1" not in ran.stdout
+        result = call(tmp_path, port, pki.chain, pki.key, pki.root, code)
+    assert "IP address mismatch" in result.stdout and "master1" not in result.stdout
 
 
 def test_a_strict_crypto_policy_is_reported_and_can_have_an_exception(tmp_path: Path, pki: Pki) -> None:
@@ -111,6 +111,6 @@ def test_preflight_refuses_rejected_credentials_but_not_an_api_without_etcd(
     tmp_path: Path, pki: Pki, status: str, exit_status: int
 ) -> None:
     with server(pki, pki.root, status) as port:
-        ran = call(tmp_path, port, pki.chain, pki.key, pki.root, "probe_etcd() { :; }; require_tls_to_own_servers")
-    assert ran.returncode == exit_status
-    assert (status in ran.stderr) == bool(exit_status)
+        result = call(tmp_path, port, pki.chain, pki.key, pki.root, "probe_etcd() { :; }; require_tls_to_own_servers")
+    assert result.returncode == exit_status
+    assert (status in result.stderr) == bool(exit_status)

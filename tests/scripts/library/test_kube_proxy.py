@@ -40,9 +40,9 @@ TABLE = f"""table ip kube-proxy {{
 def output_of(tmp_path: Path, function: str) -> list[str]:
     (tmp_path / "table").write_text(TABLE)
     fakes = f"kube_proxy_tables() {{ cat {tmp_path}/table; }}\npids_of() {{ echo 4711; }}\nnsenter() {{ :; }}\n"
-    ran = call(tmp_path, fakes + function)
-    assert ran.returncode == 0, ran.stderr
-    return ran.stdout.splitlines()
+    result = call(tmp_path, fakes + function)
+    assert result.returncode == 0, result.stderr
+    return result.stdout.splitlines()
 
 
 def test_only_the_unused_empty_chain_is_deleted(tmp_path: Path) -> None:
@@ -57,7 +57,7 @@ def test_an_empty_chain_in_use_is_a_fault(tmp_path: Path) -> None:
     assert [fault.split()[0] for fault in faults] == [f"chain:{IN_USE}"]
 
 
-def with_nft(tmp_path: Path, nft: str, code: str) -> subprocess.CompletedProcess[str]:
+def run_with_nft(tmp_path: Path, nft: str, code: str) -> subprocess.CompletedProcess[str]:
     """Run this code while kube-proxy runs. `nft` is the body of a function that gets nft's arguments."""
     fakes = f"""pids_of() {{ echo 4711; }}
 nsenter() {{ :; }}
@@ -78,9 +78,9 @@ is_confirmed() {{ false; }}
     ids=["nft fails", "nft times out", "another mode", "an image without nft"],
 )
 def test_a_failed_query_is_not_an_empty_table(tmp_path: Path, nft: str, faults: list[str]) -> None:
-    lines = with_nft(tmp_path, nft, "endpoint_chain_faults").stdout.splitlines()
+    lines = run_with_nft(tmp_path, nft, "endpoint_chain_faults").stdout.splitlines()
     assert [line.split()[0] for line in lines] == faults
-    assert ("[not-checked]" in with_nft(tmp_path, nft, "delete_unused_endpoint_chains").stdout) == bool(faults)
+    assert ("[not-checked]" in run_with_nft(tmp_path, nft, "delete_unused_endpoint_chains").stdout) == bool(faults)
 
 
 @pytest.mark.parametrize(
@@ -97,6 +97,6 @@ def test_node_ports_must_follow_the_node(tmp_path: Path, name: str, elements: st
     sets = f"set {name} {{\n type ipv4_addr\n {elements}\n }}\n set cluster-ips {{\n elements = {{ 10.96.0.1 }}\n }}"
     (tmp_path / "table").write_text(f"table ip kube-proxy {{\n {sets}\n}}\n")
     nft = f"if [[ $2 == tables ]]; then echo table ip kube-proxy; else cat {tmp_path}/table; fi"
-    ran = with_nft(tmp_path, nft, "require_node_ports_have_left 192.168.100.10")
-    assert ran.returncode == status
-    assert ("[node-ports-not-moved]" in ran.stderr) == bool(status)
+    result = run_with_nft(tmp_path, nft, "require_node_ports_have_left 192.168.100.10")
+    assert result.returncode == status
+    assert ("[node-ports-not-moved]" in result.stderr) == bool(status)

@@ -185,7 +185,9 @@ NOT_EDITABLE = {
     "policy.yaml": ADDRESS + "      gateway4: 192.168.100.1\n      routing-policy: [{from: 192.168.100.10}] # secret\n",
     "no-gateway.yaml": ADDRESS + "      nameservers: {addresses: [192.168.100.1]}\n",
     "no-address.yaml": GATEWAY,
-    "rule.network": "[Network]\nAddress=192.168.100.10/24\nGateway=192.168.100.1\n[RoutingPolicyRule]\nFrom=192.168.100.10",
+    "rule.network": (
+        "[Network]\nAddress=192.168.100.10/24\nGateway=192.168.100.1\n[RoutingPolicyRule]\nFrom=192.168.100.10"
+    ),
     "no-prefix.network": "[Network]\nAddress=192.168.100.10\nGateway=192.168.100.1\n",
     "legacy.nmconnection": "[ipv4]\naddresses1=192.168.100.10;24;192.168.100.1;\n",
     "sysconfig/ifcfg-suse": "IPADDR='192.168.100.10/24'\nGATEWAY=192.168.100.1\n",
@@ -204,7 +206,7 @@ def kind_of(name: str) -> str:
     return KINDS.get(name.rpartition(".")[2], "networkmanager")
 
 
-def review(root: Path, files: dict[str, str]) -> None:
+def write_reviewed_files(root: Path, files: dict[str, str]) -> None:
     """Write the files, and list them as the reviewed ones."""
     with (root / "config-files.txt").open("w") as listing:
         for name, text in files.items():
@@ -226,43 +228,45 @@ def run(root: Path, code: str, network: str = IPV4, verb: str = "apply") -> subp
 
 @pytest.mark.parametrize("name", FILES)
 def test_each_version_is_derived_from_the_original(tmp_path: Path, name: str) -> None:
-    review(tmp_path, {name: version_of(name, "O")})
+    write_reviewed_files(tmp_path, {name: version_of(name, "O")})
     network = IPV6 if "ipv6" in name else SAME_SUBNET if "same-subnet" in name else IPV4
-    code = "".join(f"network_version {one} {kind_of(name)} {tmp_path / name}; echo ---\n" for one in VERSIONS.values())
-    ran = run(tmp_path, code, network)
-    assert ran.stdout.split("---\n")[:-1] == [version_of(name, letter) for letter in VERSIONS], ran.stderr
+    code = "".join(
+        f"network_version {version} {kind_of(name)} {tmp_path / name}; echo ---\n" for version in VERSIONS.values()
+    )
+    result = run(tmp_path, code, network)
+    assert result.stdout.split("---\n")[:-1] == [version_of(name, letter) for letter in VERSIONS], result.stderr
     if kind_of(name) == "netplan":
         assert all("eth0" in yaml.safe_load(version_of(name, letter))["network"]["ethernets"] for letter in VERSIONS)
 
 
 @pytest.mark.parametrize("name", NOT_EDITABLE)
 def test_a_form_that_is_not_understood_is_refused_without_its_text(tmp_path: Path, name: str) -> None:
-    review(tmp_path, {name: NOT_EDITABLE[name]})
-    ran = run(tmp_path, "require_network_versions")
-    assert ran.returncode == 4 and "[network-not-editable]" in ran.stderr
-    assert "secret" not in ran.stdout + ran.stderr
+    write_reviewed_files(tmp_path, {name: NOT_EDITABLE[name]})
+    result = run(tmp_path, "require_network_versions")
+    assert result.returncode == 4 and "[network-not-editable]" in result.stderr
+    assert "secret" not in result.stdout + result.stderr
 
 
 def test_a_new_address_for_another_interface_is_refused(tmp_path: Path) -> None:
-    review(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
+    write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
     assert run(tmp_path, "require_network_versions").returncode == 0
-    ran = run(tmp_path, "require_network_versions", IPV4.replace("eth0 eth0", "eth0 eth1"))
-    assert ran.returncode == 4 and "[network-not-editable]" in ran.stderr
+    result = run(tmp_path, "require_network_versions", IPV4.replace("eth0 eth0", "eth0 eth1"))
+    assert result.returncode == 4 and "[network-not-editable]" in result.stderr
 
 
 def test_a_new_address_that_another_file_has_is_not_added_again(tmp_path: Path) -> None:
-    review(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY + "      addresses: [192.168.110.10/23]\n"})
+    write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY + "      addresses: [192.168.110.10/23]\n"})
     assert run(tmp_path, "save_network_files both", verb="verify").stdout == ""
 
 
 def test_several_files_go_forward_and_back_and_an_earlier_phase_does_not_revert_them(tmp_path: Path) -> None:
     # The original has no final line break, which only an exact copy restores.
-    review(tmp_path, {"a.yaml": ADDRESS.rstrip(), "b.yaml": GATEWAY})
+    write_reviewed_files(tmp_path, {"a.yaml": ADDRESS.rstrip(), "b.yaml": GATEWAY})
     (tmp_path / "a.yaml").chmod(0o640)
 
     def files_after(code: str) -> list[str]:
-        ran = run(tmp_path, f"require_known_configs; {code}")
-        assert ran.returncode == 0, ran.stderr
+        result = run(tmp_path, f"require_known_configs; {code}")
+        assert result.returncode == 0, result.stderr
         return [(tmp_path / name).read_text() for name in ("a.yaml", "b.yaml")]
 
     final = [ADDRESS.replace("100.10/24", "110.10/23"), GATEWAY.replace("100.1", "110.1")]
@@ -274,11 +278,11 @@ def test_several_files_go_forward_and_back_and_an_earlier_phase_does_not_revert_
 
 
 def test_a_version_that_the_checker_rejects_is_refused(tmp_path: Path) -> None:
-    review(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
+    write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
     rejects_new_gateway = f'netplan() {{ ! grep -q 192.168.110.1$ "$3{tmp_path}/b.yaml"; }}\n'
     assert run(tmp_path, rejects_new_gateway + "require_network_versions both").returncode == 0
-    ran = run(tmp_path, rejects_new_gateway + "require_network_versions both new-gateway")
-    assert ran.returncode == 4 and "[network-file-rejected]" in ran.stderr
+    result = run(tmp_path, rejects_new_gateway + "require_network_versions both new-gateway")
+    assert result.returncode == 4 and "[network-file-rejected]" in result.stderr
     assert not (tmp_path / "state/network-check").exists()
 
 
@@ -289,6 +293,6 @@ def test_a_change_that_was_rolled_back_is_open_again(tmp_path: Path, changing: s
 
     phase("add-address")
     phase(changing)
-    ran = phase(confirming, f"require_not_rolled_back {changing} false")
-    assert ran.returncode == 5 and "[rolled-back]" in ran.stderr
+    result = phase(confirming, f"require_not_rolled_back {changing} false")
+    assert result.returncode == 5 and "[rolled-back]" in result.stderr
     assert call(tmp_path, 'completed_phases "$STATE/journal.jsonl"', verb="plan").stdout.split() == ["add-address"]

@@ -18,7 +18,7 @@ from tests.support.whole_cluster import FLANNEL, VIP, masters
 OLD, NEW = "192.168.100.0/24", "192.168.110.0/24"
 NFTABLES = replace(FLANNEL, kube_proxy_mode="nftables", limits_node_ports=True)
 HEAD = "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nmode: nftables\n"
-KUBEADMS = HEAD + 'nodePortAddresses: null\noomScoreAdj: null\nportRange: ""'
+KUBEADM_CONFIG = HEAD + 'nodePortAddresses: null\noomScoreAdj: null\nportRange: ""'
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def kube_proxy_pod(node: str, ready: str = "True") -> dict[str, object]:
     }
 
 
-def in_effect(cluster: FakeCluster) -> object:
+def active_setting(cluster: FakeCluster) -> object:
     return yaml.safe_load(cluster.objects["started with"]).get("nodePortAddresses")
 
 
@@ -92,37 +92,37 @@ def test_kube_proxy_restarts_after_the_addresses_are_added_and_before_any_client
 
 
 def test_the_setting_ends_as_it_was_and_each_phase_can_be_undone(tmp_path: Path, change: Change) -> None:
-    cluster = cluster_with(tmp_path, change, KUBEADMS)
+    cluster = cluster_with(tmp_path, change, KUBEADM_CONFIG)
     original = cluster.objects["configmap/kube-proxy"]
     assert cluster.run_or_fail("undo", "restore-addons") == cluster.run_or_fail("undo", "widen-addons") == []
     assert cluster.run("verify", "widen-addons").returncode == 1
 
     cluster.run_or_fail("apply", "widen-addons")
     cluster.run_or_fail("apply", "open-node-ports")
-    assert in_effect(cluster) == [OLD, NEW]
+    assert active_setting(cluster) == [OLD, NEW]
     assert cluster.run_or_fail("apply", "open-node-ports") == []
     assert cluster.refusal("apply", "restore-addons") == (3, "node-not-switched")
 
     cluster.serve("nodes", node_objects("new"))
     cluster.run_or_fail("apply", "restore-addons")
-    assert cluster.objects["started with"] == KUBEADMS
+    assert cluster.objects["started with"] == KUBEADM_CONFIG
     cluster.run_or_fail("verify", "restore-addons")
     cluster.run_or_fail("undo", "restore-addons")
-    assert in_effect(cluster) == [OLD, NEW]
+    assert active_setting(cluster) == [OLD, NEW]
     assert cluster.refusal("undo", "widen-addons") == (3, "node-not-switched")
 
     cluster.serve("nodes", node_objects("old"))
     cluster.run_or_fail("undo", "widen-addons")
-    assert (cluster.objects["configmap/kube-proxy"], in_effect(cluster)) == (original, None)
+    assert (cluster.objects["configmap/kube-proxy"], active_setting(cluster)) == (original, None)
 
 
 def test_a_run_that_is_killed_after_the_edit_still_restarts_kube_proxy(tmp_path: Path, change: Change) -> None:
-    cluster = cluster_with(tmp_path, change, KUBEADMS)
+    cluster = cluster_with(tmp_path, change, KUBEADM_CONFIG)
     cluster.run_or_fail("apply", "open-node-ports")
     assert cluster.run("undo", "widen-addons", kill_after=2).returncode < 0
-    assert in_effect(cluster) == [OLD, NEW]
+    assert active_setting(cluster) == [OLD, NEW]
     cluster.run_or_fail("undo", "widen-addons")
-    assert in_effect(cluster) is None
+    assert active_setting(cluster) is None
 
 
 @pytest.mark.parametrize(
@@ -152,7 +152,7 @@ def test_a_setting_that_was_not_reviewed_is_refused(tmp_path: Path, change: Chan
 
 
 def test_a_pod_that_is_not_available_is_found_before_and_after_the_restart(tmp_path: Path, change: Change) -> None:
-    cluster = cluster_with(tmp_path, change, KUBEADMS)
+    cluster = cluster_with(tmp_path, change, KUBEADM_CONFIG)
     cluster.objects["daemonset/kube-proxy"]["status"]["numberAvailable"] = 3
     assert cluster.refusal("apply", "widen-addons") == (3, "rollout-incomplete")
     cluster.serve("pods", [kube_proxy_pod("master1", ready="False")])
@@ -162,7 +162,7 @@ def test_a_pod_that_is_not_available_is_found_before_and_after_the_restart(tmp_p
 @pytest.mark.parametrize(("verb", "phase"), [("apply", "open-node-ports"), ("undo", "cluster")])
 def test_kube_proxy_restarts_although_a_node_is_lost(tmp_path: Path, change: Change, verb: str, phase: str) -> None:
     """The undo also runs on a member that has not applied the phase, as it does if the first member is lost."""
-    cluster = cluster_with(tmp_path, change, KUBEADMS)
+    cluster = cluster_with(tmp_path, change, KUBEADM_CONFIG)
     cluster.objects["configmap/kube-proxy"]["data"]["kubeconfig.conf"] = "server: https://192.168.110.10:6443"
     cluster.objects |= {f"configmap/{name}": {"data": {}} for name in ("kubeadm-config", "cluster-info")}
     cluster.serve("pods", [kube_proxy_pod("worker1", ready="False"), kube_proxy_pod("master1")])

@@ -39,9 +39,9 @@ NODES = {
 
 
 def output_of(tmp_path: Path, code: str) -> list[str]:
-    ran = call(tmp_path, CLUSTER + code)
-    assert ran.returncode == 0, ran.stderr
-    return ran.stdout.splitlines()
+    result = call(tmp_path, CLUSTER + code)
+    assert result.returncode == 0, result.stderr
+    return result.stdout.splitlines()
 
 
 def test_json_table_has_one_line_per_object_and_one_word_per_field(tmp_path: Path) -> None:
@@ -54,7 +54,7 @@ def test_json_table_has_one_line_per_object_and_one_word_per_field(tmp_path: Pat
     assert second == "worker1 - - - -"
 
 
-def test_a_response_that_was_cut_off_is_no_list(tmp_path: Path) -> None:
+def test_a_truncated_response_is_not_a_list(tmp_path: Path) -> None:
     (tmp_path / "nodes.json").write_text(json.dumps(NODES, indent=2)[:-60])
     code = f"cut_off() {{ cat {tmp_path}/nodes.json; }}\napi_table cut_off /api/v1/nodes metadata.name || echo failed"
     assert output_of(tmp_path, code) == ["failed"]
@@ -92,7 +92,7 @@ def test_a_blocking_reference_stops_the_phase_until_it_is_allowed_once(tmp_path:
     check = CLUSTER + 'in_test() { blocking_reference test:1 "uses $1"; }\n{}\nrequire_no_blocking_reference in_test'
     options = ("", "allowed_references=(test:2)", "allowed_references=(test:1)", "")
     runs = [call(tmp_path, check.replace("\n{}\n", f"\n{option}\n")) for option in options]
-    assert [ran.returncode for ran in runs] == [3, 3, 0, 0]
+    assert [result.returncode for result in runs] == [3, 3, 0, 0]
     assert "[blocking-reference]" in runs[0].stderr
 
 
@@ -122,7 +122,7 @@ echo "$commands_run commands"
 
 
 @pytest.mark.parametrize(
-    ("address", "left_out", "result"),
+    ("address", "left_out", "expected"),
     [
         ("192.168.110.1", "", "switched"),
         ("192.168.100.1", "", "node-address"),
@@ -130,14 +130,14 @@ echo "$commands_run commands"
     ],
 )
 def test_the_last_step_finds_a_node_on_its_old_address(
-    tmp_path: Path, address: str, left_out: str, result: str
+    tmp_path: Path, address: str, left_out: str, expected: str
 ) -> None:
     code = f"""
 left_out_hosts=({left_out})
 api_table() {{ printf '%s\\n' 'master3 192.168.100.12' 'worker1 fd00::1,{address}'; }}
 no_node_reports_an_old_address && echo switched || echo "$problem_code"
 """
-    assert output_of(tmp_path, code) == [result]
+    assert output_of(tmp_path, code) == [expected]
 
 
 def test_preflight_names_the_services_whose_pods_are_all_on_one_node(tmp_path: Path) -> None:
@@ -147,7 +147,7 @@ def test_preflight_names_the_services_whose_pods_are_all_on_one_node(tmp_path: P
 
 
 @pytest.mark.parametrize(
-    ("after", "result"),
+    ("after", "expected"),
     [
         ("uid1 shop web Running - True", "ready"),
         ("uid1 shop web Running - False", "pod-not-ready"),
@@ -156,18 +156,20 @@ def test_preflight_names_the_services_whose_pods_are_all_on_one_node(tmp_path: P
         ("uid1 shop job Succeeded - False", "ready"),
     ],
 )
-def test_switch_waits_only_for_the_pods_that_its_restart_made_unready(tmp_path: Path, after: str, result: str) -> None:
+def test_switch_waits_only_for_the_pods_that_its_restart_made_unready(
+    tmp_path: Path, after: str, expected: str
+) -> None:
     code = f"""
 own_pods() {{ printf '%s\\n' 'uid1 True' 'uid2 False'; }}
 note_ready_pods
 own_pods() {{ echo '{after}'; }}
 pods_are_ready_again && echo ready || echo $problem_code
 """
-    assert output_of(tmp_path, code) == [result]
+    assert output_of(tmp_path, code) == [expected]
 
 
-@pytest.mark.parametrize(("unavailable", "result"), [(1, "works"), (2, "cluster-not-working")])
-def test_one_unavailable_pod_in_the_baseline_excuses_no_second(tmp_path: Path, unavailable: int, result: str) -> None:
+@pytest.mark.parametrize(("unavailable", "expected"), [(1, "works"), (2, "cluster-not-working")])
+def test_one_unavailable_pod_in_the_baseline_excuses_no_second(tmp_path: Path, unavailable: int, expected: str) -> None:
     code = f"""
 sleep() {{ :; }}
 cluster_faults() {{ daemonset_faults; }}
@@ -176,18 +178,18 @@ save_baseline cluster
 api_table() {{ echo kube-system kube-proxy {unavailable}; }}
 has_no_new_fault cluster && echo works || echo $problem_code
 """
-    assert output_of(tmp_path, code)[-1] == result
+    assert output_of(tmp_path, code)[-1] == expected
 
 
 @pytest.mark.parametrize(
-    ("destination", "left_out", "result"),
+    ("destination", "left_out", "expected"),
     [
         ("192.168.110.1", "", "switched"),
         ("192.168.100.1", "", "tunnel-not-switched"),
         ("192.168.100.1", "worker1", "switched"),
     ],
 )
-def test_a_tunnel_must_lead_to_the_new_address(tmp_path: Path, destination: str, left_out: str, result: str) -> None:
+def test_a_tunnel_must_lead_to_the_new_address(tmp_path: Path, destination: str, left_out: str, expected: str) -> None:
     """The second entry of the forwarding table is that of a device which no longer exists."""
     code = f"""
 left_out_hosts=({left_out})
@@ -199,4 +201,4 @@ bridge() {{
 }}
 tunnels_have_switched new && echo switched || echo $problem_code
 """
-    assert output_of(tmp_path, code) == [result]
+    assert output_of(tmp_path, code) == [expected]

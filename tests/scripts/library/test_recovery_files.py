@@ -1,4 +1,4 @@
-"""The library's edits in a recovery, on files alone."""
+"""The library's edits in a recovery, on plain files."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ api_address 192.168.100.5 192.168.110.5
 """
 
 
-def output(root: Path, code: str, text: str = "") -> str:
+def output_of(root: Path, code: str, text: str = "") -> str:
     (root / "file").write_text(text)
-    ran = call(root, f"{DECLARATIONS}\n{code}".replace("FILE", str(root / "file")))
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-    return ran.stdout
+    result = call(root, f"{DECLARATIONS}\n{code}".replace("FILE", str(root / "file")))
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def output(root: Path, code: str, text: str = "") -> str:
     ],
 )
 def test_a_line_of_the_hosts_file_follows_its_name(tmp_path: Path, before: str, after: str) -> None:
-    assert output(tmp_path, "repaired_hosts_file FILE", f"{before}\n") == f"{after}\n"
+    assert output_of(tmp_path, "repaired_hosts_file FILE", f"{before}\n") == f"{after}\n"
 
 
 @pytest.mark.parametrize(
@@ -56,11 +56,11 @@ def test_a_line_of_the_hosts_file_follows_its_name(tmp_path: Path, before: str, 
     ],
 )
 def test_a_configuration_gets_the_new_addresses(tmp_path: Path, kind: str, before: str, after: str) -> None:
-    assert output(tmp_path, f"repaired_config {kind} 22 FILE", f"{before}\n") == f"{after}\n"
+    assert output_of(tmp_path, f"repaired_config {kind} 22 FILE", f"{before}\n") == f"{after}\n"
 
 
 def test_an_address_that_a_node_has_now_has_not_departed(tmp_path: Path) -> None:
-    assert set(output(tmp_path, "departed_addresses").split()) == {
+    assert set(output_of(tmp_path, "departed_addresses").split()) == {
         "192.168.100.11",
         "192.168.90.11",
         "192.168.100.21",
@@ -73,14 +73,14 @@ REPAIR = "stage_former_servers FILE; install_staged_files_and_keep_originals"
 
 def test_a_kubeconfig_is_repaired_once_and_restored(tmp_path: Path) -> None:
     before = "server: https://192.168.100.10:6443\n"
-    output(tmp_path, f"{REPAIR}; {REPAIR}", before)
+    output_of(tmp_path, f"{REPAIR}; {REPAIR}", before)
     assert (tmp_path / "file").read_text() == "server: https://192.168.110.10:6443\n"
     assert call(tmp_path, "stage_originals; install_staged_files", verb="undo").returncode == 0
     assert (tmp_path / "file").read_text() == before
 
 
 def test_an_undo_does_not_overwrite_a_later_edit(tmp_path: Path) -> None:
-    output(tmp_path, REPAIR, "server: https://192.168.90.11:6443\n")
+    output_of(tmp_path, REPAIR, "server: https://192.168.90.11:6443\n")
     (tmp_path / "file").write_text("renewed\n")
     assert call(tmp_path, "stage_originals; install_staged_files", verb="undo").returncode == 4
     assert (tmp_path / "file").read_text() == "renewed\n"
@@ -89,22 +89,24 @@ def test_an_undo_does_not_overwrite_a_later_edit(tmp_path: Path) -> None:
 def test_only_a_host_network_daemonset_counts_as_the_plugin(tmp_path: Path) -> None:
     pods = "true DaemonSet flannel flannel - -\n- DaemonSet cilium - - -\ntrue ReplicaSet canal - - -\n"
     labels = "app=flannel k8s-app=flannel k8s-app=cilium k8s-app=canal"
-    assert output(tmp_path, f"first_matching_labels {labels} <FILE", pods) == "k8s-app=flannel\n"
+    assert output_of(tmp_path, f"first_matching_labels {labels} <FILE", pods) == "k8s-app=flannel\n"
 
 
 def test_a_server_is_not_stale_if_no_address_has_departed(tmp_path: Path) -> None:
-    assert output(tmp_path, "has_server_setting_with 'server: https://k8s-api:6443' || echo no") == "no\n"
+    assert output_of(tmp_path, "has_server_setting_with 'server: https://k8s-api:6443' || echo no") == "no\n"
 
 
 def test_a_vip_that_was_a_workers_address_stays(tmp_path: Path) -> None:
     code = "api_address 192.168.100.5 192.168.100.21; repaired_config keepalived - FILE"
-    assert output(tmp_path, code, "192.168.100.21/24\n") == "192.168.100.21/24\n"
+    assert output_of(tmp_path, code, "192.168.100.21/24\n") == "192.168.100.21/24\n"
 
 
 @pytest.mark.parametrize(("pods", "answer"), [("new Running", "yes"), ("new Pending", "no"), ("old Running", "no")])
 def test_a_restarted_pod_need_not_be_ready(tmp_path: Path, pods: str, answer: str) -> None:
     fakes = f"own_pods() {{ echo {pods}; }}; node_name() {{ echo master1; }}; deleted_pods=' old '"
-    assert output(tmp_path, f"{fakes}; new_pod_is_running k8s-app=calico-node && echo yes || echo no") == f"{answer}\n"
+    assert (
+        output_of(tmp_path, f"{fakes}; new_pod_is_running k8s-app=calico-node && echo yes || echo no") == f"{answer}\n"
+    )
 
 
 @pytest.mark.parametrize(("answers", "checked"), [("true", ""), ("false", "checked\n")])
@@ -113,4 +115,4 @@ def test_the_clusters_own_api_may_hold_the_new_vip(tmp_path: Path, answers: str,
         f"api_answers_at() {{ {answers}; }}; kubeconfig_endpoints() {{ echo api 8443; }}; manages_vip() {{ true; }}; "
         "require_address_unused() { echo checked; }; completed_before=' '"
     )
-    assert output(tmp_path, f"{fakes}; require_unused_vip 192.168.110.5") == checked
+    assert output_of(tmp_path, f"{fakes}; require_unused_vip 192.168.110.5") == checked

@@ -63,16 +63,16 @@ def nft_table(old: str = OLD, new: str = NEW, *, family: str = "ip", name: str =
     )
 
 
-def call_with(root: Path, code: str, **answers: str) -> subprocess.CompletedProcess[str]:
-    for name, text in answers.items():
+def call_with(root: Path, code: str, **listings: str) -> subprocess.CompletedProcess[str]:
+    for name, text in listings.items():
         (root / name).write_text(text)
     return call(root, f"FAKES={root}\n{FAKES}\n{code}")
 
 
-def commands(root: Path, code: str, **answers: str) -> list[str]:
+def commands_of(root: Path, code: str, **listings: str) -> list[str]:
     """Return the commands that this code has run. `report` must allow each of them."""
-    ran = call_with(root, code, **answers)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    result = call_with(root, code, **listings)
+    assert result.returncode == 0, result.stdout + result.stderr
     entries = map(json.loads, (root / "state" / "journal.jsonl").read_text().splitlines())
     lines = [entry["step"] for entry in entries if entry["event"] == "run"]
     for line in lines:
@@ -82,9 +82,9 @@ def commands(root: Path, code: str, **answers: str) -> list[str]:
 
 @pytest.mark.parametrize(("programs", "status"), [(["iptables"], 0), (["nft"], 0), (["ip6tables"], 3), ([], 3)])
 def test_one_program_for_the_ip_version_is_required(tmp_path: Path, programs: list[str], status: int) -> None:
-    ran = call_with(tmp_path, "require_nat", **dict.fromkeys(programs, ""))
-    assert ran.returncode == status
-    assert ("[program-missing]" in ran.stderr) == bool(status)
+    result = call_with(tmp_path, "require_nat", **dict.fromkeys(programs, ""))
+    assert result.returncode == status
+    assert ("[program-missing]" in result.stderr) == bool(status)
 
 
 # --- Adding a redirect ---
@@ -99,7 +99,7 @@ def test_iptables_is_preferred_and_its_rule_comes_before_those_of_kube_proxy(
     tmp_path: Path, family: int, program: str, old: str, new: str
 ) -> None:
     code = f"FAMILY={family}; add_port_redirect {NAME} 2380 {old} {new}"
-    assert commands(tmp_path, code, nft="", **{program: KUBE_PROXY_RULE}) == [
+    assert commands_of(tmp_path, code, nft="", **{program: KUBE_PROXY_RULE}) == [
         f"{program} -w -t nat -I OUTPUT -d {old} -p tcp --dport 2380 -m comment --comment {NAME} "
         f"-j DNAT --to-destination {new}"
     ]
@@ -109,7 +109,7 @@ def test_iptables_is_preferred_and_its_rule_comes_before_those_of_kube_proxy(
 def test_without_iptables_the_rule_gets_its_own_nftables_table(
     tmp_path: Path, version: int, family: str, old: str, new: str
 ) -> None:
-    assert commands(tmp_path, f"FAMILY={version}; add_port_redirect {NAME} 2380 {old} {new}", nft="") == [
+    assert commands_of(tmp_path, f"FAMILY={version}; add_port_redirect {NAME} 2380 {old} {new}", nft="") == [
         f"nft add table {family} {NAME}",
         f"nft add chain {family} {NAME} output '{{ type nat hook output priority -110; }}'",
         f"nft insert rule {family} {NAME} output {family} daddr {old} tcp dport 2380 dnat to {new}",
@@ -122,18 +122,18 @@ def listing(program: str, old: str, new: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("program", ["iptables", "nft"])
 def test_a_redirect_is_added_only_once(tmp_path: Path, program: str) -> None:
-    assert commands(tmp_path, REDIRECT, **listing(program, OLD, NEW)) == []
+    assert commands_of(tmp_path, REDIRECT, **listing(program, OLD, NEW)) == []
 
 
 @pytest.mark.parametrize("program", ["iptables", "nft"])
 def test_the_redirect_of_another_member_does_not_count(tmp_path: Path, program: str) -> None:
-    assert commands(tmp_path, REDIRECT, **listing(program, f"{OLD}0", NEW))[-1].endswith(f" {NEW}")
+    assert commands_of(tmp_path, REDIRECT, **listing(program, f"{OLD}0", NEW))[-1].endswith(f" {NEW}")
 
 
 @pytest.mark.parametrize("program", ["iptables", "nft"])
 def test_a_redirect_overrides_that_of_an_unfinished_recovery(tmp_path: Path, program: str) -> None:
     """The other member's address has changed again. The first rule that matches applies."""
-    added = commands(tmp_path, REDIRECT, **listing(program, OLD, f"{NEW}0"))
+    added = commands_of(tmp_path, REDIRECT, **listing(program, OLD, f"{NEW}0"))
     assert added and added[-1].endswith(f" {NEW}")
     assert {"-I", "insert"} & set(added[-1].split())
 
@@ -142,37 +142,37 @@ def test_a_redirect_overrides_that_of_an_unfinished_recovery(tmp_path: Path, pro
 
 
 def test_only_the_rules_with_this_name_are_deleted_from_both_programs(tmp_path: Path) -> None:
-    own = [iptables_rule(), iptables_rule("192.168.100.12", "192.168.110.12")]
-    rules = f"-P OUTPUT ACCEPT\n-A {own[0]}\n{KUBE_PROXY_RULE}-A {RECONNECT_RULE}\n-A {own[1]}\n"
+    own_rules = [iptables_rule(), iptables_rule("192.168.100.12", "192.168.110.12")]
+    rules = f"-P OUTPUT ACCEPT\n-A {own_rules[0]}\n{KUBE_PROXY_RULE}-A {RECONNECT_RULE}\n-A {own_rules[1]}\n"
     tables = nft_table(name="etcd_renumber") + nft_table()
-    assert commands(tmp_path, f"delete_nat_rules {NAME}", iptables=rules, nft=tables) == [
+    assert commands_of(tmp_path, f"delete_nat_rules {NAME}", iptables=rules, nft=tables) == [
         f"nft delete table ip {NAME}",
-        *(f"iptables -w -t nat -D {rule}" for rule in own),
+        *(f"iptables -w -t nat -D {rule}" for rule in own_rules),
     ]
 
 
 def test_ipv6_rules_are_deleted(tmp_path: Path) -> None:
     rule = iptables_rule("fd00::11", "fd01::11").replace("/32", "/128")
-    answers = {"ip6tables": f"-A {rule}\n", "nft": nft_table("fd00::11", "fd01::11", family="ip6")}
-    assert commands(tmp_path, f"FAMILY=6; delete_nat_rules {NAME}", **answers) == [
+    listings = {"ip6tables": f"-A {rule}\n", "nft": nft_table("fd00::11", "fd01::11", family="ip6")}
+    assert commands_of(tmp_path, f"FAMILY=6; delete_nat_rules {NAME}", **listings) == [
         f"nft delete table ip6 {NAME}",
         f"ip6tables -w -t nat -D {rule}",
     ]
 
 
-@pytest.mark.parametrize("answers", [{}, {"iptables": KUBE_PROXY_RULE}, {"nft": ""}], ids=["none", "iptables", "nft"])
-def test_without_rules_nothing_is_removed(tmp_path: Path, answers: dict[str, str]) -> None:
-    assert commands(tmp_path, f"delete_nat_rules {NAME}; remove_reconnect", **answers) == []
+@pytest.mark.parametrize("listings", [{}, {"iptables": KUBE_PROXY_RULE}, {"nft": ""}], ids=["none", "iptables", "nft"])
+def test_without_rules_nothing_is_removed(tmp_path: Path, listings: dict[str, str]) -> None:
+    assert commands_of(tmp_path, f"delete_nat_rules {NAME}; remove_reconnect", **listings) == []
 
 
 def test_reconnect_is_switched_off_and_the_redirects_stay(tmp_path: Path) -> None:
-    answers = {
+    listings = {
         "lo": f"127.0.0.1\n{OWN_EARLIER}\n192.168.110.10\n",
         "routes": f"{OWN_EARLIER} dev lo table 148148 scope link\n",
         "iptables": f"-A {iptables_rule()}\n-A {RECONNECT_RULE}\n",
         "nft": nft_table() + nft_table(name="etcd_renumber"),
     }
-    assert commands(tmp_path, f"earlier_addresses master1 {OWN_EARLIER}; remove_reconnect", **answers) == [
+    assert commands_of(tmp_path, f"earlier_addresses master1 {OWN_EARLIER}; remove_reconnect", **listings) == [
         f"ip address del {OWN_EARLIER} dev lo",
         "nft delete table ip etcd_renumber",
         "iptables -w -t nat -D " + RECONNECT_RULE.replace("!", "'!'"),

@@ -80,10 +80,10 @@ def called_in_subshell(tree: object, names: set[str], in_subshell: bool = False)
 
 
 def test_a_failure_ends_the_script_and_not_only_a_subshell() -> None:
-    every = [call for file in BASH for call in calls(file)]
+    all_calls = [call for file in BASH for call in calls(file)]
     names = {"fail"}
-    while more := {call.function for call in every if call.name in names} - names - {""}:
-        names |= more
+    while callers := {call.function for call in all_calls if call.name in names} - names - {""}:
+        names |= callers
     assert {"run", "refuse", "require", "wait_for", "stop_etcd", "install_staged_files"} <= names < functions()
     assert [(file.name, word) for file in BASH for word in called_in_subshell(parse(file)[1], names)] == []
 

@@ -44,9 +44,9 @@ def test_a_process_that_survives_sigkill_ends_the_phase_with_a_warning(tmp_path:
 kill() {{ :; }}
 uptime_seconds() {{ echo >>{tmp_path}/clock; echo $((10 * $(wc -l <{tmp_path}/clock))); }}
 stop_etcd"""
-    ran = call(tmp_path, code)
-    assert ran.returncode == 5 and "[process-stuck]" in ran.stderr
-    assert "WARNING: etcd is stopped on master1" in ran.stderr
+    result = call(tmp_path, code)
+    assert result.returncode == 5 and "[process-stuck]" in result.stderr
+    assert "WARNING: etcd is stopped on master1" in result.stderr
 
 
 def journalled_commands(root: Path) -> list[tuple[str, int]]:
@@ -67,8 +67,8 @@ def test_a_command_during_which_the_runbook_was_killed_is_journalled_by_the_next
 
 @pytest.mark.parametrize("check", ["etcd_has_left 192.168.100.10", "control_plane_has_left 192.168.100.10"])
 def test_a_failed_query_of_connections_is_not_an_empty_result(tmp_path: Path, check: str) -> None:
-    ran = call(tmp_path, f"{NO_PAUSES}ss() {{ return 1; }}; require 3 {check}")
-    assert ran.returncode == 3 and "[not-checked]" in ran.stderr
+    result = call(tmp_path, f"{NO_PAUSES}ss() {{ return 1; }}; require 3 {check}")
+    assert result.returncode == 3 and "[not-checked]" in result.stderr
 
 
 NETWORK = """api_get() {{ echo '{{"metadata":{{"annotations":{{{annotation}}}}}}}'; }}
@@ -91,9 +91,9 @@ require_network_plugin_has_left 192.168.100.10"""
 def test_a_network_plugin_is_checked_or_needs_confirmation(
     tmp_path: Path, annotation: str, confirmed: str, code: str
 ) -> None:
-    ran = call(tmp_path, NETWORK.format(annotation=annotation, confirmed=confirmed))
-    assert ran.returncode == (3 if code else 0), ran.stderr
-    assert (f"[{code}]" in ran.stderr) == bool(code)
+    result = call(tmp_path, NETWORK.format(annotation=annotation, confirmed=confirmed))
+    assert result.returncode == (3 if code else 0), result.stderr
+    assert (f"[{code}]" in result.stderr) == bool(code)
 
 
 @pytest.mark.parametrize(
@@ -114,8 +114,8 @@ require_configmaps_without 192.168.100.10"""
 
 def test_a_configmap_that_cannot_be_read_stops_the_step(tmp_path: Path) -> None:
     code = "ready_api_address() { echo x; }; api_get() { return 1; }; require_configmaps_without 192.168.100.10"
-    ran = call(tmp_path, code)
-    assert ran.returncode == 3 and "[not-checked]" in ran.stderr
+    result = call(tmp_path, code)
+    assert result.returncode == 3 and "[not-checked]" in result.stderr
 
 
 LEASES = """{no_pauses}uptime_seconds() {{ echo >>{root}/clock; echo $((10 * $(wc -l <{root}/clock))); }}
@@ -123,7 +123,7 @@ frozen=$(date -u +%FT%T.000000Z)
 node_leases() {{
   echo "worker1 $(date -u +%FT%T.%NZ)"
   echo 'down-before 2020-01-01T00:00:00.000000Z'
-  echo "{silent} $frozen"
+  echo "{stale_node} $frozen"
 }}
 active_members=(master1 master2)
 left_out_hosts=(master3)
@@ -131,13 +131,13 @@ confirmed=yes
 require_no_node_cut_off"""
 
 
-@pytest.mark.parametrize(("silent", "status"), [("worker2", 3), ("master3", 0)])
+@pytest.mark.parametrize(("stale_node", "status"), [("worker2", 3), ("master3", 0)])
 def test_a_node_that_stops_renewing_its_lease_stops_the_step_unless_it_is_left_out(
-    tmp_path: Path, silent: str, status: int
+    tmp_path: Path, stale_node: str, status: int
 ) -> None:
-    ran = call(tmp_path, LEASES.format(no_pauses=NO_PAUSES, root=tmp_path, silent=silent))
-    assert ran.returncode == status, ran.stderr
-    assert (": worker2 [node-cut-off]" in ran.stderr) == bool(status)
+    result = call(tmp_path, LEASES.format(no_pauses=NO_PAUSES, root=tmp_path, stale_node=stale_node))
+    assert result.returncode == status, result.stderr
+    assert (": worker2 [node-cut-off]" in result.stderr) == bool(status)
 
 
 @pytest.mark.parametrize(

@@ -42,7 +42,7 @@ def change(tmp_path_factory: pytest.TempPathFactory) -> Change:
 def request(name: str, *names: str, subject: str = "worker1", **spec: str) -> dict[str, Any]:
     """Return a request of worker1, in the form that kubelet uses."""
     attributes = [(NameOID.ORGANIZATION_NAME, "system:nodes"), (NameOID.COMMON_NAME, f"system:node:{subject}")]
-    entries = [x509.IPAddress(ip_address(one)) if one[0].isdigit() else x509.DNSName(one) for one in names]
+    entries = [x509.IPAddress(ip_address(entry)) if entry[0].isdigit() else x509.DNSName(entry) for entry in names]
     builder = x509.CertificateSigningRequestBuilder(x509.Name([x509.NameAttribute(*pair) for pair in attributes]))
     signed = builder.add_extension(x509.SubjectAlternativeName(entries), critical=False).sign(KEY, hashes.SHA256())
     pem = base64.b64encode(signed.public_bytes(serialization.Encoding.PEM)).decode()

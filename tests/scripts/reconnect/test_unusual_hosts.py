@@ -32,21 +32,21 @@ def call(root: Path, code: str, script: str = SCRIPT) -> subprocess.CompletedPro
     return subprocess.run(["bash", root / "reconnect.sh"], capture_output=True, text=True, check=False, timeout=60)
 
 
-def write(root: Path, path: str, text: str) -> None:
+def write_file(root: Path, path: str, text: str) -> None:
     file = root / path.lstrip("/")
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text)
 
 
-def codes(ran: subprocess.CompletedProcess[str]) -> list[str]:
-    assert ran.returncode == 0, ran.stderr
-    return re.findall(r"(?m)\[([a-z-]+)\]$", ran.stderr)
+def codes(result: subprocess.CompletedProcess[str]) -> list[str]:
+    assert result.returncode == 0, result.stderr
+    return re.findall(r"(?m)\[([a-z-]+)\]$", result.stderr)
 
 
 def listens_on_old(root: Path, script: str = SCRIPT, fakes: str = "") -> bool:
-    ran = call(root, f"{fakes}\netcd_listens_on_old {OLD} {NEW}", script)
-    assert ran.stderr == ""
-    return ran.returncode == 0
+    result = call(root, f"{fakes}\netcd_listens_on_old {OLD} {NEW}", script)
+    assert result.stderr == ""
+    return result.returncode == 0
 
 
 @pytest.mark.parametrize("state", ["closed", "waiting", "open"])
@@ -64,8 +64,8 @@ def test_ports_are_probed_if_bash_has_no_dev_tcp(tmp_path: Path, state: str) -> 
 
 @pytest.mark.parametrize(("address", "is_old"), [(OLD, True), (NEW, False)])
 def test_the_environment_file_of_the_service_is_read(tmp_path: Path, address: str, is_old: bool) -> None:
-    write(tmp_path, "/etc/etcd/etcd.conf", f'ETCD_LISTEN_PEER_URLS="https://{address}:2380"\n')
-    write(tmp_path, "/etc/default/etcd", f"ETCD_LISTEN_PEER_URLS=https://{OLD}:2380\n")
+    write_file(tmp_path, "/etc/etcd/etcd.conf", f'ETCD_LISTEN_PEER_URLS="https://{address}:2380"\n')
+    write_file(tmp_path, "/etc/default/etcd", f"ETCD_LISTEN_PEER_URLS=https://{OLD}:2380\n")
     systemctl = "systemctl() { echo 'EnvironmentFiles=/etc/etcd/etcd.conf (ignore_errors=yes)'; }"
     assert listens_on_old(tmp_path, fakes=systemctl) == is_old
 
@@ -74,9 +74,9 @@ def test_the_files_in_the_facts_are_read(tmp_path: Path) -> None:
     members = hosts(1)
     files = service_facts(SERVICE_LAYOUTS["Kubespray"], members[0], members)
     files = {name: text.replace("/etc/etcd.env", "/etc/kv/kv.conf") for name, text in files.items()}
-    made = render_scenario(tmp_path / "change", members, {"master1": files})
-    write(tmp_path, "/etc/kv/kv.conf", files["etcd.env"].replace(OLD, NEW))
-    assert not listens_on_old(tmp_path, (made.folder / "reconnect.sh").read_text())
+    scenario = render_scenario(tmp_path / "change", members, {"master1": files})
+    write_file(tmp_path, "/etc/kv/kv.conf", files["etcd.env"].replace(OLD, NEW))
+    assert not listens_on_old(tmp_path, (scenario.folder / "reconnect.sh").read_text())
 
 
 @pytest.mark.parametrize("listener", [NEW, "0.0.0.0"])
@@ -87,7 +87,7 @@ def test_an_old_address_in_a_path_or_a_comment_does_not_count(tmp_path: Path, li
         f"- --initial-advertise-peer-urls=https://{NEW}:2380",
         f"- --listen-peer-urls=https://{listener}:2380",
     ]
-    write(tmp_path, "/etc/kubernetes/manifests/etcd.yaml", "\n".join(flags))
+    write_file(tmp_path, "/etc/kubernetes/manifests/etcd.yaml", "\n".join(flags))
     assert not listens_on_old(tmp_path)
 
 
@@ -97,8 +97,8 @@ def test_an_old_address_in_a_path_or_a_comment_does_not_count(tmp_path: Path, li
 )
 def test_kernels_before_4_18_get_iptables_rules(tmp_path: Path, kernel: str, program: str) -> None:
     fakes = f"uname() {{ echo {kernel}; }}\nnft() {{ :; }}\niptables() {{ :; }}\n"
-    ran = call(tmp_path, f"{fakes}add_nat_rules '' '' {OLD}={NEW}")
-    assert ran.stdout.startswith(f"# {program} ")
+    result = call(tmp_path, f"{fakes}add_nat_rules '' '' {OLD}={NEW}")
+    assert result.stdout.startswith(f"# {program} ")
 
 
 @pytest.mark.parametrize(
@@ -125,9 +125,21 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
     settings = f"database={folder}/index\nserial={folder}/serial\nnew_certs_dir={folder}\nunique_subject=no\n"
     (folder / "cnf").write_text(f"[ca]\ndefault_ca=d\n[d]\n{settings}default_md=sha256\npolicy=p\n[p]\nCN=supplied\n")
     (folder / "csr").write_text(request)
-    sign = ("ca", "-batch", "-notext", "-selfsign", "-config", folder / "cnf", "-keyfile", key, "-in", folder / "csr")
+    sign_arguments = (
+        "ca",
+        "-batch",
+        "-notext",
+        "-selfsign",
+        "-config",
+        folder / "cnf",
+        "-keyfile",
+        key,
+        "-in",
+        folder / "csr",
+    )
     valid, expired = (
-        openssl(*sign, "-startdate", "20190101000000Z", "-enddate", f"{year}0101000000Z") for year in (2999, 2020)
+        openssl(*sign_arguments, "-startdate", "20190101000000Z", "-enddate", f"{year}0101000000Z")
+        for year in (2999, 2020)
     )
     return valid, expired
 
@@ -145,7 +157,7 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
 def test_an_expired_certificate_is_named(tmp_path: Path, certificates: tuple[str, str], path: str, code: str) -> None:
     for certificate, expected in zip(certificates, ([], [code]), strict=True):
         kubeconfig = f"    client-certificate-data: {base64.b64encode(certificate.encode()).decode()}\n"
-        write(tmp_path, path, kubeconfig if path.endswith(".conf") else certificate)
-        ran = call(tmp_path, "report_obstacles '' ''")
-        assert codes(ran) == expected
-        assert (path in ran.stderr) == bool(expected)
+        write_file(tmp_path, path, kubeconfig if path.endswith(".conf") else certificate)
+        result = call(tmp_path, "report_obstacles '' ''")
+        assert codes(result) == expected
+        assert (path in result.stderr) == bool(expected)

@@ -44,12 +44,12 @@ class Machine:
             (folder / name).chmod(0o755)
         (folder / "settings").write_text(SETTINGS)
 
-    def run(self, *words: str, expect: int = 0, **variables: str) -> CommandResult:
+    def run(self, *arguments: str, expect: int = 0, **variables: str) -> CommandResult:
         env = {"PATH": f"{self.folder}:{os.environ['PATH']}", "FAKES": str(self.folder), "USER_ID": "1000"}
-        command = ["env", f"--chdir={self.folder}", shutil.which("bash") or "bash", str(self.script), *words]
-        ran = start(command, env=env | variables).wait(60)
-        assert ran.exit == expect, ran.text
-        return ran
+        command = ["env", f"--chdir={self.folder}", shutil.which("bash") or "bash", str(self.script), *arguments]
+        result = start(command, env=env | variables).wait(60)
+        assert result.exit == expect, result.text
+        return result
 
     def logins(self) -> dict[str, list[str]]:
         """Return the options of ssh for each target."""
@@ -96,8 +96,8 @@ def test_the_local_host_does_not_use_the_users_own_ssh_command(machine: Machine)
 def test_a_local_host_that_cannot_be_used_is_refused_and_not_tried_over_ssh(
     machine: Machine, name: str, sudo_error: str, status: int, code: str
 ) -> None:
-    ran = machine.run("status", "--local", name, expect=status, SUDO_ERROR=sudo_error)
-    assert error_code(ran) == code
+    result = machine.run("status", "--local", name, expect=status, SUDO_ERROR=sudo_error)
+    assert error_code(result) == code
     assert set(machine.logins()) == set(OLD.values()) - {OLD[name]}
 
 
@@ -126,12 +126,12 @@ def test_known_hosts_is_used_in_addition_to_the_files_of_ssh(
 def test_the_command_to_continue_keeps_both_options(machine: Machine) -> None:
     (machine.folder / "host keys").touch()
     options = ["--local", "master1", "--known-hosts", "host keys"]
-    (words,) = re.findall(r"bash run\.sh apply(.*)", machine.run(*options).text)
-    assert shlex.split(words) == options
+    (arguments,) = re.findall(r"bash run\.sh apply(.*)", machine.run(*options).text)
+    assert shlex.split(arguments) == options
 
 
 @pytest.mark.parametrize(
-    ("words", "code"),
+    ("arguments", "code"),
     [
         ("--local", "unknown-host"),
         ("--local master9", "unknown-host"),
@@ -140,6 +140,6 @@ def test_the_command_to_continue_keeps_both_options(machine: Machine) -> None:
         ("--known-hosts .", "usage"),
     ],
 )
-def test_an_invalid_value_is_refused_before_any_connection(machine: Machine, words: str, code: str) -> None:
-    assert error_code(machine.run("status", *words.split(), expect=2)) == code
+def test_an_invalid_value_is_refused_before_any_connection(machine: Machine, arguments: str, code: str) -> None:
+    assert error_code(machine.run("status", *arguments.split(), expect=2)) == code
     assert (machine.logins(), machine.sudo_calls()) == ({}, [])

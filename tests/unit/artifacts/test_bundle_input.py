@@ -34,8 +34,8 @@ def temporary(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
 
 
 def review(path: Path) -> tuple[int, list[dict[str, str]]]:
-    ran = CliRunner().invoke(app, ["review", str(path), "--json"])
-    return ran.exit_code, json.loads(ran.stdout)["problems"]
+    result = CliRunner().invoke(app, ["review", str(path), "--json"])
+    return result.exit_code, json.loads(result.stdout)["problems"]
 
 
 def error_codes(problems: list[dict[str, str]]) -> list[str]:
@@ -92,8 +92,8 @@ def test_an_invalid_entry_is_reported(folder: Path, tmp_path: Path, name: str, k
     archive = archive_with(folder, tmp_path / "a.tar.gz", name.format(tmp_path=tmp_path), kind)
     status, problems = review(archive)
     assert (status, error_codes(problems)) == (1, [code])
-    ran = CliRunner().invoke(app, ["verify", str(archive), "--checksums-only"])
-    assert (ran.exit_code, codes(ran.stderr)) == (1, [code])
+    result = CliRunner().invoke(app, ["verify", str(archive), "--checksums-only"])
+    assert (result.exit_code, codes(result.stderr)) == (1, [code])
     assert list(tmp_path.rglob("outside")) == []
 
 

@@ -35,8 +35,8 @@ main "$@"
 """
 
 
-def script(host: str = "m1", names: str = "(m1 m2)", title: str = "a host", more: str = "") -> str:
-    return SCRIPT.format(title=title, values=f"readonly HOST={host}\nreadonly -a NAMES={names}{more}")
+def script(host: str = "m1", names: str = "(m1 m2)", title: str = "a host", extra_lines: str = "") -> str:
+    return SCRIPT.format(title=title, values=f"readonly HOST={host}\nreadonly -a NAMES={names}{extra_lines}")
 
 
 def codes(text: str) -> list[str]:
@@ -59,12 +59,12 @@ VALUES = [
     ("an index in a list", script(names="([1]=a)"), "unsafe-value"),
     ("a value of two lines", script("'a\nb'"), "unsafe-value"),
     ("a carriage return in quotes", script("'a\r'"), "unsafe-value"),
-    ("a command instead of a value", script(more="\nid"), "unsafe-value"),
-    ("a name in small letters", script(more="\nreadonly host=x"), "unsafe-value"),
-    ("a directive among the values", script(more="\n# shellcheck disable=SC2086"), "unsafe-value"),
-    ("a value given twice", script(more="\nreadonly HOST=b"), "duplicate-value"),
-    ("no end of the values", script().replace("# --- end values ---", ""), "values-block-unclosed"),
-    ("a trailing blank", script("a "), "unsafe-value"),
+    ("a command instead of a value", script(extra_lines="\nid"), "unsafe-value"),
+    ("a lowercase name", script(extra_lines="\nreadonly host=x"), "unsafe-value"),
+    ("a directive among the values", script(extra_lines="\n# shellcheck disable=SC2086"), "unsafe-value"),
+    ("a value given twice", script(extra_lines="\nreadonly HOST=b"), "duplicate-value"),
+    ("no end marker", script().replace("# --- end values ---", ""), "values-block-unclosed"),
+    ("a trailing space", script("a "), "unsafe-value"),
 ]
 
 
@@ -98,24 +98,24 @@ def test_a_shellcheck_finding_is_reported_with_line_and_column() -> None:
 
 
 def test_the_same_body_is_linted_once_whatever_the_values_and_the_title(monkeypatch: pytest.MonkeyPatch) -> None:
-    seen: set[str] = set()
-    assert lint({"a.sh": script("a", title="of a"), "b.sh": script("b", "(x 'y z')", title="of b")}, seen) == []
-    assert len(seen) == 1
+    cache: set[str] = set()
+    assert lint({"a.sh": script("a", title="of a"), "b.sh": script("b", "(x 'y z')", title="of b")}, cache) == []
+    assert len(cache) == 1
     monkeypatch.setattr(linting, "_run", None)
-    assert lint({"c.sh": script("c")}, seen) == []
+    assert lint({"c.sh": script("c")}, cache) == []
 
 
 def test_a_body_with_a_missing_value_is_linted_separately() -> None:
-    seen: set[str] = set()
-    lint({"a.sh": script()}, seen)
-    assert "SC2153" in lint({"a.sh": script().replace("readonly HOST=m1\n", "readonly HOSTS=m1\n")}, seen)[0].fact
+    cache: set[str] = set()
+    lint({"a.sh": script()}, cache)
+    assert "SC2153" in lint({"a.sh": script().replace("readonly HOST=m1\n", "readonly HOSTS=m1\n")}, cache)[0].fact
 
 
 def test_a_body_with_findings_is_reported_each_time() -> None:
-    seen: set[str] = set()
+    cache: set[str] = set()
     text = script() + "echo $1\n"
-    assert lint({"a.sh": text}, seen) and lint({"a.sh": text}, seen)
-    assert not seen
+    assert lint({"a.sh": text}, cache) and lint({"a.sh": text}, cache)
+    assert not cache
 
 
 def test_the_environment_does_not_affect_linting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -163,11 +163,11 @@ UNSAFE_ARGUMENTS = [
 @pytest.mark.parametrize("value", UNSAFE_ARGUMENTS)
 @pytest.mark.parametrize("line", ["\netcd_data /var/lib/etcd\n", "\n  require_address 192.168.110.10\n"])
 def test_an_unsafe_argument_is_reported_even_if_the_clean_runbook_is_cached(line: str, value: str) -> None:
-    seen: set[str] = set()
-    assert lint({"runbook.sh": runbook()}, seen) == []
+    cache: set[str] = set()
+    assert lint({"runbook.sh": runbook()}, cache) == []
     text = runbook(line, f"{line.rpartition(' ')[0]} {value}\n")
     number = runbook().partition(line)[0].count("\n") + 2
-    assert ("unsafe-value", f"runbook.sh:{number}") in [(p.code, p.place) for p in lint({"runbook.sh": text}, seen)]
+    assert ("unsafe-value", f"runbook.sh:{number}") in [(p.code, p.place) for p in lint({"runbook.sh": text}, cache)]
 
 
 @pytest.mark.parametrize("line", ["id", 'etcd_data "$HOME"', "# shellcheck disable=all"])
@@ -191,13 +191,13 @@ def test_shellcheck_does_not_run_again_for_another_cluster(tmp_path: Path, monke
     def runbooks(files: dict[str, str]) -> dict[str, str]:
         return {path: text for path, text in files.items() if path.endswith("runbook.sh") or "/lib/" in path}
 
-    seen: set[str] = set()
-    assert lint(runbooks(files_of("rolling")), seen) == []
-    assert len(seen) == 2, "one for the first member, which has the manual steps, and one for the others"
+    cache: set[str] = set()
+    assert lint(runbooks(files_of("rolling")), cache) == []
+    assert len(cache) == 2, "one for the first member, which has the manual steps, and one for the others"
     other = make_scenario(tmp_path, hosts(5, "10.0.0.{}", "10.0.1.{}", first=1), cluster="another-name-" * 4 + "x")
     monkeypatch.setattr(linting, "_run", None)
-    assert lint(runbooks(render(other.change)), seen) == []
-    assert len(seen) == 2
+    assert lint(runbooks(render(other.change)), cache) == []
+    assert len(cache) == 2
 
 
 def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
@@ -207,34 +207,41 @@ def test_a_library_of_another_release_is_checked_for_syntax_only() -> None:
 
 @pytest.mark.parametrize("method", [method for method in METHODS if method != "recover"])
 def test_no_library_file_uses_a_value_from_a_later_file(tmp_path: Path, method: str) -> None:
-    made = make_scenario(tmp_path, hosts(3), method=method)
-    words = ["bash", made.host_folder("master1") / "runbook.sh", "phases"]
-    ran = subprocess.run(words, capture_output=True, text=True)
-    assert (ran.returncode, ran.stderr) == (0, "")
-    assert ran.stdout.split()[0] == made.change.order[0].phase
+    scenario = make_scenario(tmp_path, hosts(3), method=method)
+    argv = ["bash", scenario.host_folder("master1") / "runbook.sh", "phases"]
+    result = subprocess.run(argv, capture_output=True, text=True)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert result.stdout.split()[0] == scenario.change.order[0].phase
 
 
 @pytest.mark.parametrize("folder", ["hosts/master1", "workers", "apiservers"])
 def test_environment_variables_of_bash_openssl_and_etcdctl_are_ignored(tmp_path: Path, folder: str) -> None:
-    made = (
+    scenario = (
         external_etcd_scenario(tmp_path)
         if folder == "apiservers"
         else make_scenario(tmp_path, hosts(3), workers=[{"name": "worker1"}])
     )
     (tmp_path / "elsewhere" / folder).mkdir(parents=True)
-    names = {"CDPATH": f"{tmp_path}/elsewhere", "POSIXLY_CORRECT": "1", "OPENSSL_CONF": "/x", "OPENSSL_MODULES": "/x"}
-    names |= {"https_proxy": "http://192.0.2.1:1", "ETCDCTL_ENDPOINTS": "x"} if folder.startswith("hosts") else {}
+    variables = {
+        "CDPATH": f"{tmp_path}/elsewhere",
+        "POSIXLY_CORRECT": "1",
+        "OPENSSL_CONF": "/x",
+        "OPENSSL_MODULES": "/x",
+    }
+    variables |= {"https_proxy": "http://192.0.2.1:1", "ETCDCTL_ENDPOINTS": "x"} if folder.startswith("hosts") else {}
     # The library sets these itself. An inherited value must not act as an option.
-    own = ("accept_outage", "confirmed", "VERB", "outage", "exit_status", "TOOLS_DIR", "SYSTEMD_SERVICE")
-    at_its_end = 'trap \'printf "%s\\n" "$HERE"; env\' EXIT'
-    words = ["bash", "-c", f"{at_its_end}; . {folder}/runbook.sh phases"]
-    ran = subprocess.run(
-        words,
-        cwd=made.folder,
-        env=os.environ | names | dict.fromkeys(own, "inherited"),
+    library_variables = ("accept_outage", "confirmed", "VERB", "outage", "exit_status", "TOOLS_DIR", "SYSTEMD_SERVICE")
+    exit_trap = 'trap \'printf "%s\\n" "$HERE"; env\' EXIT'
+    argv = ["bash", "-c", f"{exit_trap}; . {folder}/runbook.sh phases"]
+    result = subprocess.run(
+        argv,
+        cwd=scenario.folder,
+        env=os.environ | variables | dict.fromkeys(library_variables, "inherited"),
         capture_output=True,
         text=True,
         check=False,
     )
-    assert str(made.folder / folder) in ran.stdout.splitlines(), ran.stdout + ran.stderr
-    assert not [line for line in ran.stdout.splitlines() if line.partition("=")[0] in names or "=inherited" in line]
+    assert str(scenario.folder / folder) in result.stdout.splitlines(), result.stdout + result.stderr
+    assert not [
+        line for line in result.stdout.splitlines() if line.partition("=")[0] in variables or "=inherited" in line
+    ]

@@ -32,23 +32,23 @@ def rendered() -> dict[str, str]:
 
 
 @pytest.fixture
-def out(rendered: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def change_folder(rendered: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Provide a rendered folder. ShellCheck runs once for the clean script body, and once for each edited one."""
-    monkeypatch.setattr("etcd_renumber.artifacts.review.lint", lambda files: lint(files, SEEN))
+    monkeypatch.setattr("etcd_renumber.artifacts.review.lint", lambda files: lint(files, LINT_CACHE))
     write_folder(tmp_path / "three-masters", rendered, "any")
     return tmp_path / "three-masters"
 
 
-SEEN: set[str] = set()
+LINT_CACHE: set[str] = set()
 
 
-def errors(out: Path) -> list[Problem]:
-    return [p for p in review(out) if p.severity != "note"]
+def errors_of(change_folder: Path) -> list[Problem]:
+    return [p for p in review(change_folder) if p.severity != "note"]
 
 
-def found(out: Path) -> set[tuple[str, str]]:
+def error_locations(change_folder: Path) -> set[tuple[str, str]]:
     """Return the code and the file of each error, without line numbers."""
-    return {(p.code, p.place.removeprefix(f"{out}/").partition(":")[0]) for p in errors(out)}
+    return {(p.code, p.place.removeprefix(f"{change_folder}/").partition(":")[0]) for p in errors_of(change_folder)}
 
 
 def edit(path: Path, old: str, new: str) -> None:
@@ -57,19 +57,19 @@ def edit(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new))
 
 
-def update_checksums(top: Path) -> None:
+def update_checksums(directory: Path) -> None:
     """Rewrite SHA256SUMS so that it matches the edited files."""
-    names = [line.split("  ", 1)[1] for line in (top / SHA256SUMS).read_text().splitlines()]
-    kept = [n for n in names if (top / n).is_file()]
-    text = "".join(f"{hashlib.sha256((top / n).read_bytes()).hexdigest()}  {n}\n" for n in kept)
-    (top / SHA256SUMS).write_text(text)
+    names = [line.split("  ", 1)[1] for line in (directory / SHA256SUMS).read_text().splitlines()]
+    kept = [n for n in names if (directory / n).is_file()]
+    text = "".join(f"{hashlib.sha256((directory / n).read_bytes()).hexdigest()}  {n}\n" for n in kept)
+    (directory / SHA256SUMS).write_text(text)
 
 
-def update_all_checksums(out: Path) -> None:
-    for host in (out / "hosts").iterdir():
+def update_all_checksums(change_folder: Path) -> None:
+    for host in (change_folder / "hosts").iterdir():
         if (host / SHA256SUMS).is_file():
             update_checksums(host)
-    update_checksums(out)
+    update_checksums(change_folder)
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
@@ -78,31 +78,31 @@ def test_every_rendered_folder_is_accepted(tmp_path: Path, topology: str) -> Non
     assert codes - {"bootstrap-member"} == {"library-of-this-release"}
 
 
-def test_a_fresh_folder_has_only_notes(out: Path) -> None:
-    assert review(out) == [
+def test_a_fresh_folder_has_only_notes(change_folder: Path) -> None:
+    assert review(change_folder) == [
         Expected("library-of-this-release", release_checksum(), severity="note"),
         Expected("bootstrap-member", severity="note", place="hosts/master1/manifests/etcd.yaml"),
     ]
-    (out / "evidence").mkdir()
-    (out / "evidence/master1.jsonl").write_text("{}")
-    assert errors(out) == []
+    (change_folder / "evidence").mkdir()
+    (change_folder / "evidence/master1.jsonl").write_text("{}")
+    assert errors_of(change_folder) == []
 
 
-def test_an_edited_file_is_reported(out: Path) -> None:
-    edit(out / "RUNBOOK.md", "CHG-1042", "CHG-1043")
-    assert found(out) == {("checksum-mismatch", "RUNBOOK.md"), ("differs-from-plan", "RUNBOOK.md")}
+def test_an_edited_file_is_reported(change_folder: Path) -> None:
+    edit(change_folder / "RUNBOOK.md", "CHG-1042", "CHG-1043")
+    assert error_locations(change_folder) == {("checksum-mismatch", "RUNBOOK.md"), ("differs-from-plan", "RUNBOOK.md")}
 
 
-def test_missing_files_extra_files_and_links_are_reported(out: Path) -> None:
-    (out / "RUNBOOK.md").unlink()
-    (out / "hosts/master1/more.sh").write_text("#!/usr/bin/env bash\necho $1\n")
-    (out / "hosts/master2/link").symlink_to(out / "change.json")
-    assert found(out) >= {
+def test_missing_files_extra_files_and_links_are_reported(change_folder: Path) -> None:
+    (change_folder / "RUNBOOK.md").unlink()
+    (change_folder / "hosts/master1/more.sh").write_text("#!/usr/bin/env bash\necho $1\n")
+    (change_folder / "hosts/master2/link").symlink_to(change_folder / "change.json")
+    assert error_locations(change_folder) >= {
         ("symbolic-link", "hosts/master2/link"),
         ("listed-file-missing", "RUNBOOK.md"),
         ("unlisted-file", "hosts/master1/more.sh"),
     }
-    assert Expected("shellcheck-finding", "SC2086", place="hosts/master1/more.sh:2:6") in errors(out)
+    assert Expected("shellcheck-finding", "SC2086", place="hosts/master1/more.sh:2:6") in errors_of(change_folder)
 
 
 RUNBOOK = "hosts/master2/runbook.sh"
@@ -127,76 +127,80 @@ EDITS = {
 
 
 @pytest.mark.parametrize("case", EDITS)
-def test_an_edit_is_reported_even_if_the_checksums_were_updated(out: Path, case: str) -> None:
+def test_an_edit_is_reported_even_if_the_checksums_were_updated(change_folder: Path, case: str) -> None:
     file, old, new, code, place = EDITS[case]
-    edit(out / file, old, new)
-    update_all_checksums(out)
-    assert (code, place) in found(out)
+    edit(change_folder / file, old, new)
+    update_all_checksums(change_folder)
+    assert (code, place) in error_locations(change_folder)
 
 
-def test_a_removal_is_reported_even_if_the_checksums_were_updated(out: Path) -> None:
-    (out / ETCD).unlink()
-    shutil.rmtree(out / "hosts/master1/lib")
-    shutil.rmtree(out / "hosts/master3")
-    update_all_checksums(out)
-    assert found(out) >= {
+def test_a_removal_is_reported_even_if_the_checksums_were_updated(change_folder: Path) -> None:
+    (change_folder / ETCD).unlink()
+    shutil.rmtree(change_folder / "hosts/master1/lib")
+    shutil.rmtree(change_folder / "hosts/master3")
+    update_all_checksums(change_folder)
+    assert error_locations(change_folder) >= {
         ("old-address-in-manifest", ETCD),
         ("library-changed", "hosts/master1/lib"),
         ("host-file-missing", "hosts/master3/runbook.sh"),
     }
-    assert "library-of-this-release" not in [p.code for p in review(out)]
+    assert "library-of-this-release" not in [p.code for p in review(change_folder)]
 
 
-def as_other_release(out: Path, library_line: str = "") -> None:
+def convert_to_other_release(change_folder: Path, library_line: str = "") -> None:
     """Turn the folder into a consistent one of another release, optionally with one more line in its library."""
-    digest = hashlib.sha256((out / "change.json").read_bytes()).hexdigest()[:12]
-    edit(out / "change.json", f'"version": "{__version__}"', '"version": "99.0.0"')
-    other_digest = hashlib.sha256((out / "change.json").read_bytes()).hexdigest()[:12]
+    digest = hashlib.sha256((change_folder / "change.json").read_bytes()).hexdigest()[:12]
+    edit(change_folder / "change.json", f'"version": "{__version__}"', '"version": "99.0.0"')
+    other_digest = hashlib.sha256((change_folder / "change.json").read_bytes()).hexdigest()[:12]
     library = {**library_files(), "lib/all.sh": library_files()["lib/all.sh"] + library_line}
-    edit(out / "run.sh", digest, other_digest)
-    for runbook in out.glob("hosts/*/runbook.sh"):
+    edit(change_folder / "run.sh", digest, other_digest)
+    for runbook in change_folder.glob("hosts/*/runbook.sh"):
         edit(runbook, digest, other_digest)
         edit(runbook, release_checksum(), library_checksum(library))
         (runbook.parent / "lib/all.sh").write_text(library["lib/all.sh"])
-    update_all_checksums(out)
+    update_all_checksums(change_folder)
 
 
 @pytest.mark.parametrize(
     ("library_line", "code"), [("", "library-of-this-release"), ("LATER=1\n", "library-of-other-release")]
 )
-def test_a_folder_of_another_release_gets_a_note_and_status_0(out: Path, library_line: str, code: str) -> None:
-    as_other_release(out, library_line)
-    assert [p.code for p in review(out)] == ["other-release", code, "bootstrap-member"]
-    ran = CliRunner().invoke(app, ["review", str(out)])
-    assert ran.exit_code == 0 and "99.0.0" in ran.stderr and "NOT compared" in ran.stdout
+def test_a_folder_of_another_release_gets_a_note_and_status_0(
+    change_folder: Path, library_line: str, code: str
+) -> None:
+    convert_to_other_release(change_folder, library_line)
+    assert [p.code for p in review(change_folder)] == ["other-release", code, "bootstrap-member"]
+    result = CliRunner().invoke(app, ["review", str(change_folder)])
+    assert result.exit_code == 0 and "99.0.0" in result.stderr and "NOT compared" in result.stdout
 
 
-def test_an_altered_library_of_another_release_is_reported(out: Path) -> None:
-    as_other_release(out, "LATER=1\n")
-    edit(out / "hosts/master2/lib/all.sh", "LATER=1", "LATER=2")
-    update_all_checksums(out)
-    assert found(out) == {("library-changed", "hosts/master2/lib")}
+def test_an_altered_library_of_another_release_is_reported(change_folder: Path) -> None:
+    convert_to_other_release(change_folder, "LATER=1\n")
+    edit(change_folder / "hosts/master2/lib/all.sh", "LATER=1", "LATER=2")
+    update_all_checksums(change_folder)
+    assert error_locations(change_folder) == {("library-changed", "hosts/master2/lib")}
 
 
-def test_a_manifest_and_change_json_edited_together_fail_verification(out: Path) -> None:
-    path = out / "hosts/master2/manifests/etcd.yaml"
+def test_a_manifest_and_change_json_edited_together_fail_verification(change_folder: Path) -> None:
+    path = change_folder / "hosts/master2/manifests/etcd.yaml"
     before = hashlib.sha256(path.read_bytes()).hexdigest()
     edit(path, "snapshot-count=10000", "snapshot-count=1")
-    edit(out / "change.json", before, hashlib.sha256(path.read_bytes()).hexdigest())
-    update_all_checksums(out)
-    assert ("rewrite-mismatch", ETCD) in found(out)
+    edit(change_folder / "change.json", before, hashlib.sha256(path.read_bytes()).hexdigest())
+    update_all_checksums(change_folder)
+    assert ("rewrite-mismatch", ETCD) in error_locations(change_folder)
 
 
-def test_a_host_folder_without_a_member_is_reported(out: Path) -> None:
-    (out / "hosts/master9").mkdir()
-    (out / "hosts/master9/x").write_text("x")
-    assert ("unexpected-host-folder", "hosts/master9") in found(out)
+def test_a_host_folder_without_a_member_is_reported(change_folder: Path) -> None:
+    (change_folder / "hosts/master9").mkdir()
+    (change_folder / "hosts/master9/x").write_text("x")
+    assert ("unexpected-host-folder", "hosts/master9") in error_locations(change_folder)
 
 
 @pytest.mark.parametrize("text", ["", "[]", "nope", "{}", "[" * 100_000, json.dumps({"format": 1, "members": []})])
-def test_an_invalid_change_json_is_reported_without_a_traceback(out: Path, text: str) -> None:
-    (out / "change.json").write_text(text)
-    assert any(code.startswith("change-json-") for code, file in found(out) if file == "change.json")
+def test_an_invalid_change_json_is_reported_without_a_traceback(change_folder: Path, text: str) -> None:
+    (change_folder / "change.json").write_text(text)
+    assert any(
+        code.startswith("change-json-") for code, file in error_locations(change_folder) if file == "change.json"
+    )
 
 
 def test_an_unrelated_folder_is_refused(tmp_path: Path) -> None:

@@ -58,25 +58,31 @@ w2 ip=10.4.0.21 cluster_name=stage
 """
 DOUBTFUL = "table-address-column-doubtful"
 REFUSED = {
-    "a node without an address": ("NAME INTERNAL-IP\ncp1 10.2.0.1\ncp2 <none>", Expected("table-address-missing", "cp2")),
-    "words in place of addresses": (table("name,old,new", "now") + "\nzeus,ask Ann,", Expected("address-not-ip", "ask Ann")),
+    "a node without an address": ("NAME INTERNAL-IP\ncp1 10.2.0.1\ncp2 <none>",
+        Expected("table-address-missing", "cp2")),
+    "words in place of addresses": (table("name,old,new", "now") + "\nzeus,ask Ann,",
+        Expected("address-not-ip", "ask Ann")),
     "a number as the new address": (
         "cp1 10.2.0.1 10.3.0.1\ncp2 10.2.0.2 192168110110", Expected("address-not-ip", hint="spreadsheet")),
     "a leading zero": ("name,old,new\ncp1,10.2.0.1,10.3.0.010", Expected("address-not-ip", hint="leading zeros")),
     "an empty cell in aligned columns": (ALIGNED, Expected("member-address-missing", "cp2", place="t:3")),
-    "the same without a header": (ALIGNED.partition("\n")[2], Expected("table-first-address-empty", place="t:2")),
+    "an empty cell in aligned columns without a header": (ALIGNED.partition("\n")[2],
+        Expected("table-first-address-empty", place="t:2")),
     "a dash as the old address": ("cp1 10.2.0.1 10.3.0.1\ncp2 - 10.9.0.2", Expected("table-first-address-empty")),
-    "only the new address": ("name old new\ncp1 10.2.0.1 10.3.0.1\ncp2 10.3.0.2", Expected("table-single-address-ambiguous")),
+    "only the new address": ("name old new\ncp1 10.2.0.1 10.3.0.1\ncp2 10.3.0.2",
+        Expected("table-single-address-ambiguous")),
     "a line break in a name": ('name,old,new\n"cp1\nleader",10.2.0.1,10.3.0.1', Expected("invalid-name", "cp1 leader")),
     "an escape beyond Unicode": ('kind: "\\U99999999"', Expected("invalid-yaml")),
     "a struck-out new address": ("|name|old|new|\n|cp1|10.2.0.1|~~10.3.0.1~~|", Expected("address-not-ip")),
     "a new iLO address": (table("Hostname,IP,New iLO IP", "now"), Expected(DOUBTFUL, "New iLO IP", hint="name,old,-")),
     "only BMC addresses": (table("Hostname,BMC", "no"), Expected(DOUBTFUL, "BMC")),
     "a new address in another network": (table("host,old ip,NewPublicIP", "now"), Expected(DOUBTFUL, "NewPublicIP")),
-    "a variable for IPMI": ("[etcd]\ncp1 ansible_host=10.2.0.1 new_ipmi_ip=10.9.0.1", Expected(DOUBTFUL, "new_ipmi_ip")),
+    "a variable for IPMI": ("[etcd]\ncp1 ansible_host=10.2.0.1 new_ipmi_ip=10.9.0.1",
+        Expected(DOUBTFUL, "new_ipmi_ip")),
     "two clusters": (TWO_CLUSTERS, Expected("table-several-clusters", "Prod EU", "stage", hint="--cluster Prod-EU")),
     "two clusters in an inventory": (INVENTORY, Expected("table-several-clusters", "prod", "stage")),
-    "merged cells for the cluster": (TWO_CLUSTERS + ",cp2,10.4.0.2,10.5.0.2", Expected("table-cluster-missing", place="t:4")),
+    "merged cells for the cluster": (TWO_CLUSTERS + ",cp2,10.4.0.2,10.5.0.2",
+        Expected("table-cluster-missing", place="t:4")),
 }  # fmt: skip
 
 
@@ -93,19 +99,21 @@ def test_an_unknown_word_for_all_members_does_not_turn_the_vip_into_a_member() -
 
 READ = {
     "Jira": ("||Host||New IP||Old IP||\n|cp1|10.3.0.1|10.2.0.1|", MOVES[:1]),
-    "Markdown with emphasis": ("| **Host** | New IP | Old IP |\n|-|-|-|\n| `cp1` | **10.3.0.1** | ~~10.2.0.1~~ |", MOVES[:1]),
+    "Markdown with emphasis": ("| **Host** | New IP | Old IP |\n|-|-|-|\n| `cp1` | **10.3.0.1** | ~~10.2.0.1~~ |",
+        MOVES[:1]),
     "gateways and netmasks": (
         "Hostname,Old IP,Old Netmask,Old Gateway,New IP,New Netmask,New Gateway\n"
         "cp1,10.2.0.1,255.255.255.0,10.2.0.254,10.3.0.1,255.255.255.0,10.3.0.254", MOVES[:1]),
     "an empty last cell in aligned columns": (ALIGNED.replace("          10.9.0.2", "10.2.0.2"), [MOVES[0], OLD[1]]),
     "an empty site in aligned columns": (
         "name  site  old       new\ncp1   fra   10.2.0.1  10.3.0.1\ncp2         10.2.0.2  10.3.0.2", MOVES),
-    "the same network in both titles": (table("host,Old Mgmt IP,New Management IP", "now"), MOVES),
+    "the same network in both headers": (table("host,Old Mgmt IP,New Management IP", "now"), MOVES),
     "a quote that is never closed": (table("name,old,new,comment", "nowx").replace("fra0", '"fra0'), MOVES),
-    "an IPv6 address in the first column": ("old,new,name\n2001:db8::1,2001:db8:1::1,a", [("a", "2001:db8::1", "2001:db8:1::1")]),
-    "a second line of titles": (table("name,old,new\ntext,IPv4,IPv4", "now"), MOVES),
+    "an IPv6 address in the first column": ("old,new,name\n2001:db8::1,2001:db8:1::1,a",
+        [("a", "2001:db8::1", "2001:db8:1::1")]),
+    "a second header line": (table("name,old,new\ntext,IPv4,IPv4", "now"), MOVES),
     "a heading like the names": ("k8s\nk8s1 10.2.0.1", [("k8s1", "10.2.0.1", None)]),
-    "a title with a remark": (table("host,IP,New IP (VLAN 110)", "now"), MOVES),
+    "a header with a remark": (table("host,IP,New IP (VLAN 110)", "now"), MOVES),
     "one cluster in merged cells": ("cluster,name,old,new\nprod,cp1,10.2.0.1,10.3.0.1\n,cp2,10.2.0.2,10.3.0.2", MOVES),
     "a comment that mentions a command": (table("name,old,new,comment", "nowx").replace("fra1", "has etcdctl"), MOVES),
 }  # fmt: skip
@@ -124,14 +132,14 @@ def test_the_user_decides_about_a_doubtful_column(columns: str, rows: list[tuple
 
 @pytest.mark.parametrize("columns", [[], ["--columns", "-,name,old,new"]])
 def test_the_option_cluster_selects_the_rows(columns: list[str], tmp_path: Path) -> None:
-    words = ["init", str(tmp_path), "--from", "-", "--cluster", "prod-eu", *columns]
-    assert CliRunner().invoke(app, words, input=TWO_CLUSTERS).exit_code == 0
+    arguments = ["init", str(tmp_path), "--from", "-", "--cluster", "prod-eu", *columns]
+    assert CliRunner().invoke(app, arguments, input=TWO_CLUSTERS).exit_code == 0
     assert [(m.name, str(m.old), str(m.new)) for m in load_mapping(tmp_path).members] == MOVES[:1]
 
 
 def test_the_option_cluster_selects_the_workers_of_an_inventory() -> None:
-    read = read_table(INVENTORY, "t", parse_import_options(None, None, "stage"))
-    assert ([row.name for row in (*read.rows, *read.workers)], read.problems) == (["cp2", "w2"], ())
+    parsed = read_table(INVENTORY, "t", parse_import_options(None, None, "stage"))
+    assert ([row.name for row in (*parsed.rows, *parsed.workers)], parsed.problems) == (["cp2", "w2"], ())
     assert read_table(INVENTORY, "t", parse_import_options(None, None, "test")).problems == (
         Expected("table-several-clusters"),
     )

@@ -11,24 +11,24 @@ CONFIGMAP = (
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kubeadm-config}\ndata:\n  ClusterConfiguration: |\n    a: b\n"
 )
 PLAN = "host,role,old,new\ncp1,master,10.2.0.1,10.3.0.1\ncp2,master,10.2.0.2,10.3.0.2\nw1,worker,10.2.0.21,10.3.0.21\n"
-LEFT = "worker role: w1"
+WORKER_NOTE = "worker role: w1"
 
 READ = [
     ("KubeOne's file: the private address is etcd's", KUBEONE, OLD, ""),
     ("k0sctl's file", K0SCTL, OLD, "k0s is not supported"),
-    ("k0sctl's file, its worker", K0SCTL, OLD, LEFT),
+    ("k0sctl's file, its worker", K0SCTL, OLD, WORKER_NOTE),
     ("kubeadm's ClusterStatus", STATUS, OLD, "ClusterStatus"),
     ("kubeadm-config with ClusterStatus",
      f"{CONFIGMAP}  ClusterStatus: |\n" + "".join(f"    {line}\n" for line in STATUS.splitlines()), OLD, ""),
-    ("kubeasz' hosts file: its etcd is called etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
+    ("kubeasz' hosts file: members are named etcd-ADDRESS", KUBEASZ, ETCD, "k8s_nodename"),
     ("RKE's cluster.yml", RKE, OLD, ""),
-    ("a column role", PLAN, MOVES, ""),
-    ("a column role in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
+    ("a role column", PLAN, MOVES, ""),
+    ("a role column in Chinese", PLAN.replace("host,role,old,new", "主机名,角色,旧IP,新IP").replace("master", "主节点")
      .replace("worker", "工作节点"), MOVES, ""),
-    ("a column role, no titles", PLAN.partition("\n")[2], MOVES, ""),
-    ("a column role behind the addresses",
+    ("a role column, no header", PLAN.partition("\n")[2], MOVES, ""),
+    ("a role column after the addresses",
      "cp1 10.2.0.1 10.3.0.1 master\ncp2 10.2.0.2 10.3.0.2 master\nw1 10.2.0.21 10.3.0.21 node", MOVES, ""),
-    ("hosts that are called by their roles", "master 10.2.0.1\nworker 10.2.0.2",
+    ("hosts that are named after their roles", "master 10.2.0.1\nworker 10.2.0.2",
      [("master", "10.2.0.1", None)], "names: worker"),
 ]  # fmt: skip
 
@@ -48,12 +48,12 @@ def test_workers_are_excluded_if_the_user_names_the_columns() -> None:
 REFUSED = [
     ("kubeadm-config of Kubernetes 1.22 and later", CONFIGMAP, Expected("kubeadm-config-without-members", "ConfigMap")),
     (
-        "workers alone",
+        "only workers",
         "host,role,old\nw1,worker,10.2.0.21\nw2,worker,10.2.0.22",
         Expected("only-workers"),
     ),
     (
-        "k0sctl's workers alone",
+        "only workers in k0sctl's file",
         K0SCTL.replace("controller+worker", "worker").replace("controller", "worker"),
         Expected("only-workers"),
     ),

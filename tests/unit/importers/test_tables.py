@@ -13,8 +13,8 @@ master1 192.168.100.10 192.168.110.10
 master2 192.168.100.11 192.168.110.11
 master3 192.168.100.12 192.168.110.12
 """
-FULL = [(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.110.1{n}") for n in range(3)]
-OPEN = [(name, old, None) for name, old, _ in FULL]
+MOVES = [(f"master{n + 1}", f"192.168.100.1{n}", f"192.168.110.1{n}") for n in range(3)]
+OLD_ONLY = [(name, old, None) for name, old, _ in MOVES]
 
 SIMPLE = """$ ETCDCTL_API=3 etcdctl --endpoints=https://192.168.100.10:2379 --cacert=/x/ca.crt member list
 e2ef974167ea1d35, started, master1, https://192.168.100.10:2380, https://192.168.100.10:2379
@@ -31,25 +31,25 @@ TABLE = (
 )
 ETCD2 = "".join(
     f"e2ef974167ea1d3{n}: name={name} peerURLs=https://{old}:2380 clientURLs=https://{old}:2379 isLeader={n == 0}\n"
-    for n, (name, old, _) in enumerate(FULL)
+    for n, (name, old, _) in enumerate(MOVES)
 )
 
-QUOTED = "\ufeffName;Alt;Neu\n" + "\n".join('"' + '";"'.join(r) + '"' for r in FULL)
+QUOTED = "\ufeffName;Alt;Neu\n" + "\n".join('"' + '";"'.join(r) + '"' for r in MOVES)
 
-SHAPES = [
-    ("a table with a Chinese header", CHINESE_TABLE, FULL),
-    ("a CSV with commas", "name,old,new\n" + "\n".join(",".join(r) for r in FULL), FULL),
-    ("a CSV with semicolons, quotes and a byte order mark", QUOTED, FULL),
-    ("tabs and CRLF, no header", "\r\n".join("\t".join(r) for r in FULL), FULL),
-    ("a Markdown table", "| n | o | n |\n|---|---|---|\n" + "\n".join(f"| {' | '.join(r)} |" for r in FULL), FULL),
-    ("a numbered table", "\n".join(f"{n} {' '.join(r)}" for n, r in enumerate(FULL)), FULL),
-    ("a table with prefix lengths", "\n".join(f"{a} {b}/24 {c}/24" for a, b, c in FULL), FULL),
-    ("a table without new addresses", "\n".join(f"{a} {b}" for a, b, _ in FULL), OPEN),
-    ("member list, simple, with its command", SIMPLE, OPEN),
-    ("member list, table", TABLE, OPEN[:2]),
-    ("member list of etcd 2", ETCD2, OPEN),
-    ("the same list twice", SIMPLE + SIMPLE, OPEN),
-    ("names after the addresses", "192.168.100.10 192.168.110.10 master1", FULL[:1]),
+FORMATS = [
+    ("a table with a Chinese header", CHINESE_TABLE, MOVES),
+    ("a CSV with commas", "name,old,new\n" + "\n".join(",".join(r) for r in MOVES), MOVES),
+    ("a CSV with semicolons, quotes and a byte order mark", QUOTED, MOVES),
+    ("tabs and CRLF, no header", "\r\n".join("\t".join(r) for r in MOVES), MOVES),
+    ("a Markdown table", "| n | o | n |\n|---|---|---|\n" + "\n".join(f"| {' | '.join(r)} |" for r in MOVES), MOVES),
+    ("a numbered table", "\n".join(f"{n} {' '.join(r)}" for n, r in enumerate(MOVES)), MOVES),
+    ("a table with prefix lengths", "\n".join(f"{a} {b}/24 {c}/24" for a, b, c in MOVES), MOVES),
+    ("a table without new addresses", "\n".join(f"{a} {b}" for a, b, _ in MOVES), OLD_ONLY),
+    ("member list, simple, with its command", SIMPLE, OLD_ONLY),
+    ("member list, table", TABLE, OLD_ONLY[:2]),
+    ("member list of etcd 2", ETCD2, OLD_ONLY),
+    ("the same list twice", SIMPLE + SIMPLE, OLD_ONLY),
+    ("names after the addresses", "192.168.100.10 192.168.110.10 master1", MOVES[:1]),
     ("IPv6", "a,2001:DB8::1,2001:db8:1::1", [("a", "2001:db8::1", "2001:db8:1::1")]),
     ("IPv6 in a member list", "e2ef974167ea1d35, started, a, https://[2001:db8::1]:2380", [("a", "2001:db8::1", None)]),
     ("a name of hex letters", "cafe 192.0.2.1 192.0.2.2", [("cafe", "192.0.2.1", "192.0.2.2")]),
@@ -57,14 +57,14 @@ SHAPES = [
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(("name", "text", "rows"), SHAPES, ids=[c[0] for c in SHAPES])
+@pytest.mark.parametrize(("name", "text", "rows"), FORMATS, ids=[c[0] for c in FORMATS])
 def test_a_table_is_read(name: str, text: str, rows: list[tuple[str, str, str | None]]) -> None:
     table = read_table(text)
     assert table.problems == ()
     assert [(r.name, str(r.old), str(r.new) if r.new else None) for r in table.rows] == rows
 
 
-WRONG = [
+REFUSED = [
     ("nothing", "", Expected("table-empty")),
     ("only a header", "name old new\n", Expected("table-empty")),
     ("a number too large", "a 192.168.100.300 192.168.110.10", Expected("address-not-ip", "192.168.100.300")),
@@ -84,7 +84,7 @@ WRONG = [
 ]
 
 
-@pytest.mark.parametrize(("name", "text", "expected"), WRONG, ids=[c[0] for c in WRONG])
+@pytest.mark.parametrize(("name", "text", "expected"), REFUSED, ids=[c[0] for c in REFUSED])
 def test_a_table_is_refused_with_its_line(name: str, text: str, expected: Expected) -> None:
     problems = read_table(text, "t.csv").problems
     assert problems == (expected,)

@@ -49,11 +49,11 @@ w1 ip=10.2.0.21
 """
 
 
-def written(table: str, with_comments: bool = False) -> Any:
+def mapping_data(table: str, with_comments: bool = False) -> Any:
     """Return the data of the mapping that `init` writes for a table, perhaps with the keys that it comments out."""
-    read = read_table(table)
-    assert read.problems == ()
-    text = mapping_text(draft_of("prod", read))
+    parsed = read_table(table)
+    assert parsed.problems == ()
+    text = mapping_text(draft_of("prod", parsed))
     if with_comments:
         text = re.sub(r"(?m)^# (workers:$|api_address: |  - {name)", r"\1", text)
     return yaml.safe_load(text)
@@ -61,7 +61,7 @@ def written(table: str, with_comments: bool = False) -> Any:
 
 COMPLETE = {
     "roles": PLAN,
-    "roles without titles": PLAN.partition("\n")[2],
+    "roles without a header": PLAN.partition("\n")[2],
     "a VIP without a name": PLAN.replace("api,vip", ",API VIP"),
     "hosts that are not nodes": PLAN + "files,nfs,10.2.0.40,10.3.0.40\nlb1,lb,10.2.0.41,\n",
     "a member that is also a worker": PLAN + "cp1,worker,10.2.0.10,10.3.0.10\n",
@@ -71,19 +71,19 @@ COMPLETE = {
 
 @pytest.mark.parametrize("case", COMPLETE)
 def test_members_workers_and_the_vip_are_kept_apart(case: str) -> None:
-    data = written(COMPLETE[case])
+    data = mapping_data(COMPLETE[case])
     assert (data["members"], data["workers"], data["api_address"]) == (MEMBERS, WORKERS, VIP)
 
 
 @pytest.mark.parametrize("line", ["{} {} {}", "{}: {} -> {}", "{},{},{}"])
 def test_without_roles_the_names_decide(line: str) -> None:
     rows = [("cp1", "10.2.0.10", "10.3.0.10"), ("api-vip", *VIP.values()), ("worker1", "10.2.0.21", "10.3.0.21")]
-    data = written("\n".join(line.format(*row) for row in rows))
+    data = mapping_data("\n".join(line.format(*row) for row in rows))
     assert (data["members"], [w["name"] for w in data["workers"]], data["api_address"]) == (MEMBERS, ["worker1"], VIP)
 
 
 def test_a_role_overrides_the_name() -> None:
-    data = written(PLAN.replace("cp1", "worker-vip"))
+    data = mapping_data(PLAN.replace("cp1", "worker-vip"))
     assert [member["name"] for member in data["members"]] == ["worker-vip"]
 
 
@@ -93,7 +93,8 @@ LISTS = {
     "Kubespray": INVENTORY,
     "kubeasz": "[etcd]\n10.2.0.10\n[kube_master]\n10.2.0.10\n[kube_node]\n10.2.0.21 k8s_nodename=w1\n",
     "KubeKey": KUBEKEY,
-    "KubeOne": "apiVersion: kubeone.k8c.io/v1beta2\ncontrolPlane: {hosts: [{publicAddress: 10.2.0.10, hostname: cp1}]}\n"
+    "KubeOne": "apiVersion: kubeone.k8c.io/v1beta2\n"
+    "controlPlane: {hosts: [{publicAddress: 10.2.0.10, hostname: cp1}]}\n"
     "staticWorkers: {hosts: [{publicAddress: 10.2.0.21, hostname: w1}]}\n",
 }
 
@@ -101,8 +102,8 @@ LISTS = {
 @pytest.mark.parametrize("case", LISTS)
 def test_a_list_of_nodes_has_its_workers_as_comments(case: str) -> None:
     """With release 0.3.0, such a mapping was complete once its members had new addresses."""
-    assert "workers" not in written(LISTS[case])
-    assert written(LISTS[case], with_comments=True)["workers"] == [{"name": "w1", "old": "10.2.0.21", "new": None}]
+    assert "workers" not in mapping_data(LISTS[case])
+    assert mapping_data(LISTS[case], with_comments=True)["workers"] == [{"name": "w1", "old": "10.2.0.21", "new": None}]
 
 
 @pytest.mark.parametrize("role", ["mastre", ""])
@@ -128,18 +129,18 @@ def test_a_member_that_takes_the_old_address_of_another_is_refused(new: str, cod
 
 @pytest.mark.parametrize("table", [PLAN + "web,vip,10.2.0.6,10.3.0.6\n", PLAN.replace("10.3.0.5", "10.2.0.5")])
 def test_a_vip_that_is_ambiguous_or_stays_is_only_noted(table: str) -> None:
-    assert "api_address" not in written(table)
+    assert "api_address" not in mapping_data(table)
     assert any("10.2.0.5" in note for note in read_table(table).notes)
 
 
 @pytest.mark.parametrize("table", [PLAN.replace("10.3.0.10", "10.2.0.10"), "cp1 10.2.0.10 -> 10.2.0.10"])
 def test_a_host_with_the_same_address_twice_stays(table: str) -> None:
-    assert written(table)["members"] == [{"name": "cp1", "old": "10.2.0.10", "stays": True}]
+    assert mapping_data(table)["members"] == [{"name": "cp1", "old": "10.2.0.10", "stays": True}]
 
 
 @pytest.mark.parametrize(("etcd", "name"), [("", "etcd-cp1"), ("kubekey", "etcd-cp1"), ("kubeadm", "cp1")])
 def test_kubekey_gives_the_member_name_the_vip_and_hosts_file(etcd: str, name: str) -> None:
-    data = written(KUBEKEY + (f"  etcd: {{type: {etcd}}}\n" if etcd else ""), with_comments=True)
+    data = mapping_data(KUBEKEY + (f"  etcd: {{type: {etcd}}}\n" if etcd else ""), with_comments=True)
     assert [member["name"] for member in data["members"]] == [name]
     assert (data["api_address"], data["hosts_file"]) == ({"old": "10.2.0.5", "new": None}, True)
 
@@ -152,11 +153,13 @@ w1,worker,10.2.0.21/24,10.3.1.21/23,10.3.0.1
 
 
 def test_networks_come_from_prefix_lengths_and_a_gateway_column() -> None:
-    assert written(WITH_PREFIXES)["networks"] == [{"old": "10.2.0.0/24", "new": "10.3.0.0/23", "gateway": "10.3.0.1"}]
+    assert mapping_data(WITH_PREFIXES)["networks"] == [
+        {"old": "10.2.0.0/24", "new": "10.3.0.0/23", "gateway": "10.3.0.1"}
+    ]
 
 
 def test_networks_do_not_turn_a_change_of_members_into_a_move_of_the_cluster() -> None:
-    assert "networks" not in written("\n".join(WITH_PREFIXES.splitlines()[:2]))
+    assert "networks" not in mapping_data("\n".join(WITH_PREFIXES.splitlines()[:2]))
 
 
 def test_guessed_networks_are_a_comment_that_can_be_activated() -> None:

@@ -22,7 +22,7 @@ from tests.support.collect_command import files, output_of, problems_of
 from tests.support.problem_matcher import Expected
 
 EXAMPLE = ROOT / "examples" / "three-masters"
-# A fake of `ssh HOST COMMAND`. The folder HOST is that host's /etc/kubernetes. Four special hosts fail in different ways.
+# A fake of `ssh HOST COMMAND`. The folder HOST is that host's /etc/kubernetes. Four hosts fail in different ways.
 SSH = """#!/bin/bash
 cd "${0%/*}"
 case $1 in
@@ -47,7 +47,7 @@ def remote_hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def mapping(folder: Path, **ssh: str) -> Path:
+def write_mapping(folder: Path, **ssh: str) -> Path:
     """Write the example's mapping without facts and without new addresses."""
     data = yaml.safe_load((EXAMPLE / "mapping.yaml").read_text())
     for member in data["members"]:
@@ -60,7 +60,7 @@ def mapping(folder: Path, **ssh: str) -> Path:
 def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(
     remote_hosts: Path, tmp_path: Path
 ) -> None:
-    folder = mapping(tmp_path / "prod")
+    folder = write_mapping(tmp_path / "prod")
     assert "master3: 6 files, 6 new or changed" in output_of(0, "collect", folder)
     assert files(folder / "facts") == files(EXAMPLE / "facts")
     (remote_hosts / "master1/manifests/kube-scheduler.yaml").unlink()
@@ -83,7 +83,7 @@ def test_every_host_is_collected_and_a_second_run_updates_only_changed_files(
 def test_an_unreachable_host_is_reported_and_the_others_are_collected(
     remote_hosts: Path, tmp_path: Path, host: str, expected: Expected, reported_problems: list[Problem]
 ) -> None:
-    folder = mapping(tmp_path / "prod", master2=host)
+    folder = write_mapping(tmp_path / "prod", master2=host)
     out = output_of(1, "collect", folder)
     assert reported_problems == [expected] and reported_problems[0].fact in out
     assert sorted(p.name for p in (folder / "facts").iterdir()) == ["master1", "master3"]
@@ -94,7 +94,7 @@ def test_collect_writes_a_mapping_if_there_is_none(remote_hosts: Path, tmp_path:
     assert "3 members" in output_of(0, "collect", folder, "--host", "master1", "--host", "master2", "--host", "master3")
     data = yaml.safe_load((folder / "mapping.yaml").read_text())
     assert data["members"][1] == {"name": "master2", "old": "192.168.100.11", "new": None, "ssh": "master2"}
-    assert Expected("member-address-missing", "master1", key="members.0.new") in said_by_plan(folder)
+    assert Expected("member-address-missing", "master1", key="members.0.new") in plan_problems(folder)
     assert Expected("file-exists", place="mapping.yaml") in problems_of("collect", folder, "--host", "master1")
 
 
@@ -119,7 +119,7 @@ def test_a_host_of_another_cluster_with_the_same_names_is_excluded(
     (remote_hosts / "master1/pki/etcd/ca.crt").write_text(
         "-----BEGIN CERTIFICATE-----\nb3RoZXI=\n-----END CERTIFICATE-----\n"
     )
-    output_of(1, "collect", mapping(tmp_path / "prod"))
+    output_of(1, "collect", write_mapping(tmp_path / "prod"))
     assert reported_problems == [Expected("etcd-ca-differs", key="master1")]
     assert sorted(p.name for p in (tmp_path / "prod/facts").iterdir()) == ["master2", "master3"]
 
@@ -147,17 +147,17 @@ def test_a_mapping_without_addresses_is_refused(remote_hosts: Path, tmp_path: Pa
     assert Expected("member-address-missing", "master1") in problems_of("collect", tmp_path / "prod")
 
 
-def said_by_plan(folder: Path) -> tuple[Problem, ...]:
+def plan_problems(folder: Path) -> tuple[Problem, ...]:
     return problems_of("plan", folder)
 
 
-def archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
-    made = io.BytesIO()
-    with tarfile.open(fileobj=made, mode="w") as tar:
+def make_archive(*members: tuple[tarfile.TarInfo, bytes]) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
         for member, content in members:
             member.size = len(content)
             tar.addfile(member, io.BytesIO(content))
-    return made.getvalue()
+    return buffer.getvalue()
 
 
 def test_only_known_files_are_extracted_from_an_archive() -> None:
@@ -166,14 +166,16 @@ def test_only_known_files_are_extracted_from_an_archive() -> None:
     others = [
         tarfile.TarInfo(n) for n in ("../mapping.yaml", "/etc/x", "manifests/../../x", "manifests/a/b", "admin.conf")
     ]
-    sent = archive(
+    sent = make_archive(
         (link, b""), *((other, b"x") for other in others), (tarfile.TarInfo("./manifests/etcd.yaml"), b"kind: Pod")
     )
     assert unpack_archive(sent, "m", "m") == {"manifests/etcd.yaml": b"kind: Pod"}
     with pytest.raises(Refused) as with_key:
-        unpack_archive(archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
+        unpack_archive(make_archive((tarfile.TarInfo("etcd.env"), b"-----BEGIN RSA PRIVATE KEY-----")), "m", "m")
     with pytest.raises(Refused) as with_token:
-        unpack_archive(archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m")
+        unpack_archive(
+            make_archive((tarfile.TarInfo("manifests/a.yaml"), b"- --token=abcdef.0123456789abcdef")), "m", "m"
+        )
     assert with_key.value.problems == (Expected("private-key-in-facts", "etcd.env"),)
     assert with_token.value.problems == (Expected("token-in-facts", "manifests/a.yaml"),)
 
@@ -181,26 +183,30 @@ def test_only_known_files_are_extracted_from_an_archive() -> None:
 NOW = f"{datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
 LAST_WEEK = f"{datetime.now(timezone.utc) - timedelta(days=7):%Y-%m-%dT%H:%M:%SZ}"
 OLD, NEW = "address\t192.168.100.10/24\teth0\tstays\n", "address\t192.168.110.10/24\teth0\tstays\n"
-SAID = {
-    "all is well": (f"collected\t{NOW}\nkubelet\tv1.20.2\n{OLD}space\t9000000\t80000\nresolves\t192.0.2.1\n", "rolling", None),
-    "nothing but noise": ("address\tx\n\x00\nspace\t-1\nspace\nnetwork\t1\ncollected\tnever\n", "rolling", None),
+HOST_STATES = {
+    "a healthy host": (f"collected\t{NOW}\nkubelet\tv1.20.2\n{OLD}space\t9000000\t80000\nresolves\t192.0.2.1\n",
+        "rolling", None),
+    "only invalid lines": ("address\tx\n\x00\nspace\t-1\nspace\nnetwork\t1\ncollected\tnever\n", "rolling", None),
     "old facts": (f"collected\t{LAST_WEEK}\n{OLD}", "rolling",
      Expected("facts-outdated", "master1", LAST_WEEK[:10], severity="warning")),
-    "a lease": (OLD.replace("stays", "lease"), "rolling",
+    "a DHCP lease": (OLD.replace("stays", "lease"), "rolling",
      Expected("address-from-dhcp", "192.168.100.10", "master1", severity="warning")),
-    "no room": (f"{OLD}space\t300000\t80000\n", "rolling", Expected("low-disk-space", "master1", "292 MiB", severity="warning")),
-    "its own name": (f"{OLD}resolves\t::1 192.168.100.10\n", "rolling",
+    "low disk space": (f"{OLD}space\t300000\t80000\n", "rolling",
+        Expected("low-disk-space", "master1", "292 MiB", severity="warning")),
+    "the host name resolves to the old address": (f"{OLD}resolves\t::1 192.168.100.10\n", "rolling",
      Expected("host-name-resolves-to-old-address", "master1", "192.168.100.10", severity="note")),
-    "the next boot": (
+    "the old address in netplan": (
         f"{OLD}network\t192.168.100.10\t/etc/netplan/1.yaml\n",
         "rolling",
         Expected("old-address-in-network-config", "/etc/netplan/1.yaml", "master1", "192.168.100.10", severity="note"),
     ),
-    "a key elsewhere": (f"{OLD}ca-key\telsewhere\n", "rolling", Expected("ca-key-not-on-host", "master1", severity="note")),
-    "it has moved": (NEW, "rolling", Expected("old-address-already-removed", "master1", severity="warning")),
-    "it has moved, bridge": (NEW, "bridge", None),
-    "nobody has moved": (OLD, "bridge", Expected("bridge-not-needed", key="method", severity="warning")),
-    "a member more": (f"{OLD}member\tm9\tx\n", "rolling", Expected("member-not-in-mapping", "m9", severity="warning")),
+    "no CA key on the host": (f"{OLD}ca-key\telsewhere\n", "rolling",
+        Expected("ca-key-not-on-host", "master1", severity="note")),
+    "the host has moved": (NEW, "rolling", Expected("old-address-already-removed", "master1", severity="warning")),
+    "the host has moved, bridge": (NEW, "bridge", None),
+    "no host has moved, bridge": (OLD, "bridge", Expected("bridge-not-needed", key="method", severity="warning")),
+    "an extra member": (f"{OLD}member\tm9\tx\n", "rolling",
+        Expected("member-not-in-mapping", "m9", severity="warning")),
     "a client of etcd": (
         f"{OLD}caller\t127.0.0.1\ncaller\t192.168.100.10\ncaller\t[::ffff:192.0.2.7]\n",
         "rolling",
@@ -209,7 +215,8 @@ SAID = {
     "keepalived": (
         f"{OLD}virtual\t192.168.100.100/24\t/etc/keepalived/a.conf\nvirtual\t192.168.110.100\tb.conf\n",
         "rolling",
-        Expected("virtual-ip-in-old-network", "192.168.100.100", "/etc/keepalived/a.conf of master1", severity="warning"),
+        Expected("virtual-ip-in-old-network", "192.168.100.100", "/etc/keepalived/a.conf of master1",
+                 severity="warning"),
     ),
     "balancers on workers": (
         f"{OLD}server\t/etc/kubernetes/kubelet.conf\thttps://localhost:6443\n",
@@ -221,14 +228,14 @@ SAID = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", SAID)
+@pytest.mark.parametrize("case", HOST_STATES)
 def test_plan_validates_the_state_that_a_host_reports(case: str, tmp_path: Path) -> None:
-    text, method, expected = SAID[case]
-    made = make_scenario(tmp_path, hosts(1), method=method)
-    before = {str(p) for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml"))}
+    text, method, expected = HOST_STATES[case]
+    scenario = make_scenario(tmp_path, hosts(1), method=method)
+    before = {str(p) for p in validate_cluster(load(scenario.folder.parents[1] / "mapping.yaml"))}
     (tmp_path / "facts/master1/host.txt").write_text(text)
-    found = [p for p in validate_cluster(load(made.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
-    assert found == ([expected] if expected else [])
+    problems = [p for p in validate_cluster(load(scenario.folder.parents[1] / "mapping.yaml")) if str(p) not in before]
+    assert problems == ([expected] if expected else [])
 
 
 def test_different_kubelet_versions_are_reported_as_an_unfinished_upgrade(tmp_path: Path) -> None:
@@ -244,6 +251,8 @@ def test_references_to_an_old_address_outside_the_plan_are_reported(tmp_path: Pa
     (tmp_path / "facts/master2/host.txt").write_text(
         "reached\t192.168.100.11\nserver\ta.conf\thttps://192.168.100.10:6443\n"
     )
-    found = validate_cluster(load(tmp_path))
-    assert Expected("kubeconfig-uses-other-member", "a.conf", hint="`endpoint: master1`", severity="warning") in found
-    assert Expected("ssh-uses-old-address", severity="warning", hint="`ssh: [ann@m2, ann@192.168.110.11]`") in found
+    problems = validate_cluster(load(tmp_path))
+    assert (
+        Expected("kubeconfig-uses-other-member", "a.conf", hint="`endpoint: master1`", severity="warning") in problems
+    )
+    assert Expected("ssh-uses-old-address", severity="warning", hint="`ssh: [ann@m2, ann@192.168.110.11]`") in problems

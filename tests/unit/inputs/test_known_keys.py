@@ -97,6 +97,3 @@ def test_every_readable_file_of_the_user_and_of_the_system_counts(tmp_path: Path
     configure(tmp_path, **files)
     with any_known_key(NEW) as options:
         assert file_in(options).read_text().split()[2::3] == ["OWN", "GLOBAL"]
-
-
-# --- With OpenSSH ---

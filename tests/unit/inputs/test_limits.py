@@ -32,7 +32,7 @@ def hosts(count: int) -> list[tuple[str, str, str]]:
     return [(f"n{n}", f"10.2.{n // 250}.{n % 250 + 1}", f"10.3.{n // 250}.{n % 250 + 1}") for n in range(count)]
 
 
-def lines(row: str, header: str = "") -> Callable[[int], str]:
+def text_builder(row: str, header: str = "") -> Callable[[int], str]:
     return lambda count: header + "".join(row.format(*host) for host in hosts(count))
 
 
@@ -48,18 +48,18 @@ def node_list(count: int, images: int = 0) -> dict[str, Any]:
     return {"apiVersion": "v1", "items": [node(name, old) for name, old, _ in hosts(count)], "kind": "List"}
 
 
-GROWING: dict[str, Callable[[int], str]] = {
-    "CSV": lines("{},{},{}\n", "name,old,new\n"),
-    "arrows": lines("{}: {} -> {}\n"),
-    "labels": lines("{} old={} new={}\n"),
-    "inventory": lambda count: "[etcd]\n" + lines("{} ip={}\n")(count).replace("\n", "\n[kube_node]\n", 1),
-    "JSON Lines": lines('{{"name": "{}", "old": "{}", "new": "{}"}}\n'),
+TEXT_BUILDERS: dict[str, Callable[[int], str]] = {
+    "CSV": text_builder("{},{},{}\n", "name,old,new\n"),
+    "arrows": text_builder("{}: {} -> {}\n"),
+    "labels": text_builder("{} old={} new={}\n"),
+    "inventory": lambda count: "[etcd]\n" + text_builder("{} ip={}\n")(count).replace("\n", "\n[kube_node]\n", 1),
+    "JSON Lines": text_builder('{{"name": "{}", "old": "{}", "new": "{}"}}\n'),
     "kubectl -o json": lambda count: json.dumps(node_list(count), indent=4),
     "kubectl -o yaml": lambda count: yaml.safe_dump(node_list(count)),
 }
 
 
-def calls_to_read(text: str) -> int:
+def count_function_calls(text: str) -> int:
     """Return the number of Python functions that are called, which unlike time does not depend on the machine."""
     calls = 0
 
@@ -75,19 +75,19 @@ def calls_to_read(text: str) -> int:
     return calls
 
 
-@pytest.mark.parametrize("form", GROWING)
+@pytest.mark.parametrize("form", TEXT_BUILDERS)
 def test_the_work_is_linear_in_the_number_of_hosts(form: str) -> None:
-    small, large = GROWING[form](30), GROWING[form](120)
+    small, large = TEXT_BUILDERS[form](30), TEXT_BUILDERS[form](120)
     read_table(large)  # fills the caches
-    assert calls_to_read(large) < 5 * calls_to_read(small)
+    assert count_function_calls(large) < 5 * count_function_calls(small)
 
 
 def test_a_node_list_may_be_larger_than_a_table(tmp_path: Path) -> None:
     (tmp_path / "nodes.json").write_text("$ kubectl get nodes -o json\n" + json.dumps(node_list(150, 40), indent=4))
     content = read_source(str(tmp_path / "nodes.json"))
     assert len(content) > limits.TABLE_BYTES
-    read = read_table(content.decode())
-    assert (read.problems, len(read.rows), len(read.workers)) == ((), 1, 149)
+    parsed = read_table(content.decode())
+    assert (parsed.problems, len(parsed.rows), len(parsed.workers)) == ((), 1, 149)
 
 
 @pytest.mark.parametrize(
@@ -130,14 +130,15 @@ TABLES: dict[str, tuple[Callable[[], str], str]] = {
     "deep JSON": (lambda: f'{{"kind": {nested(600)}}}', TOO_DEEP),
     "very deep JSON": (lambda: nested(100_000), TOO_DEEP),
     "deep YAML": (lambda: f"kind: {nested(100_000)}", TOO_DEEP),
-    "deep groups": (lambda: "".join(f"[g{n}:children]\ng{n + 1}\n" for n in range(2000)) + "[g2000]\na ip=10.2.0.1", TOO_DEEP),
+    "deep groups": (lambda: "".join(f"[g{n}:children]\ng{n + 1}\n" for n in range(2000)) + "[g2000]\na ip=10.2.0.1",
+        TOO_DEEP),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", TABLES)
 def test_a_table_beyond_a_limit_gets_one_error(case: str) -> None:
-    make, code = TABLES[case]
-    assert read_table(make()).problems == (Expected(code),)
+    make_text, code = TABLES[case]
+    assert read_table(make_text()).problems == (Expected(code),)
 
 
 MAPPINGS: dict[str, tuple[Callable[[], str], str]] = {
@@ -152,8 +153,8 @@ MAPPINGS: dict[str, tuple[Callable[[], str], str]] = {
 
 @pytest.mark.parametrize("case", MAPPINGS)
 def test_a_mapping_beyond_a_limit_gets_one_error(case: str, tmp_path: Path) -> None:
-    make, code = MAPPINGS[case]
-    (tmp_path / "mapping.yaml").write_text(MAPPING + make())
+    make_text, code = MAPPINGS[case]
+    (tmp_path / "mapping.yaml").write_text(MAPPING + make_text())
     with pytest.raises(Refused) as refused:
         load_mapping(tmp_path)
     assert refused.value.problems == (Expected(code),)

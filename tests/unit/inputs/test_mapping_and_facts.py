@@ -15,7 +15,7 @@ from etcd_renumber.model.problem import Problem, Refused
 from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
-GOOD = """\
+VALID = """\
 cluster: prod
 change: CHG-1
 members:
@@ -24,7 +24,7 @@ members:
 """
 
 
-def refused(tmp: Path, text: str) -> tuple[Problem, ...]:
+def problems_of(tmp: Path, text: str) -> tuple[Problem, ...]:
     """Return every problem of this mapping."""
     path = tmp / "mapping.yaml"
     path.write_text(text, encoding="utf-8")
@@ -46,56 +46,54 @@ def test_the_example_is_loaded_with_all_values_from_its_manifests() -> None:
         2379,
     )
     assert etcd.peer_cert_file == "/etc/kubernetes/pki/etcd/peer.crt"
-    assert [str(a) for a in etcd.listen_client] == ["192.168.100.11"], (
-        "the one that others reach, not the one on loopback"
-    )
+    assert [str(a) for a in etcd.listen_client] == ["192.168.100.11"], "the loopback listener is omitted"
     assert {str(a): str(b) for a, b in cluster.mapping.moves().items()}["192.168.100.10"] == "192.168.110.10"
 
 
 CASES = {
-    "a key that nobody knows, with the one that was meant": (
+    "an unknown key": (
         "colour: red\n",
         Expected("unknown-key", key="colour", place=":6:1"),
     ),
-    "a list where a name is wanted": (GOOD.replace("CHG-1", "[a]"), Expected("wrong-type", key="change", place=":2:9")),
-    "no cluster": (GOOD.replace("cluster: prod\n", ""), Expected("missing-key", "'cluster'", place=":1:1")),
+    "a list instead of a name": (VALID.replace("CHG-1", "[a]"), Expected("wrong-type", key="change", place=":2:9")),
+    "no cluster": (VALID.replace("cluster: prod\n", ""), Expected("missing-key", "'cluster'", place=":1:1")),
     "a name that breaks --initial-cluster": (
-        GOOD.replace("name: a", "name: 'a,b=c'"),
+        VALID.replace("name: a", "name: 'a,b=c'"),
         Expected("invalid-name", "'a,b=c'", place=":4:12"),
     ),
     "a name that leaves its folder": (
-        GOOD.replace("name: a", "name: ../a"),
+        VALID.replace("name: a", "name: ../a"),
         Expected("invalid-name", "'../a'", place=":4:12"),
     ),
-    "what is no address": (
-        GOOD.replace("192.0.2.11", "192.0.2.11/24"),
+    "an invalid address": (
+        VALID.replace("192.0.2.11", "192.0.2.11/24"),
         Expected("address-not-ip", "'192.0.2.11/24'"),
     ),
     "no new address": (
-        GOOD.replace(", new: 192.0.2.11", ""),
+        VALID.replace(", new: 192.0.2.11", ""),
         Expected("member-address-missing", key="members.0.new", place=":4:5"),
     ),
     "a member that stays and moves": (
-        GOOD.replace("stays: true", "stays: true, new: 192.0.2.12"),
+        VALID.replace("stays: true", "stays: true, new: 192.0.2.12"),
         Expected("stays-with-new-address", key="members.1.new"),
     ),
-    "a member that stays and keeps its old address beside": (
-        GOOD.replace("stays: true", "stays: true, old_stays: true"),
+    "stays together with old_stays": (
+        VALID.replace("stays: true", "stays: true, old_stays: true"),
         Expected("stays-with-old-stays", key="members.1.old_stays"),
     ),
-    "an old address that stays where a host never has both": (
-        GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "addresses: replace\n",
+    "old_stays with addresses: replace": (
+        VALID.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "addresses: replace\n",
         Expected("old-stays-conflict", "addresses: replace", key="members.0.old_stays"),
     ),
-    "an old address that stays in a restore": (
-        GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "method: restore\n",
+    "old_stays in a restore": (
+        VALID.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "method: restore\n",
         Expected("old-stays-conflict", "method: restore", key="members.0.old_stays"),
     ),
-    "an old address that stays, and certificates without it": (
-        GOOD.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "certificates: narrow\n",
+    "old_stays with certificates: narrow": (
+        VALID.replace("new: 192.0.2.11", "new: 192.0.2.11, old_stays: true") + "certificates: narrow\n",
         Expected("old-stays-conflict", "certificates: narrow", key="members.0.old_stays"),
     ),
-    "a revision bump where nothing is restored": (
+    "bump_revision without a restore": (
         "bump_revision: 0\n",
         Expected("key-of-other-method", "bump_revision: 0"),
     ),
@@ -116,13 +114,13 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 def test_an_invalid_mapping_is_refused(case: str, tmp_path: Path) -> None:
     text, expected = CASES[case]
-    found = refused(tmp_path, text if "members:" in text else GOOD + text)
-    assert expected in found
+    problems = problems_of(tmp_path, text if "members:" in text else VALID + text)
+    assert expected in problems
 
 
 def test_all_problems_are_reported_together(tmp_path: Path) -> None:
-    text = GOOD.replace("CHG-1", "'C H'").replace("192.0.2.11", "x").replace("name: b", "name: b/c") + "colour: 1\n"
-    assert len(refused(tmp_path, text)) >= 3
+    text = VALID.replace("CHG-1", "'C H'").replace("192.0.2.11", "x").replace("name: b", "name: b/c") + "colour: 1\n"
+    assert len(problems_of(tmp_path, text)) >= 3
 
 
 @pytest.mark.parametrize("content", [b"", b"\xff\xfe\x00", b"- a\n- b\n", b"just a word"])
@@ -149,7 +147,7 @@ def test_any_text_is_loaded_or_refused(text: str, tmp_path: Path) -> None:
         load_mapping(path)
 
 
-def copy(tmp: Path) -> Path:
+def copy_example(tmp: Path) -> Path:
     shutil.copytree(EXAMPLE, tmp / "e")
     return tmp / "e"
 
@@ -166,7 +164,7 @@ FACTS = {
         "client-key-data: abc",
         Expected("private-key-in-facts", place="admin.conf"),
     ),
-    "a host that the mapping does not know": (
+    "a host that is not in the mapping": (
         "facts/master9/manifests/etcd.yaml",
         "x: y",
         Expected("facts-of-unknown-host", "master9"),
@@ -187,7 +185,7 @@ FACTS = {
 @pytest.mark.parametrize("case", FACTS)
 def test_invalid_facts_are_refused(case: str, tmp_path: Path) -> None:
     name, text, expected = FACTS[case]
-    example = copy(tmp_path)
+    example = copy_example(tmp_path)
     path = example / name
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
@@ -198,7 +196,7 @@ def test_invalid_facts_are_refused(case: str, tmp_path: Path) -> None:
 
 
 def test_a_host_without_facts_is_reported_with_the_files_to_copy(tmp_path: Path) -> None:
-    example = copy(tmp_path)
+    example = copy_example(tmp_path)
     shutil.rmtree(example / "facts" / "master3")
     with pytest.raises(Refused) as caught:
         load(example / "mapping.yaml")
@@ -228,7 +226,7 @@ MANIFESTS = {
 @pytest.mark.parametrize("case", MANIFESTS)
 def test_an_invalid_etcd_manifest_is_refused(case: str, tmp_path: Path) -> None:
     old, new, expected = MANIFESTS[case]
-    example = copy(tmp_path)
+    example = copy_example(tmp_path)
     path = example / "facts/master1/manifests/etcd.yaml"
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new))
@@ -238,7 +236,7 @@ def test_an_invalid_etcd_manifest_is_refused(case: str, tmp_path: Path) -> None:
 
 
 def test_paths_are_resolved_on_the_host_and_environment_variables_are_read(tmp_path: Path) -> None:
-    example = copy(tmp_path)
+    example = copy_example(tmp_path)
     path = example / "facts/master1/manifests/etcd.yaml"
     text = path.read_text().replace("      path: /var/lib/etcd\n", "      path: /data/etcd\n")
     text = text.replace("    image:", "    env:\n    - {name: ETCD_WAL_DIR, value: /var/lib/etcd/w}\n    image:")

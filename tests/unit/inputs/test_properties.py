@@ -1,6 +1,6 @@
 """Seeded property tests: the readers of tables and mappings return the right hosts, or they refuse the input.
 
-Each test makes up a cluster, writes it in a random format, and perhaps damages it. A failure shows the input.
+Each test generates a cluster, writes it in a random format, and perhaps damages it. A failure shows the input.
 """
 
 from __future__ import annotations
@@ -24,17 +24,21 @@ Host = tuple[str, str, str]  # name, old address, new address
 SEEDS = range(60)
 
 NAMES = ("master{}", "cp-{}", "k8s-m{:02}.example.org", "ip-10-2-0-{}", "DB{}A")
-WORDS = ("zeus", "hera", "athena", "ares", "hermes", "apollo", "hades")
+UNNUMBERED_NAMES = ("zeus", "hera", "athena", "ares", "hermes", "apollo", "hades")
 NETWORKS = (("192.168.100.{}", "192.168.110.{}"), ("10.2.0.{}", "172.16.8.{}"), ("2001:db8::{}", "2001:db8:1::{}"))
-TITLES = (("name", "old", "new"), ("Hostname", "Current IP", "Target IP"), ("主机名", "旧IP", "新IP"))
+HEADERS = (("name", "old", "new"), ("Hostname", "Current IP", "Target IP"), ("主机名", "旧IP", "新IP"))
 ENCODINGS = ("utf-8", "utf-8-sig", "utf-16")
 DAMAGED = ("TBD", "n/a", "?", "192168100110", "#REF!", "10.2.0.300", "10.2.0", "10.02.0.1", "dhcp", "")
 
 
-def cluster(random: Random) -> list[Host]:
+def random_hosts(random: Random) -> list[Host]:
     count = random.randint(3, 7)
     pattern, (old, new) = random.choice(NAMES), random.choice(NETWORKS)
-    names = [pattern.format(n + 1) for n in range(count)] if random.random() < 0.7 else random.sample(WORDS, count)
+    names = (
+        [pattern.format(n + 1) for n in range(count)]
+        if random.random() < 0.7
+        else random.sample(UNNUMBERED_NAMES, count)
+    )
     numbers = random.sample(range(2, 250), count)
     return [(name, old.format(n), new.format(n)) for name, n in zip(names, numbers, strict=True)]
 
@@ -42,7 +46,7 @@ def cluster(random: Random) -> list[Host]:
 def grid(random: Random, hosts: list[Host]) -> list[list[str]]:
     """Return the header and the rows, with the columns in a random order and perhaps one more column."""
     order = random.sample(range(width := random.choice((3, 4))), width)
-    rows = [(*random.choice(TITLES), "site"), *((*host, "fra") for host in hosts)]
+    rows = [(*random.choice(HEADERS), "site"), *((*host, "fra") for host in hosts)]
     return [[row[n] for n in order] for row in rows]
 
 
@@ -81,7 +85,7 @@ FORMATS: dict[str, Callable[[Random, list[Host]], list[str]]] = {
 }
 
 
-def saved(random: Random, lines: list[str]) -> bytes:
+def encode_file(random: Random, lines: list[str]) -> bytes:
     lines = [*random.choice(([], [""], ["# the plan for Saturday"])), *lines, *random.choice(([], [""], ["", ""]))]
     return random.choice(("\n", "\r\n")).join(lines).encode(random.choice(ENCODINGS))
 
@@ -90,32 +94,32 @@ def saved(random: Random, lines: list[str]) -> bytes:
 def test_a_valid_table_gives_exactly_its_members(form: str) -> None:
     for seed in SEEDS:
         random = Random(f"{form} {seed}")
-        hosts = cluster(random)
+        hosts = random_hosts(random)
         lines = FORMATS[form](random, hosts)
-        table = read_bytes(saved(random, lines))
-        found = [(row.name, str(row.old), str(row.new)) for row in table.rows]
-        assert (table.problems, found) == ((), hosts), "\n".join(lines)
+        table = read_bytes(encode_file(random, lines))
+        rows = [(row.name, str(row.old), str(row.new)) for row in table.rows]
+        assert (table.problems, rows) == ((), hosts), "\n".join(lines)
 
 
 @pytest.mark.parametrize("form", FORMATS)
 def test_a_damaged_address_never_loses_a_member_or_gives_a_wrong_address(form: str) -> None:
     for seed in SEEDS:
         random = Random(f"{form} {seed}")
-        hosts = cluster(random)
+        hosts = random_hosts(random)
         name, old, new = hosts[number := random.randrange(len(hosts))]
-        # A name that stands alone in its line cannot be told from a heading.
+        # A line with only a name cannot be distinguished from a heading.
         both = random.choice(DAMAGED[:-1])
         damaged = random.choice(((random.choice(DAMAGED), new), (old, random.choice(DAMAGED)), (both, both)))
         lines = FORMATS[form](random, [*hosts[:number], (name, *damaged), *hosts[number + 1 :]])
-        table = read_bytes(saved(random, lines))
+        table = read_bytes(encode_file(random, lines))
         if not table.problems:
-            found = [(row.name, str(row.old), row.new and str(row.new)) for row in table.rows]
-            assert found == [*hosts[:number], (name, old, None), *hosts[number + 1 :]], "\n".join(lines)
+            rows = [(row.name, str(row.old), row.new and str(row.new)) for row in table.rows]
+            assert rows == [*hosts[:number], (name, old, None), *hosts[number + 1 :]], "\n".join(lines)
 
 
 def mapping_data(random: Random) -> dict[str, Any]:
     """Return a mapping of a whole cluster, with names that other YAML parsers do not read as text."""
-    first, second, api = cluster(random)[:3]
+    first, second, api = random_hosts(random)[:3]
     members = records([first, (random.choice(("01", "no", "1e3", "1.10", "on")), *second[1:])])
     return {
         "cluster": random.choice(("prod", "007", "off")),
@@ -128,7 +132,7 @@ def mapping_data(random: Random) -> dict[str, Any]:
     }
 
 
-def dumped(random: Random, data: dict[str, Any]) -> list[str]:
+def dump_yaml(random: Random, data: dict[str, Any]) -> list[str]:
     if random.random() < 0.2:
         return json.dumps(data, indent=2).splitlines()
     style, sort = random.choice((True, False, None)), random.choice((True, False))
@@ -154,8 +158,8 @@ def test_a_valid_mapping_is_read_exactly(tmp_path: Path) -> None:
     for seed in SEEDS:
         random = Random(seed)
         data = mapping_data(random)
-        lines = dumped(random, data)
-        assert read_back(tmp_path, saved(random, lines)) == data, "\n".join(lines)
+        lines = dump_yaml(random, data)
+        assert read_back(tmp_path, encode_file(random, lines)) == data, "\n".join(lines)
 
 
 def test_a_syntax_typo_in_a_mapping_changes_no_host(tmp_path: Path) -> None:
@@ -163,24 +167,24 @@ def test_a_syntax_typo_in_a_mapping_changes_no_host(tmp_path: Path) -> None:
     for seed in range(5 * len(SEEDS)):
         random = Random(seed)
         data = mapping_data(random)
-        text = "\n".join(dumped(random, data))
-        at = random.choice([n for n, character in enumerate(text) if character in " ,{}[]\n'\""])
+        text = "\n".join(dump_yaml(random, data))
+        position = random.choice([n for n, character in enumerate(text) if character in " ,{}[]\n'\""])
         text = (
-            text[:at]
+            text[:position]
             + random.choice(("", " ", "  ", "\t", ",", ":", "{", "]", "\n"))
-            + text[at + random.randint(0, 1) :]
+            + text[position + random.randint(0, 1) :]
         )
         try:
-            found = read_back(tmp_path, text.encode())
+            loaded = read_back(tmp_path, text.encode())
         except Refused as refused:
             assert refused.problems and all(problem.code and problem.place for problem in refused.problems), text
         else:
-            assert found == data, text
+            assert loaded == data, text
 
 
 def test_the_mapping_that_init_writes_has_the_members_of_the_table(tmp_path: Path) -> None:
     for seed in SEEDS:
         random = Random(seed)
-        hosts = cluster(random)
-        text = mapping_text(draft_of("prod", read_bytes(saved(random, separated(random, hosts)))))
+        hosts = random_hosts(random)
+        text = mapping_text(draft_of("prod", read_bytes(encode_file(random, separated(random, hosts)))))
         assert read_back(tmp_path, text.encode())["members"] == records(hosts), text

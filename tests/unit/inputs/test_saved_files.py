@@ -21,7 +21,7 @@ MAPPING = "cluster: prod\nchange: CHG-1\nmembers:\n  - {name: a, old: 192.0.2.1,
 
 
 # The headers, the order of their columns, and the encoding that Excel uses in that country.
-SAVED = [
+ENCODED_HEADERS = [
     ("name,old,new", "now", "utf-8-sig"),
     ("主机名,旧IP,新IP", "now", "utf-16"),
     ("主机名,新IP,旧IP", "nwo", "utf-16-le"),
@@ -39,11 +39,13 @@ SAVED = [
 ]
 
 
-@pytest.mark.parametrize(("titles", "order", "encoding"), SAVED, ids=[f"{t} {e}" for t, _, e in SAVED])
-def test_a_table_is_read_in_the_encoding_in_which_it_was_saved(titles: str, order: str, encoding: str) -> None:
-    read = read_bytes(table(titles, order).replace("\n", "\r\n").encode(encoding), "t")
-    assert read.problems == ()
-    assert [(r.name, str(r.old), str(r.new)) for r in read.rows] == MOVES
+@pytest.mark.parametrize(
+    ("headers", "order", "encoding"), ENCODED_HEADERS, ids=[f"{t} {e}" for t, _, e in ENCODED_HEADERS]
+)
+def test_a_table_is_read_in_the_encoding_in_which_it_was_saved(headers: str, order: str, encoding: str) -> None:
+    parsed = read_bytes(table(headers, order).replace("\n", "\r\n").encode(encoding), "t")
+    assert parsed.problems == ()
+    assert [(r.name, str(r.old), str(r.new)) for r in parsed.rows] == MOVES
 
 
 def test_no_encoding_is_required_if_it_makes_no_difference() -> None:
@@ -68,9 +70,9 @@ def test_no_encoding_is_required_if_it_makes_no_difference() -> None:
     ],
 )
 def test_an_ambiguous_encoding_must_be_specified(text: str, encoding: str, expected: Expected) -> None:
-    read = read_bytes(text.encode(encoding), "t")
-    assert read.rows == () and read.problems == (expected,)
-    assert "GB18030" in read.problems[0].hint
+    parsed = read_bytes(text.encode(encoding), "t")
+    assert parsed.rows == () and parsed.problems == (expected,)
+    assert "GB18030" in parsed.problems[0].hint
 
 
 def workbook() -> bytes:
@@ -105,21 +107,21 @@ def test_a_missing_file_is_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
-@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, end: str) -> None:
+@pytest.mark.parametrize("line_ending", ["\n", "\r\n", "\r"])
+def test_a_mapping_is_read_as_windows_saves_it(tmp_path: Path, encoding: str, line_ending: str) -> None:
     text = MAPPING + "window: “Samstag”, 22:00 to 23:00\n"
-    (tmp_path / "mapping.yaml").write_bytes(text.replace("\n", end).encode(encoding))
+    (tmp_path / "mapping.yaml").write_bytes(text.replace("\n", line_ending).encode(encoding))
     mapping = load_mapping(tmp_path / "mapping.yaml")
     assert (str(mapping.members[0].new), mapping.window) == ("192.0.2.2", "“Samstag”, 22:00 to 23:00")
 
 
 # The original text, the text after an editor changed it, and the character and location in the message.
-LOOKS_THE_SAME = {
-    "a no-break space behind a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
+LOOKALIKES = {
+    "a no-break space after a colon": ("change: ", "change:\u00a0", "NO-BREAK SPACE (U+00A0)", "2:8"),
     "a no-break space as indentation": ("  - {", "\u00a0 - {", "NO-BREAK SPACE", "4:1"),
     "a no-break space in braces": ("name: a", "name:\u00a0a", "NO-BREAK SPACE", "4:6"),
-    "a no-break space behind an address": ("192.0.2.1,", "192.0.2.1\u00a0,", "NO-BREAK SPACE", "4:29"),
-    "a blank without width": ("192.0.2.1,", "192.0.2.1\u200b,", "ZERO WIDTH SPACE", "4:29"),
+    "a no-break space after an address": ("192.0.2.1,", "192.0.2.1\u00a0,", "NO-BREAK SPACE", "4:29"),
+    "a zero-width space": ("192.0.2.1,", "192.0.2.1\u200b,", "ZERO WIDTH SPACE", "4:29"),
     "a tab as indentation": ("  - {", "\t- {", "TAB (U+0009)", "4:1"),
     "quotes around an address": (
         "192.0.2.1,", "\u201c192.0.2.1\u201d,", "LEFT DOUBLE QUOTATION MARK", "4:20",
@@ -130,12 +132,12 @@ LOOKS_THE_SAME = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", LOOKS_THE_SAME)
+@pytest.mark.parametrize("case", LOOKALIKES)
 def test_a_lookalike_character_is_reported_with_its_location(tmp_path: Path, case: str) -> None:
-    typed, became, character, place = LOOKS_THE_SAME[case]
-    assert typed in MAPPING
+    original, replacement, character, place = LOOKALIKES[case]
+    assert original in MAPPING
     path = tmp_path / "mapping.yaml"
-    path.write_text(MAPPING.replace(typed, became, 1), encoding="utf-8")
+    path.write_text(MAPPING.replace(original, replacement, 1), encoding="utf-8")
     with pytest.raises(Refused) as refused:
         load_mapping(path)
     first = refused.value.problems[0]
@@ -179,6 +181,6 @@ def test_init_reads_files_and_standard_input_alike(tmp_path: Path, encoding: str
     content = table("主机名,旧IP,新IP", "now").encode(encoding)
     (tmp_path / "t.csv").write_bytes(content)
     for folder, source in (("a", "t.csv"), ("b", "-")):
-        words = [sys.executable, "-m", "etcd_renumber", "init", folder, "--from", source]
-        ran = subprocess.run(words, cwd=tmp_path, input=content, capture_output=True, check=False)
-        assert ran.returncode == 0 and b"cp1  10.2.0.1 -> 10.3.0.1" in ran.stdout, ran.stderr
+        argv = [sys.executable, "-m", "etcd_renumber", "init", folder, "--from", source]
+        result = subprocess.run(argv, cwd=tmp_path, input=content, capture_output=True, check=False)
+        assert result.returncode == 0 and b"cp1  10.2.0.1 -> 10.3.0.1" in result.stdout, result.stderr

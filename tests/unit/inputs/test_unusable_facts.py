@@ -37,12 +37,12 @@ def problems_with(tmp: Path, files: dict[str, str | None]) -> list[Problem]:
         return list(refused.problems)
 
 
-NO_PODS = {
+NOT_PODS = {
     "nothing": ("", Expected("pod-file-empty")),
     "null": ("null\n", Expected("pod-expected-mapping", key="")),
-    "a page of an error": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", Expected("pod-expected-mapping", key="")),
+    "an error page": ("<html>\n<body>502 Bad Gateway</body>\n</html>\n", Expected("pod-expected-mapping", key="")),
     "a message": ("scp: Permission denied\n", Expected("pod-missing-key", key="apiVersion")),
-    "a name with a blank": (
+    "a name with a space": (
         pod("kube vip", "/kube-vip"),
         Expected("pod-invalid-name", "'kube vip'", key="metadata.name"),
     ),
@@ -53,18 +53,18 @@ NO_PODS = {
 }
 
 
-@pytest.mark.parametrize("case", NO_PODS)
+@pytest.mark.parametrize("case", NOT_PODS)
 @pytest.mark.parametrize("file", [API, "etcd.yaml"])
 def test_a_manifest_that_is_not_a_pod_is_refused(case: str, file: str, tmp_path: Path) -> None:
-    text, expected = NO_PODS[case]
+    text, expected = NOT_PODS[case]
     (problem,) = problems_with(tmp_path, {f"master2/manifests/{file}": text})
     assert problem == expected
     assert f"master2/manifests/{file}" in problem.place and problem.hint
 
 
-@pytest.mark.parametrize("case", NO_PODS)
+@pytest.mark.parametrize("case", NOT_PODS)
 def test_another_file_that_is_not_a_pod_gets_a_warning(case: str, tmp_path: Path) -> None:
-    text, expected = NO_PODS[case]
+    text, expected = NOT_PODS[case]
     problems_with(tmp_path, {f"master{n}/manifests/README": text for n in (1, 2, 3)})
     change, problems = load_validated_change(tmp_path / "e", None)
     assert [(p.code, p.severity) for p in problems] == [(expected.code, "warning")] * 3
@@ -83,9 +83,12 @@ def test_invalid_yaml_and_a_damaged_api_server_are_refused_under_any_name(text: 
 def test_a_truncated_manifest_is_refused(file: str) -> None:
     lines = (EXAMPLE / "facts/master1/manifests" / file).read_text().splitlines(keepends=True)
     passed = [n for n in range(len(lines)) if not check_pod_schema("".join(lines[:n]), file)]
-    named, mounts = lines.index(f"    name: {file.removesuffix('.yaml')}\n"), lines.index("    volumeMounts:\n")
-    # without any mount it may be a pod; `status: {}` means nothing
-    assert [n for n in passed if not named < n <= mounts + 1] == [len(lines) - 1]
+    name_line, mounts_line = (
+        lines.index(f"    name: {file.removesuffix('.yaml')}\n"),
+        lines.index("    volumeMounts:\n"),
+    )
+    # A file that ends before its first mount can be a valid pod. So can one that lacks only `status: {}`.
+    assert [n for n in passed if not name_line < n <= mounts_line + 1] == [len(lines) - 1]
 
 
 def test_the_manifest_of_a_non_etcd_host_must_also_be_a_pod(tmp_path: Path) -> None:
@@ -106,31 +109,36 @@ def test_a_host_with_a_missing_manifest_is_reported(tmp_path: Path) -> None:
 
 
 def test_a_custom_pod_may_exist_on_only_one_host(tmp_path: Path) -> None:
-    found = problems_with(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
-    assert found == [
+    problems = problems_with(tmp_path, {"master1/manifests/cache.yaml": pod("cache", "cache")})
+    assert problems == [
         Expected("pod-missing-on-host", "cache.yaml", "master1", key=f"master{n}", severity="note") for n in (2, 3)
     ]
 
 
 KUBELET = "[Unit]\nAfter=etcd.service\n[Service]\nExecStart=/usr/bin/kubelet $KUBELET_KUBEADM_ARGS\n"
-APISERVER = "[Service]\nExecStart=/opt/kube/bin/kube-apiserver \\\n  --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt --etcd-servers=https://x\n"
+APISERVER = (
+    "[Service]\nExecStart=/opt/kube/bin/kube-apiserver \\\n"
+    "  --etcd-cafile=/etc/kubernetes/pki/etcd/ca.crt --etcd-servers=https://x\n"
+)
 FLAGS = 'KUBELET_KUBEADM_ARGS="--node-ip=192.168.100.10"\n'
 
 
 def test_unrelated_unit_files_beside_the_manifests_are_ignored(tmp_path: Path) -> None:
-    beside = {"kubelet.service": KUBELET, "kube-apiserver.service": APISERVER, "kubeadm-flags.env": FLAGS}
-    assert problems_with(tmp_path, {f"master1/{name}": text for name, text in beside.items()}) == []
+    unit_files = {"kubelet.service": KUBELET, "kube-apiserver.service": APISERVER, "kubeadm-flags.env": FLAGS}
+    assert problems_with(tmp_path, {f"master1/{name}": text for name, text in unit_files.items()}) == []
 
 
-@pytest.mark.parametrize("shape", SERVICE_LAYOUTS)
-def test_unrelated_unit_files_beside_the_etcd_service_are_ignored(shape: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("layout", SERVICE_LAYOUTS)
+def test_unrelated_unit_files_beside_the_etcd_service_are_ignored(layout: str, tmp_path: Path) -> None:
     masters = hosts(3)
-    given = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, masters) for h in masters}
-    plain = render_scenario(tmp_path / "a", masters, given).change.digest
-    more = {"kubelet.service": KUBELET, "kubelet.env": FLAGS, "kubeadm-flags.env": FLAGS}
+    facts = {h.name: service_facts(SERVICE_LAYOUTS[layout], h, masters) for h in masters}
+    digest = render_scenario(tmp_path / "a", masters, facts).change.digest
+    unit_files = {"kubelet.service": KUBELET, "kubelet.env": FLAGS, "kubeadm-flags.env": FLAGS}
     assert (
-        render_scenario(tmp_path / "b", masters, {name: files | more for name, files in given.items()}).change.digest
-        == plain
+        render_scenario(
+            tmp_path / "b", masters, {name: files | unit_files for name, files in facts.items()}
+        ).change.digest
+        == digest
     )
 
 
@@ -146,12 +154,12 @@ def test_another_program_that_starts_etcd_is_still_refused(
     name: str, command: str, program: str, tmp_path: Path
 ) -> None:
     unit = f"[Service]\nExecStart={command}\n"
-    found = problems_with(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
-    assert found == [Expected("etcd-started-by-wrapper", program, key="ExecStart")]
+    problems = problems_with(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{name}.service": unit})
+    assert problems == [Expected("etcd-started-by-wrapper", program, key="ExecStart")]
 
 
 RKE2 = pod("etcd", "etcd, --config-file=/var/lib/rancher/rke2/server/db/etcd/config")
-OWNED = {
+DISTRIBUTIONS = {
     "RKE2": ("manifests/etcd.yaml", RKE2),
     "K3s": ("k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server\n"),
     "k0s": ("k0scontroller.service", "[Service]\nExecStart=/usr/local/bin/k0s controller\n"),
@@ -159,11 +167,11 @@ OWNED = {
 }
 
 
-@pytest.mark.parametrize("owner", OWNED)
-def test_a_distribution_that_generates_its_own_files_is_reported(owner: str, tmp_path: Path) -> None:
-    file, text = OWNED[owner]
+@pytest.mark.parametrize("distribution", DISTRIBUTIONS)
+def test_a_distribution_that_generates_its_own_files_is_reported(distribution: str, tmp_path: Path) -> None:
+    file, text = DISTRIBUTIONS[distribution]
     (problem,) = problems_with(tmp_path, {"master1/manifests/etcd.yaml": None, f"master1/{file}": text})
-    assert problem == Expected("unsupported-distribution", owner, key="master1", hint=owner)
+    assert problem == Expected("unsupported-distribution", distribution, key="master1", hint=distribution)
     assert "reconnect" not in problem.hint
 
 

@@ -24,7 +24,7 @@ EXAMPLE = folder("examples") / "three-masters"
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 MOVES: dict[Address, Address] = {ip_address(OLD): ip_address(NEW), ip_address("fd00::1"): ip_address("fd01::1")}
 
-STAYS = [
+IDENTIFIERS = [
     f"image: {OLD}:5000/etcd:3.5.1",
     f'image: "{OLD}:5000/etcd:3.5.1"',
     f"command: [kube-apiserver, --service-account-issuer=https://{OLD}:6443]",
@@ -46,7 +46,7 @@ STAYS = [
 ]
 
 
-@pytest.mark.parametrize("text", STAYS)
+@pytest.mark.parametrize("text", IDENTIFIERS)
 def test_an_address_in_an_identifier_is_not_changed(text: str) -> None:
     assert rewrite_manifest(text, MOVES) == text
     assert verify_manifest(text, text, MOVES, "f") == []
@@ -54,12 +54,14 @@ def test_an_address_in_an_identifier_is_not_changed(text: str) -> None:
 
 def test_other_addresses_in_the_same_text_are_replaced() -> None:
     text = (
-        f"# {OLD}\ncommand: [sh, -c, 'x --advertise-address={OLD} --service-account-issuer=https://{OLD}:6443 --bind={OLD}']\n"
+        f"# {OLD}\ncommand: [sh, -c, 'x --advertise-address={OLD} "
+        f"--service-account-issuer=https://{OLD}:6443 --bind={OLD}']\n"
         f"image: {OLD}/x\nhost: {OLD}\n"
     )
     new = rewrite_manifest(text, MOVES)
     assert new == (
-        f"# {NEW}\ncommand: [sh, -c, 'x --advertise-address={NEW} --service-account-issuer=https://{OLD}:6443 --bind={NEW}']\n"
+        f"# {NEW}\ncommand: [sh, -c, 'x --advertise-address={NEW} "
+        f"--service-account-issuer=https://{OLD}:6443 --bind={NEW}']\n"
         f"image: {OLD}/x\nhost: {NEW}\n"
     )
     assert verify_manifest(text, new, MOVES, "f") == []
@@ -70,7 +72,7 @@ def test_verification_detects_a_changed_identifier(old: str) -> None:
     assert [p.place for p in verify_manifest(old, old.replace(OLD, NEW), MOVES, "f")] == ["f:1"]
 
 
-def with_names(tmp: Path) -> Path:
+def example_with_identifiers(tmp: Path) -> Path:
     """Return the example in which every host refers to a registry and an issuer at master1's address."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob("*/manifests/*.yaml"):
@@ -81,9 +83,9 @@ def with_names(tmp: Path) -> Path:
 
 
 def test_plan_and_the_page_list_the_unchanged_identifiers(tmp_path: Path) -> None:
-    cluster = load(with_names(tmp_path))
-    found = {p.key: p for p in validate_cluster(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
-    issuer, image = found["service-account-issuer"], found["image"]
+    cluster = load(example_with_identifiers(tmp_path))
+    problems = {p.key: p for p in validate_cluster(cluster) if p.code.startswith("kept-") and "/etcd:" not in p.fact}
+    issuer, image = problems["service-account-issuer"], problems["image"]
     assert issuer == Expected(
         "kept-token-issuer",
         "kube-apiserver.yaml of master1, master2, master3",
@@ -102,16 +104,16 @@ def test_plan_and_the_page_list_the_unchanged_identifiers(tmp_path: Path) -> Non
 
 
 def test_a_folder_with_unchanged_identifiers_passes_review(tmp_path: Path) -> None:
-    change = plan(load(with_names(tmp_path)))
+    change = plan(load(example_with_identifiers(tmp_path)))
     write_folder(tmp_path / "out", render(change), change.digest)
     assert [p for p in review(tmp_path / "out") if "old address" in p.fact] == []
     edited = tmp_path / "out/hosts/master1/manifests/etcd.yaml"
     edited.write_text(
         edited.read_text().replace(f"--advertise-client-urls=https://{NEW}", f"--advertise-client-urls=https://{OLD}")
     )
-    found = [p for p in review(tmp_path / "out") if "hosts/master1/manifests/etcd.yaml:" in p.place]
-    assert Expected("rewrite-mismatch") in found
-    assert len([p for p in found if OLD in p.fact]) == 1, "the image name is not reported"
+    problems = [p for p in review(tmp_path / "out") if "hosts/master1/manifests/etcd.yaml:" in p.place]
+    assert Expected("rewrite-mismatch") in problems
+    assert len([p for p in problems if OLD in p.fact]) == 1, "the image name is not reported"
 
 
 def test_the_page_of_the_example_lists_no_unchanged_identifiers() -> None:

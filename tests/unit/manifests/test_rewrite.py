@@ -74,7 +74,7 @@ UNTOUCHED = [
     ("an IPv6 address with a zone", "[2001:db8::1%eth0]"),
     ("a fingerprint", "20:01:0D:B8:00:00:00:00:00:00:00:00:00:00:00:01"),
     ("a hex blob", "sha256:20010db8000000000000000000000001"),
-    ("an address behind a prefix of its own", "64:ff9b::192.168.100.10"),
+    ("an address after a NAT64 prefix", "64:ff9b::192.168.100.10"),
     ("a time", "12:30:45"),
 ]
 
@@ -131,11 +131,11 @@ PROCESSES = [
     ("a variable is filled in", POD.format("etcd, --x=$(IP)", ""), "etcd", ("etcd", "--x=192.0.2.1")),
     ("an escaped dollar", POD.format("etcd, --x=$$(IP)", ""), "etcd", ("etcd", "--x=$(IP)")),
     ("an unknown variable stays", POD.format("etcd, $(NO)", ""), "etcd", ("etcd", "$(NO)")),
-    ("a value only kubelet knows", POD.format("etcd, $(POD)", ""), "etcd", ()),
+    ("a value that kubelet sets", POD.format("etcd, $(POD)", ""), "etcd", ()),
     ("no command", "spec:\n  containers:\n  - args: [x]\n", "", ()),
     ("no pod", "[1, 2]\n", "", ()),
     ("nothing", "", "", ()),
-    ("numbers are written as they stand", POD.format("etcd, 0x10, yes", ""), "etcd", ("etcd", "0x10", "yes")),
+    ("numbers keep their spelling", POD.format("etcd, 0x10, yes", ""), "etcd", ("etcd", "0x10", "yes")),
 ]
 
 
@@ -157,10 +157,10 @@ BROKEN = [
     ("a document lost", "a: 1\n---\nb: 1\n", "a: 1\n", "f"),
     ("a key added", "a: 1\n", "a: 1\nb: 1\n", "f:1"),
     ("two keys become one", "x:\n  192.168.100.10: 1\n  192.168.110.10: 2\n", None, "f:2"),
-    ("a list longer", "[1]\n", "[1, 2]\n", "f:1"),
+    ("a list extended", "[1]\n", "[1, 2]\n", "f:1"),
     ("a type changed", "a: 1\n", "a: [1]\n", "f:1"),
-    ("no YAML", "a: [1\n", None, "f:2:1"),
-    ("no text", "a: \x01\n", None, "f"),
+    ("invalid YAML", "a: [1\n", None, "f:2:1"),
+    ("a control character", "a: \x01\n", None, "f"),
 ]
 
 
@@ -180,10 +180,10 @@ def test_the_example_changes_in_its_address_tokens_only() -> None:
     texts = {p.name: p.read_bytes().decode() for p in files.iterdir()}
     moves = {ip_address(f"192.168.100.{n}"): ip_address(f"192.168.110.{n}") for n in (10, 11, 12)}
     member = Member("master2", ip_address("192.168.100.11"), ip_address("192.168.110.11"))
-    made = rewrite_host_files(facts(texts), member, dict(moves))
-    assert made[0].file == "etcd.yaml"
-    assert [m.file for m in made if m.changes] == ["etcd.yaml", "kube-apiserver.yaml"]
-    for m in made:
+    manifests = rewrite_host_files(facts(texts), member, dict(moves))
+    assert manifests[0].file == "etcd.yaml"
+    assert [m.file for m in manifests if m.changes] == ["etcd.yaml", "kube-apiserver.yaml"]
+    for m in manifests:
         assert m.new == m.old.replace("192.168.100.1", "192.168.110.1")
         assert process_of_pod(m.new).argv == tuple(
             a.replace("192.168.100.1", "192.168.110.1") for a in process_of_pod(m.old).argv
@@ -192,8 +192,8 @@ def test_the_example_changes_in_its_address_tokens_only() -> None:
 
 def test_a_member_that_stays_keeps_every_byte() -> None:
     member = Member("m", ip_address("192.0.2.1"), ip_address("192.0.2.1"), stays=True)
-    (made,) = rewrite_host_files(facts({"etcd.yaml": "a: 192.168.100.10\n"}), member, MOVES)
-    assert not made.changes
+    (manifest,) = rewrite_host_files(facts({"etcd.yaml": "a: 192.168.100.10\n"}), member, MOVES)
+    assert not manifest.changes
 
 
 def test_all_manifests_that_fail_verification_are_reported_together() -> None:

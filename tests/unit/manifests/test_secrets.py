@@ -130,7 +130,7 @@ def test_the_change_folder_does_not_depend_on_a_password(tmp_path: Path) -> None
     assert [problem for problem in review(tmp_path / "out") if problem.severity != "note"] == []
 
 
-def test_a_move_of_members_alone_keeps_complete_manifests(tmp_path: Path) -> None:
+def test_a_move_of_only_the_members_keeps_complete_manifests(tmp_path: Path) -> None:
     only_members = dict.fromkeys(("host_network", "networks", "api_address", "workers"))
     change, problems = load_validated_change(cluster_with(tmp_path, pods(PASSWORD), **only_members), None)
     files = render(change)
@@ -165,10 +165,10 @@ class Host:
 
     def run(self, code: str, status: int = 0) -> str:
         """Return the output of this code. Neither the output nor the journal may contain the password."""
-        ran = call(self.root, f"cd {self.root}/host\n{code}", folder=self.root / "out/hosts/master1")
-        assert ran.returncode == status, ran.stderr
-        assert CANARY not in ran.stdout + ran.stderr + (self.root / "state/journal.jsonl").read_text()
-        return ran.stdout
+        result = call(self.root, f"cd {self.root}/host\n{code}", folder=self.root / "out/hosts/master1")
+        assert result.returncode == status, result.stderr
+        assert CANARY not in result.stdout + result.stderr + (self.root / "state/journal.jsonl").read_text()
+        return result.stdout
 
     def version(self, file: str) -> str:
         checksum = f'"$(grep /{file} "$HERE/reviewed.sha256" | cut -c -64)"'
@@ -189,10 +189,10 @@ def host(tmp_path: Path) -> Host:
     change, _ = load_validated_change(cluster_with(tmp_path, pods(PASSWORD)), None)
     write_folder(tmp_path / "out", render(change), change.digest)
     (tmp_path / "host").mkdir()
-    made = Host(tmp_path, change)
+    fake = Host(tmp_path, change)
     for file, text in pods(PASSWORD).items():
-        made.put(file, text)
-    return made
+        fake.put(file, text)
+    return fake
 
 
 def test_move_installs_the_password_with_the_new_address_and_undo_restores_the_bytes(host: Host) -> None:
@@ -217,7 +217,7 @@ def test_move_installs_the_password_with_the_new_address_and_undo_restores_the_b
 
 
 def test_a_rehearsal_moves_the_masked_text_itself(host: Host) -> None:
-    manifest = next(one for one in host.change.manifests["master1"] if one.file == "agent.yaml")
+    manifest = next(entry for entry in host.change.manifests["master1"] if entry.file == "agent.yaml")
     host.put("agent.yaml", manifest.old)
     host.back_up()
     assert host.version("agent.yaml") == "old"

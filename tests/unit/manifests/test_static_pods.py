@@ -24,7 +24,7 @@ EXAMPLE = folder("examples") / "three-masters"
 Edit = Callable[[str], str]
 
 
-def changed(tmp: Path, file: str, edit: Edit) -> Path:
+def edited_example(tmp: Path, file: str, edit: Edit) -> Path:
     """Return the mapping of a copy of the example in which this file of master1 is edited."""
     shutil.copytree(EXAMPLE, tmp / "e")
     path = tmp / "e/facts/master1/manifests" / file
@@ -35,13 +35,13 @@ def changed(tmp: Path, file: str, edit: Edit) -> Path:
 def problems_with(tmp: Path, edit: Edit, file: str = "etcd.yaml") -> list[Problem]:
     """Return the problems that prevent planning the edited example."""
     try:
-        found = validate_cluster(load(changed(tmp, file, edit)))
+        problems = validate_cluster(load(edited_example(tmp, file, edit)))
     except Refused as refused:
-        found = list(refused.problems)
-    return [p for p in found if p.severity == "error"]
+        problems = list(refused.problems)
+    return [p for p in problems if p.severity == "error"]
 
 
-def in_a_shell(text: str) -> str:
+def wrap_in_shell(text: str) -> str:
     """Rewrite the command as one shell script, with one flag per line."""
     lines = re.findall(r"(?m)^    - (.*)$", text.partition("    image:")[0])
     script = " \\\n          ".join(lines)
@@ -53,36 +53,40 @@ def in_a_shell(text: str) -> str:
 
 
 SIDECAR = "  containers:\n  - {name: beside, image: x/y:1, command: [sleep, infinity]}\n"
-API: dict[str, Edit] = {
-    "a container before it": lambda t: t.replace("  containers:\n", SIDECAR),
+API_SERVER_EDITS: dict[str, Edit] = {
+    "a sidecar container first": lambda t: t.replace("  containers:\n", SIDECAR),
     "flags of two words": lambda t: re.sub(r"(--tls-[a-z-]*file|--client-ca-file)=", r"\1\n    - ", t),
-    "a shell around it": in_a_shell,
+    "a shell as wrapper": wrap_in_shell,
     "hyperkube": lambda t: t.replace("    - kube-apiserver\n", "    - /hyperkube\n    - kube-apiserver\n"),
-    "a log runner around it": lambda t: t.replace(
+    "go-runner as wrapper": lambda t: t.replace(
         "    - kube-apiserver\n", "    - /go-runner\n    - --log-file=/var/log/x\n    - /usr/local/bin/kube-apiserver\n"
     ),
     "no command": lambda t: t.replace("  - command:\n    - kube-apiserver\n", "  - args:\n"),
 }
 
 
-@pytest.mark.parametrize("case", API)
+@pytest.mark.parametrize("case", API_SERVER_EDITS)
 def test_the_api_server_certificate_is_found(case: str, tmp_path: Path) -> None:
-    mapping = changed(tmp_path, "kube-apiserver.yaml", API[case])
+    mapping = edited_example(tmp_path, "kube-apiserver.yaml", API_SERVER_EDITS[case])
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
     certificates = re.findall(r"(?m)^host_certificate /etc/kubernetes/pki/(\S+)$", runbook)
     assert sorted(certificates) == ["apiserver.crt", "etcd/peer.crt", "etcd/server.crt"]
     assert "\napi_server 6443 " in runbook
 
 
-@pytest.mark.parametrize("case", ["a shell around it", "hyperkube", "a log runner around it", "no command"])
+@pytest.mark.parametrize("case", ["a shell as wrapper", "hyperkube", "go-runner as wrapper", "no command"])
 def test_a_process_started_by_a_wrapper_is_searched_for_in_its_pod(case: str) -> None:
     text = (EXAMPLE / "facts/master1/manifests/kube-apiserver.yaml").read_text()
-    assert (process_of_pod(API[case](text)).name, process_of_pod(API[case](text)).argv) == ("kube-apiserver", ())
+    assert (process_of_pod(API_SERVER_EDITS[case](text)).name, process_of_pod(API_SERVER_EDITS[case](text)).argv) == (
+        "kube-apiserver",
+        (),
+    )
 
 
 @pytest.mark.parametrize(
     "command",
-    ["nginx, -g, daemon off;", "nginx-debug", "openresty, -c, x", "/entrypoint.sh, --x", "/docker-entrypoint, nginx", "zsh, -c, x",
+    ["nginx, -g, daemon off;", "nginx-debug", "openresty, -c, x", "/entrypoint.sh, --x", "/docker-entrypoint, nginx",
+     "zsh, -c, x",
      "env, A=b, haproxy, -f, x"],
 )  # fmt: skip
 def test_a_command_that_proc_would_show_differently_gives_no_process(command: str) -> None:
@@ -91,7 +95,10 @@ def test_a_command_that_proc_would_show_differently_gives_no_process(command: st
 
 
 def test_a_directory_with_the_same_name_is_not_taken_for_the_program() -> None:
-    pod = "spec: {containers: [{command: [sh, -c, 'chown -R 1000 /var/lib/etcd && exec /bin/thing --data=/var/lib/etcd']}]}"
+    pod = (
+        "spec: {containers: [{command: [sh, -c, "
+        "'chown -R 1000 /var/lib/etcd && exec /bin/thing --data=/var/lib/etcd']}]}"
+    )
     assert main_command_of(pod).program != "etcd"
 
 
@@ -104,20 +111,20 @@ def test_etcd_is_found_after_a_sidecar_container(tmp_path: Path) -> None:
     assert problems_with(tmp_path, lambda t: t.replace("  containers:\n", SIDECAR)) == []
 
 
-def in_a_variable(text: str, flag: str, value: str) -> str:
+def move_to_variable(text: str, flag: str, value: str) -> str:
     """Replace the flag with an environment variable of the container that has this value."""
     name = "ETCD_" + flag.upper().replace("-", "_")
     text = re.sub(f"    - --{flag}=.*\n", "", text)
     return text.replace("    image:", f"    env:\n    - {{name: {name}, {value}}}\n    image:", 1)
 
 
-ETCD: dict[str, tuple[Edit, Expected]] = {
-    "args alone": (
+ETCD_EDITS: dict[str, tuple[Edit, Expected]] = {
+    "only args": (
         lambda t: t.replace("  - command:\n    - etcd\n", "  - args:\n"),
         Expected("etcd-started-by-image"),
     ),
-    "a shell": (in_a_shell, Expected("etcd-started-by-wrapper", "/bin/sh")),
-    "one text": (
+    "a shell": (wrap_in_shell, Expected("etcd-started-by-wrapper", "/bin/sh")),
+    "the command as one string": (
         lambda t: re.sub(r"  - command:\n(    - .*\n)+", "  - command: [etcd --name=master1 --data-dir=/x]\n", t),
         Expected("etcd-command-is-string"),
     ),
@@ -135,18 +142,18 @@ ETCD: dict[str, tuple[Edit, Expected]] = {
         Expected("value-set-by-kubelet", "--listen-peer-urls", "$( )"),
     ),
     "a value of the downward API in a variable": (
-        lambda t: in_a_variable(t, "listen-peer-urls", "value: https://$(HOST_IP):2380"),
+        lambda t: move_to_variable(t, "listen-peer-urls", "value: https://$(HOST_IP):2380"),
         Expected("value-set-by-kubelet", "ETCD_LISTEN_PEER_URLS", "$( )"),
     ),
     "a name in a variable that would only be a note": (
-        lambda t: in_a_variable(t, "advertise-client-urls", "value: https://$(HOST_IP):2379"),
+        lambda t: move_to_variable(t, "advertise-client-urls", "value: https://$(HOST_IP):2379"),
         Expected("value-set-by-kubelet", "ETCD_ADVERTISE_CLIENT_URLS", "$( )"),
     ),
     "a variable that kubelet fills": (
-        lambda t: in_a_variable(t, "name", "valueFrom: {fieldRef: {fieldPath: spec.nodeName}}"),
+        lambda t: move_to_variable(t, "name", "valueFrom: {fieldRef: {fieldPath: spec.nodeName}}"),
         Expected("value-set-by-kubelet", "ETCD_NAME", "valueFrom"),
     ),
-    "a key spelled otherwise": (
+    "a misspelled key": (
         lambda t: t.replace("- mountPath: /var/lib/etcd", "- mountpath: /var/lib/etcd"),
         Expected("pod-missing-key", key="spec.containers.0.volumeMounts.0.mountPath"),
     ),
@@ -154,21 +161,21 @@ ETCD: dict[str, tuple[Edit, Expected]] = {
         lambda t: t.replace("  volumes:\n", "  volumes:\n  - [x]\n"),
         Expected("pod-expected-mapping", key="spec.volumes.0"),
     ),
-    "a URL that is none": (
+    "an invalid URL": (
         lambda t: t.replace("--advertise-client-urls=https://192.168", "--advertise-client-urls=https://192]168"),
         Expected("invalid-url", "--advertise-client-urls=https://192]168.100.10:2379"),
     ),
 }
 
 
-@pytest.mark.parametrize("case", ETCD)
+@pytest.mark.parametrize("case", ETCD_EDITS)
 def test_one_cause_is_reported_once(case: str, tmp_path: Path) -> None:
-    edit, expected = ETCD[case]
+    edit, expected = ETCD_EDITS[case]
     assert problems_with(tmp_path, edit) == [expected]
 
 
 def test_a_missing_etcd_manifest_is_reported_with_the_alternatives(tmp_path: Path) -> None:
-    mapping = changed(tmp_path, "etcd.yaml", str)
+    mapping = edited_example(tmp_path, "etcd.yaml", str)
     (tmp_path / "e/facts/master1/manifests/etcd.yaml").unlink()
     with pytest.raises(Refused) as refused:
         load(mapping)
@@ -180,7 +187,7 @@ def test_a_missing_etcd_manifest_is_reported_with_the_alternatives(tmp_path: Pat
     ("data", "code"), [("/var/lib/etcd", "etcd-manifest-copy"), ("/var/lib/ev", "second-etcd-on-host")]
 )
 def test_two_manifests_that_run_etcd_are_refused(data: str, code: str, tmp_path: Path) -> None:
-    mapping = changed(tmp_path, "etcd.yaml", str)
+    mapping = edited_example(tmp_path, "etcd.yaml", str)
     files = tmp_path / "e/facts/master1/manifests"
     text = (files / "etcd.yaml").read_text().replace("--data-dir=/var/lib/etcd", f"--data-dir={data}")
     (files / "etcd.yaml.bak").write_text(text)
@@ -191,18 +198,18 @@ def test_two_manifests_that_run_etcd_are_refused(data: str, code: str, tmp_path:
 
 
 def test_a_missing_api_server_certificate_is_reported(tmp_path: Path) -> None:
-    def without(text: str) -> str:
+    def remove_certificate_flag(text: str) -> str:
         return re.sub("    - --tls-cert-file=.*\n", "", text)
 
-    found = validate_cluster(load(changed(tmp_path, "kube-apiserver.yaml", without)))
-    assert found == [Expected("apiserver-certificate-not-found", "master1", key="tls-cert-file", severity="warning")]
+    problems = validate_cluster(load(edited_example(tmp_path, "kube-apiserver.yaml", remove_certificate_flag)))
+    assert problems == [Expected("apiserver-certificate-not-found", "master1", key="tls-cert-file", severity="warning")]
 
 
 def test_a_pod_that_mentions_kube_apiserver_without_starting_it_is_reported(tmp_path: Path) -> None:
-    def hidden(text: str) -> str:
+    def hide_program(text: str) -> str:
         return text.replace("    - kube-apiserver\n", "    - /entrypoint.bin\n").replace("image: k8s", "image: x")
 
-    (problem,) = validate_cluster(load(changed(tmp_path, "kube-apiserver.yaml", hidden)))
+    (problem,) = validate_cluster(load(edited_example(tmp_path, "kube-apiserver.yaml", hide_program)))
     assert problem == Expected("apiserver-container-not-found", "kube-apiserver.yaml", severity="warning")
 
 

@@ -9,47 +9,47 @@ from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
 from tests.support.problem_matcher import Expected
 
 
-def files(shape: str) -> dict[str, str]:
+def service_files(installer: str) -> dict[str, str]:
     """Return the files of master1's etcd service."""
     return {
         n: t
-        for n, t in service_facts(SERVICE_LAYOUTS[shape], MASTERS[0], MASTERS).items()
+        for n, t in service_facts(SERVICE_LAYOUTS[installer], MASTERS[0], MASTERS).items()
         if n.endswith((".env", ".service"))
     }
 
 
 @pytest.mark.parametrize("name", SERVICE_LAYOUTS)
 def test_the_member_is_read_from_flags_or_variables(name: str) -> None:
-    shape = SERVICE_LAYOUTS[name]
-    etcd, problems = etcd_of_unit(files(name), "facts/master1")
+    layout = SERVICE_LAYOUTS[name]
+    etcd, problems = etcd_of_unit(service_files(name), "facts/master1")
     assert problems == [] and etcd and etcd.unit
     assert (etcd.name, etcd.peer_port, etcd.client_port) == ("master1", 2380, 2379)
     assert etcd.data_dir == {"Debian": "/var/lib/etcd/master1"}.get(name, "/var/lib/etcd")
-    assert etcd.trusted_ca_file == shape.ca
+    assert etcd.trusted_ca_file == layout.ca
     assert etcd.unit.name == "etcd.service"
-    assert dict(etcd.unit.paths) == shape.paths
-    assert next(iter(etcd.unit.paths)) == shape.address_file
+    assert dict(etcd.unit.paths) == layout.paths
+    assert next(iter(etcd.unit.paths)) == layout.address_file
 
 
 def test_the_process_is_identified_by_its_arguments_and_sorted_variables() -> None:
-    argv = process_of_unit(files("kubeasz")).argv
+    argv = process_of_unit(service_files("kubeasz")).argv
     assert argv[0] == "--name=master1" and argv[-1] == "--auto-compaction-retention=12"
-    argv = process_of_unit(files("Debian")).argv
+    argv = process_of_unit(service_files("Debian")).argv
     assert argv[0] == "ETCD_ADVERTISE_CLIENT_URLS=https://192.168.100.10:2379" and list(argv) == sorted(argv)
     assert "ETCD_DATA_DIR=/var/lib/etcd/master1" in argv and "ETCD_NAME=master1" in argv
-    assert not [word for word in process_of_unit(files("Kubespray")).argv if word.startswith("ETCDCTL")]
+    assert not [word for word in process_of_unit(service_files("Kubespray")).argv if word.startswith("ETCDCTL")]
 
 
 def test_a_lone_environment_file_is_read_as_the_kubespray_layout() -> None:
-    unit, problems = unit_of({"etcd.env": files("Kubespray")["etcd.env"]}, "f")
+    unit, problems = unit_of({"etcd.env": service_files("Kubespray")["etcd.env"]}, "f")
     assert problems == [] and unit
     assert (unit.name, unit.program, dict(unit.paths)) == ("etcd.service", "", {"etcd.env": "/etc/etcd.env"})
 
 
 def test_arguments_in_a_variable_are_split_into_words() -> None:
-    text = files("Debian")
-    text["etcd.env"] += "DAEMON_ARGS=--quota-backend-bytes=8589934592 --metrics=basic\n"
-    unit, problems = unit_of(text, "f")
+    files = service_files("Debian")
+    files["etcd.env"] += "DAEMON_ARGS=--quota-backend-bytes=8589934592 --metrics=basic\n"
+    unit, problems = unit_of(files, "f")
     assert problems == [] and unit and unit.arguments == ("--quota-backend-bytes=8589934592", "--metrics=basic")
 
 
@@ -68,14 +68,14 @@ CASES = {
         "=k8s\\_etcd",
         Expected("env-value-unparsable", key="ETCD_INITIAL_CLUSTER_TOKEN"),
     ),
-    "a quote without the other": (
+    "an unclosed quote": (
         "Debian",
         "etcd.env",
         '"etcd-cluster"',
         '"etcd-cluster',
         Expected("env-value-unparsable", '"etcd-cluster'),
     ),
-    "a name that only the host knows": (
+    "a name that systemd sets on the host": (
         "Debian",
         "etcd.env",
         "ETCD_NAME=",
@@ -122,10 +122,10 @@ CASES = {
 
 @pytest.mark.parametrize("name", CASES)
 def test_unreadable_unit_files_are_refused_with_a_location(name: str) -> None:
-    shape, file, old, new, expected = CASES[name]
-    text = files(shape)
-    assert old in text[file]
-    text[file] = text[file].replace(old, new, 1)
-    etcd, problems = etcd_of_unit(text, "facts/master1")
+    installer, file, old, new, expected = CASES[name]
+    files = service_files(installer)
+    assert old in files[file]
+    files[file] = files[file].replace(old, new, 1)
+    etcd, problems = etcd_of_unit(files, "facts/master1")
     assert etcd is None
     assert [p for p in problems if p == expected and p.place.startswith("facts/master1") and p.hint], problems

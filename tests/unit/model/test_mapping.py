@@ -62,28 +62,28 @@ apiservers:
 RELEASED = (ROOT / "tests/data/released.json").read_text(encoding="utf-8")
 
 
-def loaded(tmp: Path, text: str, method: str | None = None) -> Mapping:
+def load_text(tmp: Path, text: str, method: str | None = None) -> Mapping:
     (tmp / "mapping.yaml").write_text(text, encoding="utf-8")
     return load_mapping(tmp, method)
 
 
-def refused(tmp: Path, text: str, method: str | None = None) -> tuple[Problem, ...]:
+def problems_of(tmp: Path, text: str, method: str | None = None) -> tuple[Problem, ...]:
     with pytest.raises(Refused) as caught:
-        loaded(tmp, text, method)
+        load_text(tmp, text, method)
     return caught.value.problems
 
 
 def scalars(data: Any, path: str = "") -> Iterator[tuple[str, Any, Any]]:
     """Yield the path of each scalar, the list or dict that contains it, and its index or key there."""
     for name, value in enumerate(data) if isinstance(data, list) else data.items():
-        below = f"{path}.{name}".lstrip(".")
-        yield from scalars(value, below) if isinstance(value, dict | list) else [(below, data, name)]
+        child_path = f"{path}.{name}".lstrip(".")
+        yield from scalars(value, child_path) if isinstance(value, dict | list) else [(child_path, data, name)]
 
 
-def changed(path: str, value: Any) -> str:
+def with_value(path: str, value: Any) -> str:
     """Return LARGE with another value at this path."""
     data = yaml.safe_load(LARGE)
-    _, container, name = next(found for found in scalars(data) if found[0] == path)
+    _, container, name = next(scalar for scalar in scalars(data) if scalar[0] == path)
     container[name] = value(container[name]) if callable(value) else value
     return yaml.safe_dump(data)
 
@@ -93,7 +93,7 @@ SINGLE_LINES = [path for path in PATHS if not path.startswith(("window", "notes"
 
 
 def test_every_key_survives_change_json(tmp_path: Path) -> None:
-    mapping = loaded(tmp_path, LARGE)
+    mapping = load_text(tmp_path, LARGE)
     stored = json.loads(json.dumps(to_json_data(mapping)))
     assert stored.keys() >= yaml.safe_load(LARGE).keys() - {"facts"}
     assert vars(from_json_data(stored)) | {"facts": mapping.facts, "places": mapping.places} == vars(mapping)
@@ -101,7 +101,7 @@ def test_every_key_survives_change_json(tmp_path: Path) -> None:
 
 
 def test_change_json_of_a_small_mapping_has_the_keys_of_format_1(tmp_path: Path) -> None:
-    stored = to_json_data(loaded(tmp_path, SMALL + "workers: [{name: w1}]\n"))
+    stored = to_json_data(load_text(tmp_path, SMALL + "workers: [{name: w1}]\n"))
     assert stored.pop("workers") == [{"name": "w1", "calls": "m1", "ssh": []}]
     released = json.loads(RELEASED)["mapping"]
     assert stored.keys() == released.keys() | {"objects", "hosts_file"}
@@ -125,8 +125,8 @@ def test_the_mapping_in_change_json_is_checked(keys: dict[str, Any], codes: list
 
 MISTYPED = {
     "no space after the colon": ("old_stays: true", "old_stays:true", "members.0.old_stays:true"),
-    "the same in a worker": ("calls: m1", "calls:m1", "workers.0.calls:m1"),
-    "the same in a network": ("gateway: 10", "gateway:10", "networks.0.gateway:10.3.0.1"),
+    "no space after the colon in a worker": ("calls: m1", "calls:m1", "workers.0.calls:m1"),
+    "no space after the colon in a network": ("gateway: 10", "gateway:10", "networks.0.gateway:10.3.0.1"),
     "several workers in one entry": ("{name: w2,", "{name: w2, w3,", "workers.1.w3"),
     "a list without brackets": ("ssh: admin@m1", "ssh: m1, admin@m1", "members.0.admin@m1"),
     "a comma in text": ("Ann,", "Ann, +1 555 0100,", "contacts.+1 555 0100"),
@@ -138,57 +138,57 @@ MISTYPED = {
 @pytest.mark.parametrize("case", MISTYPED)
 def test_an_unknown_key_is_refused_even_without_a_value(case: str, tmp_path: Path) -> None:
     old, new, key = MISTYPED[case]
-    (problem,) = refused(tmp_path, LARGE.replace(old, new))
+    (problem,) = problems_of(tmp_path, LARGE.replace(old, new))
     assert problem == Expected("unknown-key", key=key)
     assert re.search(r"mapping\.yaml:\d+:\d+$", problem.place)
 
 
 @pytest.mark.parametrize("typed", ["old_stays", "old_stays: "])
 def test_a_switch_without_a_value_is_not_read_as_false(typed: str, tmp_path: Path) -> None:
-    problems = refused(tmp_path, LARGE.replace("old_stays: true", typed))
+    problems = problems_of(tmp_path, LARGE.replace("old_stays: true", typed))
     assert problems == (Expected("empty-value", key="members.0.old_stays"),)
 
 
 def test_a_line_break_at_the_end_of_any_value_is_removed(tmp_path: Path) -> None:
-    expected = loaded(tmp_path, LARGE)
+    expected = load_text(tmp_path, LARGE)
     for path in PATHS:
-        assert loaded(tmp_path, changed(path, lambda value: f"{value}\n")) == expected, path
+        assert load_text(tmp_path, with_value(path, lambda value: f"{value}\n")) == expected, path
 
 
 def test_a_line_break_inside_a_value_is_refused_except_in_free_text(tmp_path: Path) -> None:
     for path in SINGLE_LINES:
-        (problem,) = refused(tmp_path, changed(path, lambda value: f"{value}\nx"))
+        (problem,) = problems_of(tmp_path, with_value(path, lambda value: f"{value}\nx"))
         assert problem.key and path.startswith(problem.key), path
-    assert loaded(tmp_path, changed("notes", "a\nb")).notes == "a\nb"
+    assert load_text(tmp_path, with_value("notes", "a\nb")).notes == "a\nb"
 
 
 @pytest.mark.parametrize("value", [{"a": "b"}, [["a"]]], ids=["keys", "list"])
 def test_messages_contain_no_python_or_schema_terms(value: Any, tmp_path: Path) -> None:
     for path in PATHS:
-        for problem in refused(tmp_path, changed(path, value)):
+        for problem in problems_of(tmp_path, with_value(path, value)):
             assert problem.code in ("wrong-type", "invalid-choice", "invalid-ssh-target"), path
             assert not re.search(r"[\[{]|tuple|dict|string|object|Input", problem.fact) and problem.hint, path
 
 
 @pytest.mark.parametrize("text", ["2027-01-09", "2027-99-99", "22:00", "1042", "0110", "1.10", "+15550101", "no", "="])
 def test_text_is_read_as_it_was_typed(text: str, tmp_path: Path) -> None:
-    mapping = loaded(tmp_path, SMALL + f"window: {text}\ncontacts:\n  on_call: {text}\n")
+    mapping = load_text(tmp_path, SMALL + f"window: {text}\ncontacts:\n  on_call: {text}\n")
     assert (mapping.window, mapping.contacts) == (text, {"on_call": text})
 
 
 def test_names_and_addresses_are_read_as_they_were_typed(tmp_path: Path) -> None:
     text = "cluster: no\nchange: 0042\nmembers: [{name: 01, old: 2001:1:2:3:4:5:6:7, stays: yes}]\nbatch_size: 1_0\n"
-    mapping = loaded(tmp_path, text)
+    mapping = load_text(tmp_path, text)
     assert (mapping.cluster, mapping.change, mapping.members[0].name, mapping.batch_size) == ("no", "0042", "01", 10)
     assert mapping.members[0].new == ip_address("2001:1:2:3:4:5:6:7")
 
 
 def test_workers_may_be_empty_or_have_a_long_node_name(tmp_path: Path) -> None:
-    assert loaded(tmp_path, SMALL + "workers: []\n").workers == ()
-    assert loaded(tmp_path, SMALL + f"workers: [{{name: {'w' * 253}}}]\n").workers[0].name == "w" * 253
+    assert load_text(tmp_path, SMALL + "workers: []\n").workers == ()
+    assert load_text(tmp_path, SMALL + f"workers: [{{name: {'w' * 253}}}]\n").workers[0].name == "w" * 253
 
 
-WRONG = {
+WRONG_VALUES = {
     "workers: [w1]": Expected("wrong-type", "'w1'", key="workers.0", hint="{name: "),
     "workers: {name: w1}": Expected("wrong-type", key="workers"),
     f"workers: [{{name: {'w' * 254}}}]": Expected("invalid-name", key="workers.0.name"),
@@ -212,30 +212,30 @@ WRONG = {
 }
 
 
-@pytest.mark.parametrize("line", WRONG, ids=lambda line: line[:60])
+@pytest.mark.parametrize("line", WRONG_VALUES, ids=lambda line: line[:60])
 def test_a_wrong_value_is_reported_once_in_its_line(line: str, tmp_path: Path) -> None:
-    (problem,) = refused(tmp_path, f"{SMALL}{line}\n")
-    assert problem == WRONG[line] and "mapping.yaml:5:" in problem.place
+    (problem,) = problems_of(tmp_path, f"{SMALL}{line}\n")
+    assert problem == WRONG_VALUES[line] and "mapping.yaml:5:" in problem.place
 
 
 def test_an_ipv6_address_is_not_taken_for_an_ssh_target_with_a_port(tmp_path: Path) -> None:
     text = SMALL + "workers: [{name: w1, ssh: 'admin@2001:db8::22'}]\n"
-    assert loaded(tmp_path, text).workers[0].ssh == ("admin@2001:db8::22",)
+    assert load_text(tmp_path, text).workers[0].ssh == ("admin@2001:db8::22",)
 
 
 def test_an_empty_required_key_and_a_code_fence_are_reported_in_their_lines(tmp_path: Path) -> None:
-    empty = refused(tmp_path, SMALL.replace("name: m1", "name: "))
+    empty = problems_of(tmp_path, SMALL.replace("name: m1", "name: "))
     assert empty == (Expected("missing-key", key="members.0.name"),) and "mapping.yaml:4:" in empty[0].place
-    assert refused(tmp_path, f"```yaml\n{SMALL}```\n") == (Expected("invalid-yaml", place=":1:1", hint="```"),)
+    assert problems_of(tmp_path, f"```yaml\n{SMALL}```\n") == (Expected("invalid-yaml", place=":1:1", hint="```"),)
 
 
 def test_format_and_address_problems_are_reported_together(tmp_path: Path) -> None:
     text = LARGE.replace("size: 5", "size: x").replace(", new: 10.3.0.21", "").replace("10.3.0.10", "m1")
-    assert {problem.key for problem in refused(tmp_path, text)} == {"batch_size", "workers.0.new", "members.0.new"}
+    assert {problem.key for problem in problems_of(tmp_path, text)} == {"batch_size", "workers.0.new", "members.0.new"}
 
 
 def test_a_wrong_method_on_the_command_line_is_not_blamed_on_the_file(tmp_path: Path) -> None:
-    (problem,) = refused(tmp_path, SMALL + "method: rolling\n", "roling")
+    (problem,) = problems_of(tmp_path, SMALL + "method: rolling\n", "roling")
     assert (problem.code, problem.place) == ("invalid-choice", "--method")
 
 
@@ -260,7 +260,7 @@ def test_text_from_a_host_cannot_add_a_key_to_a_written_mapping(tmp_path: Path) 
     text = "DHCP\naddress_command: x\u2028tools: y\x85notes: z\x00"
     member = DraftHost("m1", ip_address("10.2.0.10"), ip_address("10.3.0.10"), "admin@m1", text)
     draft = Draft("prod", "1", (member,), settings={"host_network": "manual"}, comments={"host_network": text})
-    mapping = loaded(tmp_path, mapping_text(draft))
+    mapping = load_text(tmp_path, mapping_text(draft))
     assert (mapping.change, mapping.address_command, mapping.tools, mapping.notes) == ("1", None, None, "")
 
 

@@ -63,10 +63,10 @@ def test_an_address_that_the_host_already_has_is_neither_added_nor_deleted_in_a_
 def test_kube_proxy_must_follow_a_name_in_the_hosts_file(
     tmp_path: Path, on_host: list[str], in_pod: list[str], connected_to: str, status: int
 ) -> None:
-    (tmp_path / "hosts").write_text(f"# {OLD} {NAME}\n" + "".join(f"{one}\tbox1 {NAME}\n" for one in on_host))
+    (tmp_path / "hosts").write_text(f"# {OLD} {NAME}\n" + "".join(f"{address}\tbox1 {NAME}\n" for address in on_host))
     if in_pod:
-        (tmp_path / "copy").write_text("".join(f"{one} {NAME}\n" for one in in_pod))
-    ran = run(
+        (tmp_path / "copy").write_text("".join(f"{address} {NAME}\n" for address in in_pod))
+    result = run(
         tmp_path,
         f"""
         kubeconfig_hosts() {{ echo {NAME}; }}
@@ -75,20 +75,20 @@ def test_kube_proxy_must_follow_a_name_in_the_hosts_file(
         require_kube_proxy_follows_hosts_file
         """,
     )
-    assert ran.returncode == status, ran.stderr
-    assert ("[kube-proxy-not-restarted]" in ran.stderr) == bool(status)
+    assert result.returncode == status, result.stderr
+    assert ("[kube-proxy-not-restarted]" in result.stderr) == bool(status)
 
 
 @pytest.mark.parametrize("method", ["rolling", "bridge"])
 def test_members_and_workers_check_kube_proxy(tmp_path: Path, method: str) -> None:
-    made = make_scenario(tmp_path, hosts(1), method=method, hosts_file=True, workers=[{"name": "worker1"}])
+    scenario = make_scenario(tmp_path, hosts(1), method=method, hosts_file=True, workers=[{"name": "worker1"}])
     for folder, phase in (("hosts/master1", "check_references"), ("workers", "move")):
-        body = (made.folder / folder / "runbook.sh").read_text().partition(f"\n{phase}() {{")[2].partition("\n}")[0]
+        body = (scenario.folder / folder / "runbook.sh").read_text().partition(f"\n{phase}() {{")[2].partition("\n}")[0]
         assert "require_kube_proxy_follows_hosts_file" in body.split()
 
 
 @pytest.mark.parametrize(
-    ("own", "reachable", "has_leave", "is_cut_off"),
+    ("own_address", "reachable", "has_leave", "is_cut_off"),
     [
         (NEW, "", True, True),
         (NEW, "192.168.100.12", True, False),
@@ -98,17 +98,17 @@ def test_members_and_workers_check_kube_proxy(tmp_path: Path, method: str) -> No
     ],
 )
 def test_move_names_the_missing_route_if_no_member_is_reachable_from_the_new_address(
-    tmp_path: Path, own: str, reachable: str, has_leave: bool, is_cut_off: bool
+    tmp_path: Path, own_address: str, reachable: str, has_leave: bool, is_cut_off: bool
 ) -> None:
-    ran = run(
+    result = run(
         tmp_path,
         f"""
         has_own_phase() {{ {str(has_leave).lower()}; }}
-        has_address() {{ [[ $1 == {own} ]]; }}
-        port_state() {{ if contains_word "$1" {own} {reachable}; then echo refused; else echo silent; fi; }}
+        has_address() {{ [[ $1 == {own_address} ]]; }}
+        port_state() {{ if contains_word "$1" {own_address} {reachable}; then echo refused; else echo silent; fi; }}
         members_at() {{ :; }}
         require_other_members_healthy
         """,
     )
-    assert ran.returncode == 3, ran.stderr
-    assert ("undo leave" in ran.stderr) == is_cut_off
+    assert result.returncode == 3, result.stderr
+    assert ("undo leave" in result.stderr) == is_cut_off

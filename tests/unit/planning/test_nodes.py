@@ -21,13 +21,13 @@ ROUTE = f"default via {GATEWAY} dev eth0"
 FLANNEL = "kube-flannel/kube-flannel-ds"
 
 
-def cluster(tmp: Path, old: str = "\0", new: str = "", added: str = "", **keys: object) -> Cluster:
+def load_cluster(tmp: Path, old: str = "\0", new: str = "", added: str = "", **keys: object) -> Cluster:
     """Return the fixture's cluster, with `old` replaced by `new` in each host.txt, and with added lines."""
     return load(write_cluster(tmp, lambda name, text: text.replace(old, new) + added, **keys))
 
 
 def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path) -> None:
-    change = plan(cluster(tmp_path, "node-name\tmaster1", "node-name\tcp1.example.com"))
+    change = plan(load_cluster(tmp_path, "node-name\tmaster1", "node-name\tcp1.example.com"))
     master, worker = change.cluster.nodes["master1"], change.cluster.nodes["worker1"]
     assert (master.node_name, master.old_link, master.new_link) == ("cp1.example.com", *[Link(24, "eth0")] * 2)
     assert (str(worker.old_gateway), str(worker.new_gateway), worker.has_new_address) == (
@@ -53,14 +53,14 @@ def test_only_files_and_lines_that_change_are_kept(tmp_path: Path) -> None:
     members = [{"name": name, "old": old, "stays": True} for name, old in MEMBERS.items()]
     added = file_facts("networkd", "/etc/systemd/network/unused.network", "Address=192.168.100.20/24")
     added += file_facts("kube-vip", "/etc/kubernetes/manifests/kube-vip.yaml", "value: 192.168.100.20")
-    nodes = nodes_of(cluster(tmp_path, added=added, members=members, api_address=None, networks=[NETWORK]))
+    nodes = nodes_of(load_cluster(tmp_path, added=added, members=members, api_address=None, networks=[NETWORK]))
     entries = ("192.168.100.20 worker1", "192.168.100.21 worker2")
     assert [(file.kind, file.lines) for file in nodes["master1"].files] == [("hosts", entries)]
     assert [file.lines for file in nodes["worker1"].files] == [("- 192.168.100.20/24",), entries]
 
 
 def test_the_network_and_the_hosts_file_are_edited_only_on_request(tmp_path: Path) -> None:
-    nodes = nodes_of(cluster(tmp_path, host_network="manual", hosts_file=False))
+    nodes = nodes_of(load_cluster(tmp_path, host_network="manual", hosts_file=False))
     assert [file.kind for file in nodes["master1"].files] == ["haproxy", "keepalived"]
 
 
@@ -75,7 +75,7 @@ def test_the_network_and_the_hosts_file_are_edited_only_on_request(tmp_path: Pat
     ],
 )
 def test_the_gateway_changes_only_if_it_needs_the_old_address(tmp_path: Path, route: str, expected: str | None) -> None:
-    node = nodes_of(cluster(tmp_path, ROUTE, route, facts("address | 10.0.0.7/24 | eth1 | stays")))["worker1"]
+    node = nodes_of(load_cluster(tmp_path, ROUTE, route, facts("address | 10.0.0.7/24 | eth1 | stays")))["worker1"]
     gateways = (ip_address(expected), ip_address(moved(GATEWAY))) if expected else (None, None)
     assert (node.old_gateway, node.new_gateway) == gateways
 
@@ -83,11 +83,13 @@ def test_the_gateway_changes_only_if_it_needs_the_old_address(tmp_path: Path, ro
 def test_the_new_link_comes_from_the_host_or_else_from_networks(tmp_path: Path) -> None:
     added = facts("address | 192.168.110.20/25 | eth1 | stays")
     nodes = nodes_of(
-        cluster(tmp_path / "a", "reached\t192.168.100.20\n", added, networks=[NETWORK | {"new": "192.168.110.0/23"}])
+        load_cluster(
+            tmp_path / "a", "reached\t192.168.100.20\n", added, networks=[NETWORK | {"new": "192.168.110.0/23"}]
+        )
     )
     assert (nodes["worker1"].new_link, nodes["worker1"].has_new_address) == (Link(25, "eth1"), True)
     assert (nodes["worker2"].new_link, nodes["worker2"].new_gateway) == (Link(23, "eth0"), None)
-    assert nodes_of(cluster(tmp_path / "b", networks=None))["worker2"].new_link == Link(24, "eth0")
+    assert nodes_of(load_cluster(tmp_path / "b", networks=None))["worker2"].new_link == Link(24, "eth0")
 
 
 def daemon_set(name: str, label: str) -> str:
@@ -115,7 +117,8 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
         "checked\tdaemonsets", "", "", {"plugin": "unknown", "plugin_selector": "", "flannel_takes_annotation": False},
     ),
     "no kube-proxy": ("daemonset\tkube-system/", "x\t", "", {"kube_proxy_mode": ""}),
-    "nftables": ("\0", "", facts("kube-proxy-mode | nftables"), {"kube_proxy_mode": "nftables", "limits_node_ports": True}),
+    "nftables": ("\0", "", facts("kube-proxy-mode | nftables"),
+        {"kube_proxy_mode": "nftables", "limits_node_ports": True}),
     "nftables on all addresses": (
         "\0", "", facts("kube-proxy-mode | nftables", "node-port-address | 0.0.0.0/0"),
         {"kube_proxy_mode": "nftables", "node_port_addresses": ("0.0.0.0/0",)},
@@ -144,5 +147,7 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
 @pytest.mark.parametrize("case", ADDONS)
 def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
     old, new, added, fields = ADDONS[case]
-    usual = Addons("flannel", "app=flannel", True, kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1"))
-    assert addons_of(cluster(tmp_path, old, new, added)) == replace(usual, **fields)
+    defaults = Addons(
+        "flannel", "app=flannel", True, kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1")
+    )
+    assert addons_of(load_cluster(tmp_path, old, new, added)) == replace(defaults, **fields)

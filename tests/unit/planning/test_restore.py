@@ -24,11 +24,11 @@ def test_no_manual_step_prolongs_the_outage(tmp_path: Path) -> None:
     assert set(phases[phases.index("quiesce") : phases.index("reopen")]) == {"quiesce", "restore"}
 
 
-@pytest.mark.parametrize(("size", "words"), [(1, "lost"), (4, "3 of the 4"), (5, "3 of the 5")])
-def test_the_page_starts_with_the_methods_that_lose_no_data(size: int, words: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("size", "expected"), [(1, "lost"), (4, "3 of the 4"), (5, "3 of the 5")])
+def test_the_page_starts_with_the_methods_that_lose_no_data(size: int, expected: str, tmp_path: Path) -> None:
     page = (make_scenario(tmp_path, hosts(size), method="restore").folder / "RUNBOOK.md").read_text()
-    first = page[: page.index("| | |")]
-    assert words in first and "`bash reconnect.sh on`" in first and "`method: rolling`" in first
+    introduction = page[: page.index("| | |")]
+    assert expected in introduction and "`bash reconnect.sh on`" in introduction and "`method: rolling`" in introduction
     assert "3.5.26" in page
 
 
@@ -36,5 +36,5 @@ def test_renamed_pods_are_refused_but_a_separate_wal_directory_is_not(tmp_path: 
     members = hosts(3)
     facts = {m.name: manifests(m, members, ("--wal-dir=/wal",) if m.name == "master1" else ()) for m in members}
     facts["master2"]["api.yaml"] = facts["master2"].pop("kube-apiserver.yaml")
-    cluster = render_scenario(tmp_path, members, facts).change.cluster  # rolling takes all of them
+    cluster = render_scenario(tmp_path, members, facts).change.cluster  # rolling accepts both
     assert list(check_restore(cluster)) == [Expected("restore-nonstandard-pod", "api.yaml", "kube-apiserver")]

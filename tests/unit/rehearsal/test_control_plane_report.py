@@ -54,20 +54,20 @@ def test_a_report_of_a_second_rendering_does_not_claim_that_the_original_files_r
 
 
 def test_differences_from_the_users_cluster_are_listed_most_important_first(three_members: Scenario) -> None:
-    want = LabPlan(ClusterSpec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
+    lab_plan = LabPlan(ClusterSpec("1.24.3"), "the nearest one", ("a reason",), ("a flag",))
     version, files, reason, flag, *_ = describe_differences(
-        want, False, ["a reason"], three_members.change, three_members.change
+        lab_plan, False, ["a reason"], three_members.change, three_members.change
     )
     assert version == "Kubernetes 1.24.3: the nearest one"
     assert "NOT" in files and reason.endswith("a reason") and flag == "a flag"
-    own = describe_differences(
+    differences = describe_differences(
         LabPlan(ClusterSpec("1.24.3"), "yours", (), (), same_minor=True),
         True,
         [],
         three_members.change,
         three_members.change,
     )
-    assert "unmodified" in own[0] and not any("1.24.3" in text or "NOT" in text for text in own)
+    assert "unmodified" in differences[0] and not any("1.24.3" in text or "NOT" in text for text in differences)
 
 
 def test_a_simulated_rehearsal_lists_what_it_did_not_test(three_members: Scenario) -> None:
@@ -87,23 +87,23 @@ def test_a_servers_end_of_a_dead_connection_is_not_a_remaining_reference() -> No
     ]
 
 
-def load() -> ApiLoad:
+def make_load() -> ApiLoad:
     nodes = tuple(NodeSpec(f"m{n}", ip_address(f"192.0.2.{n}"), ip_address(f"198.51.100.{n}")) for n in (1, 2, 3))
-    made = ApiLoad(SimpleNamespace(spec=ClusterSpec(nodes=nodes)))
-    made.began, made.stopped = 10.0, 30.0
-    made.acked = [("a", 11.0), ("b", 29.0)]
-    return made
+    load = ApiLoad(SimpleNamespace(spec=ClusterSpec(nodes=nodes)))
+    load.began, load.stopped = 10.0, 30.0
+    load.acked = [("a", 11.0), ("b", 29.0)]
+    return load
 
 
 def test_the_control_plane_passes_only_with_every_lease_node_and_write() -> None:
-    made = load()
+    load = make_load()
     leases = [Lease("kube-scheduler", 4, 2.0, True), Lease("m2", 1, 9.0, False)]
-    there = [
+    control_plane_hosts = [
         ControlPlaneHost("m1", (), (), "198.51.100.1"),
         ControlPlaneHost("m2", (), (), "192.0.2.2"),
         ControlPlaneHost("m3", (), (), ""),
     ]
-    faults = measurements.faults(made.cluster, made, METHODS["rolling"], there, leases, ["b"])
+    faults = measurements.faults(load.cluster, load, METHODS["rolling"], control_plane_hosts, leases, ["b"])
     assert [re.findall(r"Lease|Node|\bm\d|\bb$|\d[\d.]*", fault) for fault in faults] == [
         ["1", "b"],
         ["Lease", "m2", "60"],
@@ -114,10 +114,10 @@ def test_the_control_plane_passes_only_with_every_lease_node_and_write() -> None
 
 
 def test_a_step_records_the_api_gap_and_the_downtime_of_its_host() -> None:
-    made = load()
-    made.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]
+    load = make_load()
+    load.changes = [("ready", 14.0, "m1", "no"), ("ready", 21.5, "m1", "yes"), ("ready", 25.0, "m1", "no")]
     line = StepRecord(1, "m1", "phase", "move", at=2.0, seconds=10.0)
-    assert [(d.api_gap, d.api_away) for d in measurements.with_api([line], 10.0, made)] == [(10.0, 7.5)]
+    assert [(d.api_gap, d.api_away) for d in measurements.with_api([line], 10.0, load)] == [(10.0, 7.5)]
 
 
 @pytest.mark.parametrize(
@@ -132,19 +132,19 @@ def test_the_progress_bar_shows_the_expected_duration(seconds: int, text: str) -
     assert format_bar(seconds, 360, "hosts") == text
 
 
-class Answer:
+class FakeCommand:
     """A fake of a running `status` command."""
 
     def __init__(self, log: list[str], host: str) -> None:
         self.log, self.host, self.is_running = log, host, True
 
     def wait(self, seconds: float) -> CommandResult:
-        self.log.append(f"heard {self.host}")
+        self.log.append(f"wait {self.host}")
         self.is_running = False
         return CommandResult((), int(self.host == "master2"), "", "", "", 0.1)
 
 
-class Asked:
+class FakeCluster:
     """A fake cluster of two hosts that records each status query."""
 
     def __init__(self) -> None:
@@ -155,22 +155,24 @@ class Asked:
     def __getitem__(self, host: str) -> SimpleNamespace:
         return SimpleNamespace(is_on=host not in self.powered_off)
 
-    def start(self, host: str, *words: str) -> Answer:
-        self.log.append(f"ask {host}")
-        return Answer(self.log, host)
+    def start(self, host: str, *arguments: str) -> FakeCommand:
+        self.log.append(f"start {host}")
+        return FakeCommand(self.log, host)
 
-    def start_low_priority(self, host: str, *words: str) -> Answer:
-        self.log.append(f"ask {host} behind")
-        return Answer(self.log, host)
+    def start_low_priority(self, host: str, *arguments: str) -> FakeCommand:
+        self.log.append(f"start {host} with low priority")
+        return FakeCommand(self.log, host)
 
 
-@pytest.mark.parametrize("at_once", [True, False])
-def test_on_a_real_control_plane_the_next_step_waits_for_every_status(at_once: bool) -> None:
-    replica = Asked()
-    statuses = StatusChecks(replica, at_once)  # type: ignore[arg-type]
+@pytest.mark.parametrize("blocking", [True, False])
+def test_on_a_real_control_plane_the_next_step_waits_for_every_status(blocking: bool) -> None:
+    cluster = FakeCluster()
+    statuses = StatusChecks(cluster, blocking)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
-    asked = ["ask master1", "ask master2", "heard master1", "heard master2"]
-    assert replica.log == (asked if at_once else ["ask master1 behind", "ask master2 behind"])
+    blocking_log = ["start master1", "start master2", "wait master1", "wait master2"]
+    assert cluster.log == (
+        blocking_log if blocking else ["start master1 with low priority", "start master2 with low priority"]
+    )
     assert (
         statuses.collect_faults() == ["after step 1: status on master2: exit status 1"]
         and statuses.collect_faults() == []
@@ -178,35 +180,35 @@ def test_on_a_real_control_plane_the_next_step_waits_for_every_status(at_once: b
 
 
 def test_a_host_with_a_pending_status_is_not_queried_again() -> None:
-    replica = Asked()
-    statuses = StatusChecks(replica)  # type: ignore[arg-type]
+    cluster = FakeCluster()
+    statuses = StatusChecks(cluster)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
     statuses.start_round("after step 2")
-    assert replica.log == ["ask master1 behind", "ask master2 behind"]
+    assert cluster.log == ["start master1 with low priority", "start master2 with low priority"]
     statuses.collect_faults()
     statuses.start_round("after step 3")
-    assert replica.log[-2:] == ["ask master1 behind", "ask master2 behind"]
+    assert cluster.log[-2:] == ["start master1 with low priority", "start master2 with low priority"]
 
 
 def test_status_is_not_run_on_a_host_that_a_drill_has_powered_off() -> None:
-    replica = Asked()
-    replica.powered_off = {"master2"}
-    statuses = StatusChecks(replica, blocking=True)  # type: ignore[arg-type]
+    cluster = FakeCluster()
+    cluster.powered_off = {"master2"}
+    statuses = StatusChecks(cluster, blocking=True)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
-    assert (replica.log, statuses.collect_faults()) == (["ask master1", "heard master1"], [])
+    assert (cluster.log, statuses.collect_faults()) == (["start master1", "wait master1"], [])
 
 
-class NoAnswer(Answer):
+class HangingCommand(FakeCommand):
     def wait(self, seconds: float) -> CommandResult:
         raise TimeoutError
 
 
 @pytest.mark.parametrize("hangs", [False, True], ids=["the machine was busy", "status hangs"])
 def test_a_status_that_got_no_processor_time_is_retried(hangs: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    replica = Asked()
-    replica.planned_members = hosts(1)
-    for way in ("start_low_priority", "start") if hangs else ("start_low_priority",):
-        monkeypatch.setattr(replica, way, lambda host, verb: NoAnswer([], host))
-    statuses = StatusChecks(replica)  # type: ignore[arg-type]
+    cluster = FakeCluster()
+    cluster.planned_members = hosts(1)
+    for method_name in ("start_low_priority", "start") if hangs else ("start_low_priority",):
+        monkeypatch.setattr(cluster, method_name, lambda host, verb: HangingCommand([], host))
+    statuses = StatusChecks(cluster)  # type: ignore[arg-type]
     statuses.start_round("after step 1")
     assert statuses.collect_faults() == ["after step 1: status on master1: timed out after 120 s"] * hangs

@@ -47,12 +47,12 @@ def test_no_load_balancer_shares_a_name_with_any_host(tmp_path: Path) -> None:
 
 def test_flags_are_those_of_the_hosts_that_run_each_component(tmp_path: Path) -> None:
     change = external_etcd_scenario(tmp_path).change
-    every = SupportedFlags(
+    supported = SupportedFlags(
         frozenset({"enable-admission-plugins", "kubelet-preferred-address-types"}), "NodeRestriction"
     )
-    arguments, left = select_lab_flags(change, {"etcd": every, "kube-apiserver": every}, "3.5")
-    assert set(arguments["kube-apiserver"]) == every.flags and set(arguments["etcd"]) == {"snapshot-count"}
-    assert left == []
+    arguments, omitted = select_lab_flags(change, {"etcd": supported, "kube-apiserver": supported}, "3.5")
+    assert set(arguments["kube-apiserver"]) == supported.flags and set(arguments["etcd"]) == {"snapshot-count"}
+    assert omitted == []
 
 
 def test_the_original_files_cannot_run_and_the_reason_is_reported(tmp_path: Path) -> None:
@@ -64,5 +64,5 @@ def test_the_original_files_cannot_run_and_the_reason_is_reported(tmp_path: Path
 def test_without_any_apiserver_there_is_no_control_plane_to_rehearse(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
         refuse_unsupported_cluster(external_etcd_scenario(tmp_path, masters=0).change)
-    found = [(p.code, p.fact.split()[0]) for p in refused.value.problems]
-    assert found == [("control-plane-needs-apiserver", name) for name in MEMBERS]
+    problems = [(p.code, p.fact.split()[0]) for p in refused.value.problems]
+    assert problems == [("control-plane-needs-apiserver", name) for name in MEMBERS]

@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.kubeadm import configs, endpoint, external, files, 
 from etcd_renumber.rehearsal.kubeadm import spec as specs
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, moving_masters
 
-TODAY, OLDEST = ClusterSpec(), ClusterSpec(version="1.24.3")
+CURRENT, OLDEST = ClusterSpec(), ClusterSpec(version="1.24.3")
 
 
 def documents(text: str) -> dict[str, Any]:
@@ -24,50 +24,52 @@ def documents(text: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     "spec, version, flags",
     [
-        (TODAY, "kubeadm.k8s.io/v1beta4", [{"name": "node-ip", "value": "192.168.100.10"}]),
+        (CURRENT, "kubeadm.k8s.io/v1beta4", [{"name": "node-ip", "value": "192.168.100.10"}]),
         (OLDEST, "kubeadm.k8s.io/v1beta3", {"node-ip": "192.168.100.10"}),
     ],
-    ids=["today's flags are a list", "1.24 wants a map"],
+    ids=["a list in the current version", "a map in 1.24"],
 )
 def test_flags_have_the_format_that_the_version_requires(spec: ClusterSpec, version: str, flags: object) -> None:
-    said = documents(configs.init(spec, "3.7.3-0"))
-    assert said["InitConfiguration"]["apiVersion"] == said["ClusterConfiguration"]["apiVersion"] == version
-    assert said["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == flags
-    assert ("failCgroupV1" in said["KubeletConfiguration"]) == (spec is TODAY)
+    config = documents(configs.init(spec, "3.7.3-0"))
+    assert config["InitConfiguration"]["apiVersion"] == config["ClusterConfiguration"]["apiVersion"] == version
+    assert config["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"] == flags
+    assert ("failCgroupV1" in config["KubeletConfiguration"]) == (spec is CURRENT)
 
 
 @pytest.mark.parametrize(
-    "kind, wanted, who",
+    "kind, expected, address",
     [
         ("lb", "api.cluster.test:6443", "192.168.100.254"),
         ("dns", "master1.cluster.test:6443", "192.168.100.10"),
         ("none", "", ""),
     ],
 )
-def test_the_endpoint_name_is_configured_on_every_node(kind: Any, wanted: str, who: str) -> None:
-    spec = replace(TODAY, endpoint=kind)
-    said = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]
-    assert said.get("controlPlaneEndpoint", "") == wanted
-    known = files.hosts(spec.host_names())
-    assert f"{who} {wanted.partition(':')[0]}\n" in known if who else "cluster.test" not in known
-    assert "192.168.100.12 master3\n" in known
+def test_the_endpoint_name_is_configured_on_every_node(kind: Any, expected: str, address: str) -> None:
+    spec = replace(CURRENT, endpoint=kind)
+    config = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]
+    assert config.get("controlPlaneEndpoint", "") == expected
+    hosts_file = files.hosts(spec.host_names())
+    assert f"{address} {expected.partition(':')[0]}\n" in hosts_file if address else "cluster.test" not in hosts_file
+    assert "192.168.100.12 master3\n" in hosts_file
 
 
 def test_kubelet_gets_no_node_ip_unless_it_is_requested() -> None:
-    spec = replace(TODAY, node_ip=False)
+    spec = replace(CURRENT, node_ip=False)
     assert "node-ip" not in configs.init(spec, "3.7.3-0") + configs.join(spec, spec.nodes[1])
 
 
 def test_a_users_flags_reach_only_their_component() -> None:
-    spec = replace(TODAY, arguments={"etcd": {"quota-backend-bytes": "1"}, "kubelet": {"v": "4"}})
-    said = documents(configs.init(spec, "3.7.3-0"))
-    assert said["ClusterConfiguration"]["etcd"]["local"]["extraArgs"] == [{"name": "quota-backend-bytes", "value": "1"}]
-    assert {"name": "v", "value": "4"} in said["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"]
-    assert "apiServer" not in said["ClusterConfiguration"]
+    spec = replace(CURRENT, arguments={"etcd": {"quota-backend-bytes": "1"}, "kubelet": {"v": "4"}})
+    config = documents(configs.init(spec, "3.7.3-0"))
+    assert config["ClusterConfiguration"]["etcd"]["local"]["extraArgs"] == [
+        {"name": "quota-backend-bytes", "value": "1"}
+    ]
+    assert {"name": "v", "value": "4"} in config["InitConfiguration"]["nodeRegistration"]["kubeletExtraArgs"]
+    assert "apiServer" not in config["ClusterConfiguration"]
 
 
 def test_the_balancer_has_both_addresses_of_every_host_and_its_own_in_each_network() -> None:
-    text = endpoint.external_haproxy(replace(TODAY, joining=moving_masters(4, 4)))
+    text = endpoint.external_haproxy(replace(CURRENT, joining=moving_masters(4, 4)))
     assert text.count(" check\n") == 8
     for line in (
         "bind 192.168.100.254:6443",
@@ -87,8 +89,8 @@ def test_a_cluster_spec_survives_a_file_round_trip() -> None:
     spec = ClusterSpec(
         "1.24.3", moving_masters(1, 1), moving_masters(2, 2), "none", node_ip=False, arguments={"etcd": {"name": "x"}}
     )
-    for one in (spec, replace(spec, etcd_hosts=specs.etcd_hosts(), etcd_service=True, docker=True)):
-        assert specs.from_json(specs.to_json(one)) == one
+    for variant in (spec, replace(spec, etcd_hosts=specs.etcd_hosts(), etcd_service=True, docker=True)):
+        assert specs.from_json(specs.to_json(variant)) == variant
 
 
 def test_the_gateway_and_the_vip_avoid_the_addresses_of_nodes() -> None:
@@ -100,14 +102,14 @@ def test_the_gateway_and_the_vip_avoid_the_addresses_of_nodes() -> None:
 
 def test_the_default_route_follows_the_first_address() -> None:
     both = ["192.168.100.10/24", "192.168.110.10/24"]
-    assert netplan.default_gateway(both, TODAY.gateways) == "192.168.100.1"
-    assert netplan.default_gateway(both[1:], TODAY.gateways) == "192.168.110.1"
-    assert netplan.default_gateway([], TODAY.gateways) == ""
+    assert netplan.default_gateway(both, CURRENT.gateways) == "192.168.100.1"
+    assert netplan.default_gateway(both[1:], CURRENT.gateways) == "192.168.110.1"
+    assert netplan.default_gateway([], CURRENT.gateways) == ""
     assert netplan.addresses(netplan.render(both, "192.168.100.1")) == both
 
 
 def test_kubeadm_treats_an_etcd_service_on_its_own_nodes_as_external() -> None:
-    spec = replace(TODAY, etcd_service=True)
+    spec = replace(CURRENT, etcd_service=True)
     etcd = documents(configs.init(spec, "3.7.3-0"))["ClusterConfiguration"]["etcd"]
     assert etcd["external"]["endpoints"] == [f"https://192.168.100.{n}:2379" for n in (10, 11, 12)]
     assert (

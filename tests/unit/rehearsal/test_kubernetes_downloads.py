@@ -16,21 +16,21 @@ from etcd_renumber.rehearsal.kubeadm import releases
 
 
 def tar_of(name: str, mode: str = "w") -> bytes:
-    made = io.BytesIO()
-    with tarfile.open(fileobj=made, mode=mode) as tar:  # type: ignore[call-overload]
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode=mode) as tar:  # type: ignore[call-overload]
         for path in (f"bin/{name}", "info/index.json"):
             member = tarfile.TarInfo(path)
             member.size = len(path)
             tar.addfile(member, io.BytesIO(path.encode()))
-    return made.getvalue()
+    return buffer.getvalue()
 
 
 def conda(name: str) -> bytes:
-    made = io.BytesIO()
-    with zipfile.ZipFile(made, "w") as outer:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as outer:
         outer.writestr(f"pkg-{name}.tar.zst", zstandard.compress(tar_of(name)))
         outer.writestr(f"info-{name}.tar.zst", b"")
-    return made.getvalue()
+    return buffer.getvalue()
 
 
 @pytest.fixture
@@ -41,26 +41,28 @@ def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     packages = {"kubelet.conda": conda("kubelet"), "kubectl.tar.bz2": tar_of("kubectl", "w:bz2")}
     for name, content in packages.items():
         (folder / name).write_bytes(content)
-    sums = {name: hashlib.sha256(content).hexdigest() for name, content in packages.items()}
+    checksums = {name: hashlib.sha256(content).hexdigest() for name, content in packages.items()}
     monkeypatch.setattr(releases, "channel", folder.as_uri)
-    monkeypatch.setattr(releases, "RELEASES", {"9.9.9": sums})
+    monkeypatch.setattr(releases, "RELEASES", {"9.9.9": checksums})
     monkeypatch.setattr(releases.platform, "machine", lambda: "x86_64")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return folder
 
 
 def test_both_package_formats_are_unpacked_once(channel: Path) -> None:
-    heard: list[str] = []
+    messages: list[str] = []
     assert not releases.is_cached("9.9.9")
-    folder = releases.kubernetes("9.9.9", heard.append)
+    folder = releases.kubernetes("9.9.9", messages.append)
     assert {p.name: p.read_text() for p in folder.iterdir()} == {"kubelet": "bin/kubelet", "kubectl": "bin/kubectl"}
     assert all(p.stat().st_mode & 0o111 for p in folder.iterdir())
-    assert releases.kubernetes("9.9.9", heard.append) == folder and len(heard) == 2 and releases.is_cached("9.9.9")
+    assert (
+        releases.kubernetes("9.9.9", messages.append) == folder and len(messages) == 2 and releases.is_cached("9.9.9")
+    )
 
 
-@pytest.mark.parametrize("wrong", ["changed", "gone"])
-def test_a_package_with_a_wrong_checksum_is_refused(channel: Path, wrong: str) -> None:
-    if wrong == "gone":
+@pytest.mark.parametrize("damage", ["changed", "missing"])
+def test_a_package_with_a_wrong_checksum_is_refused(channel: Path, damage: str) -> None:
+    if damage == "missing":
         (channel / "kubectl.tar.bz2").unlink()
     else:
         (channel / "kubectl.tar.bz2").write_bytes(b"something else")

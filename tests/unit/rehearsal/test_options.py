@@ -38,14 +38,14 @@ def codes(refused: pytest.ExceptionInfo[Refused]) -> list[str]:
 
 
 def test_a_drill_selects_a_step_of_the_plan(scenarios: dict[str, Scenario]) -> None:
-    asked = parse_drills(["master2:move:3", "master3:down"], scenarios["rolling"].change)
-    assert asked.kills == (KillDrill("master2", "move", 3),)
-    assert asked.downs == (
+    drills = parse_drills(["master2:move:3", "master3:down"], scenarios["rolling"].change)
+    assert drills.kills == (KillDrill("master2", "move", 3),)
+    assert drills.downs == (
         DownDrill("master3", next(n.line for n in scenarios["rolling"].change.order if n.phase == "move")),
     )
     move = next(n for n in scenarios["rolling"].change.order if (n.host, n.phase) == ("master2", "move"))
-    assert asked.kill_for(move) == asked.kills[0]
-    assert asked.kill_for(PlanStep(1, "master2", "phase", "preflight")) is None
+    assert drills.kill_for(move) == drills.kills[0]
+    assert drills.kill_for(PlanStep(1, "master2", "phase", "preflight")) is None
 
 
 def test_a_drill_on_the_source_needs_no_host_name(scenarios: dict[str, Scenario]) -> None:
@@ -54,7 +54,7 @@ def test_a_drill_on_the_source_needs_no_host_name(scenarios: dict[str, Scenario]
     )
 
 
-WRONG = {
+INVALID_DRILLS = {
     "master9:move:1": ("drill-unknown-member", "master1, master2, master3"),
     "master1": ("drill-unknown-phase", "''"),
     "master1:settle:1": ("drill-unknown-phase", "preflight, prepare"),
@@ -65,8 +65,8 @@ WRONG = {
 
 def test_all_invalid_drills_are_reported_together(scenarios: dict[str, Scenario]) -> None:
     with pytest.raises(Refused) as refused:
-        parse_drills(list(WRONG), scenarios["rolling"].change)
-    for problem, (text, (code, value)) in zip(refused.value.problems, WRONG.items(), strict=True):
+        parse_drills(list(INVALID_DRILLS), scenarios["rolling"].change)
+    for problem, (text, (code, value)) in zip(refused.value.problems, INVALID_DRILLS.items(), strict=True):
         assert problem.code == code and f"--fail {text}:" in problem.fact and value in problem.fact
 
 
@@ -84,19 +84,19 @@ def test_only_a_folder_with_matching_checksums_is_rehearsed(tmp_path: Path) -> N
         assert {p.place for p in refused.value.problems} == {str(place)}
 
 
-IMPOSSIBLE: dict[str, tuple[str, Options, str]] = {
+INVALID_OPTIONS: dict[str, tuple[str, Options, str]] = {
     "rolling with a crash": ("rolling", Options(crash=True), "crash-removes-quorum"),
-    "restore with a crash and nobody who accepts a loss": ("restore", Options(crash=True), "crash-needs-accept-loss"),
-    "a snapshot that is not there": ("rolling", Options(snapshot=Path("none.db")), "snapshot-not-found"),
-    "a version that nobody has": ("rolling", Options(etcd="3.8.1"), "etcd-version-unknown"),
+    "restore with a crash and without accept_loss": ("restore", Options(crash=True), "crash-needs-accept-loss"),
+    "a missing snapshot": ("rolling", Options(snapshot=Path("none.db")), "snapshot-not-found"),
+    "an unknown etcd version": ("rolling", Options(etcd="3.8.1"), "etcd-version-unknown"),
     "a folder without etcd": ("rolling", Options(etcd=str(Path(__file__).parent)), "etcd-program-missing"),
-    "a drill for nobody": ("rolling", Options(fail=("x:down",)), "drill-unknown-member"),
+    "a drill for an unknown host": ("rolling", Options(fail=("x:down",)), "drill-unknown-member"),
 }
 
 
-@pytest.mark.parametrize("case", IMPOSSIBLE)
+@pytest.mark.parametrize("case", INVALID_OPTIONS)
 def test_invalid_options_are_refused_before_anything_is_built(scenarios: dict[str, Scenario], case: str) -> None:
-    method, options, code = IMPOSSIBLE[case]
+    method, options, code = INVALID_OPTIONS[case]
     with pytest.raises(Refused) as refused:
         rehearse_of(scenarios[method].folder, options, lambda progress: None)
     assert code in codes(refused)
@@ -122,9 +122,9 @@ def test_the_minor_version_is_read_from_the_image(images: list[str], minor: str)
     assert image_minor(images) == minor
 
 
-@pytest.mark.parametrize("said", ["flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n", "a\nb\n\nc\nd"])
-def test_the_last_etcd_output_is_one_line_without_the_usage_text(said: str) -> None:
-    assert last_log_lines(said) == ("b / c / d" if said.startswith("a") else "flag provided but not defined: -x")
+@pytest.mark.parametrize("output", ["flag provided but not defined: -x\nUsage:\n\n  etcd [flags]\n", "a\nb\n\nc\nd"])
+def test_the_last_etcd_output_is_one_line_without_the_usage_text(output: str) -> None:
+    assert last_log_lines(output) == ("b / c / d" if output.startswith("a") else "flag provided but not defined: -x")
 
 
 # --- assumptions about the network ---
@@ -153,7 +153,7 @@ def test_each_subnet_is_listed_once_old_ones_first(scenarios: dict[str, Scenario
 
 
 @pytest.mark.parametrize(
-    ("said", "nat", "named"),
+    ("output", "nat", "feature"),
     [
         ("", False, "namespaces"),
         ("proc\n", False, "/proc"),
@@ -162,10 +162,10 @@ def test_each_subnet_is_listed_once_old_ones_first(scenarios: dict[str, Scenario
         ("proc\ntmpfs\nveth\nnat\n", True, "NAT"),
     ],
 )
-def test_the_first_missing_kernel_feature_is_reported_with_its_setting(said: str, nat: bool, named: str) -> None:
-    problem = find_restriction(said, "unshare: unshare failed: Operation not permitted", nat)
+def test_the_first_missing_kernel_feature_is_reported_with_its_setting(output: str, nat: bool, feature: str) -> None:
+    problem = find_restriction(output, "unshare: unshare failed: Operation not permitted", nat)
     assert problem is not None and problem.code == "machine-restricted"
-    assert named in problem.fact and "Operation not permitted" in problem.fact and problem.hint
+    assert feature in problem.fact and "Operation not permitted" in problem.fact and problem.hint
 
 
 def test_a_rolling_change_can_be_rehearsed_without_nat() -> None:
@@ -177,10 +177,10 @@ def test_a_rolling_change_can_be_rehearsed_without_nat() -> None:
 
 
 def test_the_next_rehearsal_removes_the_files_of_a_killed_one(tmp_path: Path) -> None:
-    left = tmp_path / "rehearsal" / SCRATCH / "half"
-    left.mkdir(parents=True)
+    stale_folder = tmp_path / "rehearsal" / SCRATCH / "half"
+    stale_folder.mkdir(parents=True)
     with scratch_folder(tmp_path) as scratch:
-        assert not left.exists()
+        assert not stale_folder.exists()
         with tempfile.NamedTemporaryFile() as file:
             assert Path(file.name).parent == scratch
         write_results(scratch, {"run.json": "{}", "REPORT.md": "x"})
@@ -199,8 +199,8 @@ def test_a_folder_is_locked_during_a_rehearsal_and_an_aborted_one_leaves_no_file
 
 
 def test_the_checksums_do_not_cover_the_rehearsal(tmp_path: Path) -> None:
-    made = render_scenario(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
-    (made.folder / "rehearsal").mkdir()
-    (made.folder / "rehearsal" / "run.json").write_text("{}")
-    assert open_change_folder(made.folder).digest == made.change.digest
-    assert "rehearsal" not in (made.folder / SHA256SUMS).read_text()
+    scenario = render_scenario(tmp_path, hosts(1), {"master1": manifests(hosts(1)[0], hosts(1))})
+    (scenario.folder / "rehearsal").mkdir()
+    (scenario.folder / "rehearsal" / "run.json").write_text("{}")
+    assert open_change_folder(scenario.folder).digest == scenario.change.digest
+    assert "rehearsal" not in (scenario.folder / SHA256SUMS).read_text()

@@ -30,52 +30,54 @@ AUDIT_POLICY = "--audit-policy-file=/etc/audit/policy.yaml"
 # --- the folder's own files, or a second rendering ---
 
 
-def known(change: Scenario, *without: str) -> dict[str, SupportedFlags]:
+def supported_flags(scenario: Scenario, *without: str) -> dict[str, SupportedFlags]:
     """Simulate programs that support every flag of the manifests except these."""
-    texts = {c: next(t for f, t in change.facts["master1"].items() if f in (f"{c}.yaml",)) for c in COMPONENTS}
+    texts = {c: next(t for f, t in scenario.facts["master1"].items() if f in (f"{c}.yaml",)) for c in COMPONENTS}
     return {c: SupportedFlags(frozenset({*flags(text)} - {*without}), "NodeRestriction") for c, text in texts.items()}
 
 
 def with_flags(
-    tmp_path: Path, kubernetes: str, *more: str, component: str = "kube-apiserver", **other: str
+    tmp_path: Path, kubernetes: str, *extra_flags: str, component: str = "kube-apiserver", **other_manifests: str
 ) -> Scenario:
     """Return a change of two control plane nodes, with this Kubernetes version and further flags of a component.
 
-    `other` has further manifests.
+    `other_manifests` has further manifests.
     """
     members = hosts(2)
-    found = {}
+    facts = {}
     for m in members:
-        of = manifests(m, members, version="3.5")
-        of = {f: t.replace(":v1.20.2", f":v{kubernetes}") for f, t in of.items()}
-        lines = "".join(f"    - {flag}\n" for flag in more)
-        of[f"{component}.yaml"] = of[f"{component}.yaml"].replace("    image:", f"{lines}    image:", 1)
-        found[m.name] = of | {f"{name}.yaml": text for name, text in other.items()}
-    return render_scenario(tmp_path, members, found)
+        files = manifests(m, members, version="3.5")
+        files = {f: t.replace(":v1.20.2", f":v{kubernetes}") for f, t in files.items()}
+        lines = "".join(f"    - {flag}\n" for flag in extra_flags)
+        files[f"{component}.yaml"] = files[f"{component}.yaml"].replace("    image:", f"{lines}    image:", 1)
+        facts[m.name] = files | {f"{name}.yaml": text for name, text in other_manifests.items()}
+    return render_scenario(tmp_path, members, facts)
 
 
 def test_standard_manifests_of_a_supported_version_run_unchanged(tmp_path: Path) -> None:
-    made = with_flags(tmp_path, "1.24.9")
+    scenario = with_flags(tmp_path, "1.24.9")
     images = ["registry/kube-apiserver:v1.24.9"] * 2
-    assert find_incompatibilities(made.change, "1.24.3", images, known(made), "3.5") == []
+    assert find_incompatibilities(scenario.change, "1.24.3", images, supported_flags(scenario), "3.5") == []
 
 
 def test_each_reason_for_a_second_rendering_is_listed_once_with_its_host(tmp_path: Path) -> None:
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: vip}\nspec:\n  containers:\n  - {name: vip, image: vip:1}\n"
-    made = with_flags(tmp_path, "1.20.2", AUDIT_POLICY, vip=pod)
-    reasons = find_incompatibilities(made.change, "1.24.3", ["x:v1.20.2"], known(made, "insecure-port"), "3.5")
+    scenario = with_flags(tmp_path, "1.20.2", AUDIT_POLICY, vip=pod)
+    reasons = find_incompatibilities(
+        scenario.change, "1.24.3", ["x:v1.20.2"], supported_flags(scenario, "insecure-port"), "3.5"
+    )
     subjects = ("Kubernetes 1.24.3", "vip.yaml", "kube-apiserver --insecure-port", f"kube-apiserver {AUDIT_POLICY}")
     assert all(reason.startswith(subject) for reason, subject in zip(reasons, subjects, strict=True))
     assert all(reason.endswith("(master1)") for reason in reasons[1:])
 
 
 def test_supported_flags_are_kept_and_the_others_are_listed(tmp_path: Path) -> None:
-    more = (
+    extra_flags = (
         AUDIT_POLICY, "--max-requests-inflight=800", "--bind-address=192.168.100.10",
         "--gone=1", "--disable-admission-plugins=NodeRestriction,Old",
     )  # fmt: skip
-    made = with_flags(tmp_path, "1.24.9", *more)
-    arguments, left = select_lab_flags(made.change, known(made, "gone"), "3.5")
+    scenario = with_flags(tmp_path, "1.24.9", *extra_flags)
+    arguments, omitted = select_lab_flags(scenario.change, supported_flags(scenario, "gone"), "3.5")
     assert arguments == {
         "etcd": {"snapshot-count": "10000"},
         "kube-apiserver": {
@@ -87,7 +89,7 @@ def test_supported_flags_are_kept_and_the_others_are_listed(tmp_path: Path) -> N
     }
     subjects = (AUDIT_POLICY, "--bind-address=192.168.100.10", "--gone=1", "--disable-admission-plugins: Old")
     causes = ("files", "address of a host", "this version", "this version")
-    for reason, subject, cause in zip(left, subjects, causes, strict=True):
+    for reason, subject, cause in zip(omitted, subjects, causes, strict=True):
         assert reason.startswith(f"kube-apiserver {subject} ") and cause in reason
 
 
@@ -110,13 +112,13 @@ def test_an_admission_plugin_that_would_block_the_labs_pods_is_left_out(tmp_path
         for host, files in change.manifests.items()
     }
     hardened = replace(change, manifests=manifests_with_plugin)
-    every = SupportedFlags(
+    supported = SupportedFlags(
         frozenset(flags(manifests_of(change, "kube-apiserver")["master1"])), "NodeRestriction AlwaysPullImages"
     )
-    programs = {"etcd": every, "kube-apiserver": every}
-    arguments, left = select_lab_flags(hardened, programs, "3.5")
+    programs = {"etcd": supported, "kube-apiserver": supported}
+    arguments, omitted = select_lab_flags(hardened, programs, "3.5")
     assert arguments["kube-apiserver"]["enable-admission-plugins"] == "NodeRestriction"
-    assert any("AlwaysPullImages" in reason for reason in left)
+    assert any("AlwaysPullImages" in reason for reason in omitted)
     assert any(
         "AlwaysPullImages" in reason for reason in find_incompatibilities(hardened, "1.24.3", [], programs, "3.5")
     )
@@ -130,19 +132,21 @@ def test_the_runbooks_of_a_second_rendering_differ_only_in_their_values(
     three_members: Scenario, tmp_path: Path
 ) -> None:
     members = hosts(3)
-    other = {m.name: manifests(m, members, ("--quota-backend-bytes=1",), "3.5") for m in members}
-    for name, files in other.items():
+    other_manifests = {m.name: manifests(m, members, ("--quota-backend-bytes=1",), "3.5") for m in members}
+    for name, files in other_manifests.items():
         (tmp_path / "facts" / name / "manifests").mkdir(parents=True)
         for file, text in files.items():
             (tmp_path / "facts" / name / "manifests" / file).write_text(text)
-    ours, folder = render_for_lab(three_members.change, tmp_path / "facts", tmp_path / "out")
-    assert ours.digest != three_members.change.digest
-    one, two = (top / "hosts" / "master2" / "runbook.sh" for top in (three_members.folder, folder))
-    assert one.read_text() != two.read_text()
-    assert call_same_functions(one, two)
-    with two.open("a") as runbook:
+    lab_change, folder = render_for_lab(three_members.change, tmp_path / "facts", tmp_path / "out")
+    assert lab_change.digest != three_members.change.digest
+    original, rerendered = (
+        directory / "hosts" / "master2" / "runbook.sh" for directory in (three_members.folder, folder)
+    )
+    assert original.read_text() != rerendered.read_text()
+    assert call_same_functions(original, rerendered)
+    with rerendered.open("a") as runbook:
         runbook.write("  one_more_call\n")
-    assert not call_same_functions(one, two)
+    assert not call_same_functions(original, rerendered)
 
 
 def test_a_folder_of_another_release_is_not_rendered_again(three_members: Scenario, tmp_path: Path) -> None:

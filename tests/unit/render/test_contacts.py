@@ -17,56 +17,56 @@ from harness.paths import ROOT
 from harness.scenario import Scenario, hosts, make_scenario
 
 PAGES = {"the short runbook": {}, "another runbook": {"objects": "kubeadm"}, "a bridge": {"method": "bridge"}}
-every_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
+for_each_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
 
 
-def text_beside(made: Scenario, title: str) -> str:
+def text_beside(scenario: Scenario, title: str) -> str:
     """Return the visible text of RUNBOOK.html beside this title."""
-    text = (made.folder / "RUNBOOK.html").read_text(encoding="utf-8")
+    text = (scenario.folder / "RUNBOOK.html").read_text(encoding="utf-8")
     cell = re.search(rf"<td><strong>{title}</strong></td>\s*<td>(.*?)</td>", text, re.S)
     assert cell, title
     return unescape(re.sub(r"<br />\n", "\n", cell[1]))
 
 
-WORDS = {
+TEXTS = {
     "a name and a number": "Ann Smith, +49 30 1234-56",
-    "a pipe ends no cell": "Ann | Ben",
-    "a pipe behind a backslash neither": r"a\|b \ ",
-    "stars, underscores and tildes are no emphasis": "*Ann* _Ben_ **x** ~~no~~ a_b_c",
-    "tags are text": "<script>alert(1)</script> <b>Ann</b> <br> a < b",
-    "backticks are no code": "call `ann` or ``ben``",
-    "brackets are no link": "[Ann](javascript:alert(1)) ![x](http://x/y) ]",
-    "an entity is its letters": "Smith &amp; &copy; Jones & Co",
-    "a line break is one": "Ann: 1234\nBen: 5678",
-    "a heading and a list are text": "# 1\n- x\n1. y",
-    "dollars are no formula": "$x$ at $5",
-    "a very long word stays whole": "x" * 5000,
+    "a pipe": "Ann | Ben",
+    "a pipe after a backslash": r"a\|b \ ",
+    "asterisks, underscores and tildes": "*Ann* _Ben_ **x** ~~no~~ a_b_c",
+    "HTML tags": "<script>alert(1)</script> <b>Ann</b> <br> a < b",
+    "backticks": "call `ann` or ``ben``",
+    "link syntax": "[Ann](javascript:alert(1)) ![x](http://x/y) ]",
+    "HTML entities": "Smith &amp; &copy; Jones & Co",
+    "a line break": "Ann: 1234\nBen: 5678",
+    "heading and list syntax": "# 1\n- x\n1. y",
+    "dollar signs": "$x$ at $5",
+    "a very long word": "x" * 5000,
     "other alphabets": "王小明 Ünal Ødegård 🙂",
 }
 
 
-@every_page
-@pytest.mark.parametrize("text", WORDS.values(), ids=WORDS.keys())
+@for_each_page
+@pytest.mark.parametrize("text", TEXTS.values(), ids=TEXTS.keys())
 def test_contacts_are_shown_unchanged(tmp_path: Path, keys: dict[str, str], text: str) -> None:
-    made = make_scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
-    assert [text_beside(made, t) for t in ("When", "Decides on a rollback", "On call")] == [
+    scenario = make_scenario(tmp_path, hosts(1), contacts={"decides": text, "on_call": "B"}, window=text, **keys)
+    assert [text_beside(scenario, t) for t in ("When", "Decides on a rollback", "On call")] == [
         text.strip(),
         text.strip(),
         "B",
     ]
-    page = (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+    page = (scenario.folder / "RUNBOOK.md").read_text(encoding="utf-8")
     rows = [line for line in page.splitlines() if line.startswith(("| **When**", "| **Decides"))]
     assert [len(re.findall(r"(?<!\\)\|", row)) for row in rows] == [3, 3], "a row of two cells"
-    assert from_json(made.change.json).json == made.change.json
+    assert from_json(scenario.change.json).json == scenario.change.json
 
 
-@every_page
+@for_each_page
 def test_without_contacts_the_page_names_the_key_to_add_and_has_no_blanks(tmp_path: Path, keys: dict[str, str]) -> None:
-    made = make_scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
-    assert "<code>window</code>" in text_beside(made, "When")
-    assert "<code>contacts.decides</code>" in text_beside(made, "Decides on a rollback")
-    assert text_beside(made, "On call") == "Ben"
-    assert "fill in" not in (made.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+    scenario = make_scenario(tmp_path, hosts(1), contacts={"on_call": "Ben"}, **keys)
+    assert "<code>window</code>" in text_beside(scenario, "When")
+    assert "<code>contacts.decides</code>" in text_beside(scenario, "Decides on a rollback")
+    assert text_beside(scenario, "On call") == "Ben"
+    assert "fill in" not in (scenario.folder / "RUNBOOK.md").read_text(encoding="utf-8")
 
 
 def test_change_json_has_the_keys_only_if_the_mapping_has_them(tmp_path: Path) -> None:
@@ -79,9 +79,9 @@ def test_change_json_has_the_keys_only_if_the_mapping_has_them(tmp_path: Path) -
 
 REFUSED = {
     "nothing": ("window: ''", "empty", "window", "write a value, or remove the key"),
-    "a name alone": ("contacts: Ann", "'Ann'", "contacts", "decides"),
+    "only a name": ("contacts: Ann", "'Ann'", "contacts", "decides"),
     "another key": ("contacts: {oncall: Ann}", "unknown key oncall", "contacts.oncall", "did you mean on_call?"),
-    "half a character": (r'window: "\ud83d"', r"'\ud83d'", "window", "write the character"),
+    "a lone surrogate": (r'window: "\ud83d"', r"'\ud83d'", "window", "write the character"),
 }
 
 

@@ -35,8 +35,10 @@ WRAPPERS = {
 }
 
 
-def bash(*words: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["bash", *map(str, words)], cwd=cwd, input="", capture_output=True, text=True, check=False)
+def run_bash(*arguments: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        ["bash", *map(str, arguments)], cwd=cwd, input="", capture_output=True, text=True, check=False
+    )
 
 
 @pytest.fixture(scope="module")
@@ -74,8 +76,8 @@ def test_every_function_of_the_library_is_reachable_from_a_runbook(runbooks: lis
         for function, names in references(file).items():
             graph.setdefault(function, set()).update(names)
     used |= graph[""]
-    while more := {name for function in used for name in graph.get(function, ())} - used:
-        used |= more
+    while callees := {name for function in used for name in graph.get(function, ())} - used:
+        used |= callees
     assert functions() - used == set()
 
 
@@ -96,8 +98,8 @@ def test_every_phase_template_is_covered_by_a_topology(runbooks: list[Path]) -> 
 def test_every_host_of_every_change_has_the_same_library(topology: str) -> None:
     files = files_of(topology)
     for path, text in runbooks_of(topology).items():
-        top = path.removesuffix("runbook.sh")
-        library = {name.removeprefix(top): files[name] for name in files if name.startswith(f"{top}lib/")}
+        prefix = path.removesuffix("runbook.sh")
+        library = {name.removeprefix(prefix): files[name] for name in files if name.startswith(f"{prefix}lib/")}
         assert library == library_files()
         assert f"LIBRARY_SHA256={release_checksum()}\n" in text
 
@@ -137,11 +139,11 @@ def test_a_damaged_library_exits_with_status_4_before_anything_runs(
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(text, encoding="utf-8")
     path = tmp_path / script
-    assert bash(path.with_name("runbook.sh"), "phases").returncode == 0
+    assert run_bash(path.with_name("runbook.sh"), "phases").returncode == 0
     DAMAGE[damage](path.with_name("lib"))
-    ran = bash(path, "ticket" if path.name == "check.sh" else "phases")
-    assert (ran.returncode, ran.stdout) == (4, "")
-    assert "[library-changed]" in ran.stderr
+    result = run_bash(path, "ticket" if path.name == "check.sh" else "phases")
+    assert (result.returncode, result.stdout) == (4, "")
+    assert "[library-changed]" in result.stderr
 
 
 def test_the_runbook_of_the_example_names_every_file_and_address_that_it_changes() -> None:
@@ -152,7 +154,7 @@ def test_the_runbook_of_the_example_names_every_file_and_address_that_it_changes
         code = "\n".join(line for line in lines if not line.lstrip().startswith("#"))
         prepare, move = (code.partition(f"\n{name}() {{")[2].partition("\n}")[0] for name in ("prepare", "move"))
         certificates = ("apiserver.crt", "etcd/server.crt", "etcd/peer.crt")
-        assert {str(member.new), *(f"/etc/kubernetes/pki/{name}" for name in certificates)} <= expanded(prepare)
+        assert {str(member.new), *(f"/etc/kubernetes/pki/{name}" for name in certificates)} <= expanded_words(prepare)
         changed = [manifest.file for manifest in change.manifests[member.name] if manifest.changes]
         assert sorted(changed) == ["etcd.yaml", "kube-apiserver.yaml"]
         kubeconfigs = ("admin", "super-admin", "controller-manager", "scheduler", "kubelet")
@@ -164,12 +166,12 @@ def test_the_runbook_of_the_example_names_every_file_and_address_that_it_changes
             "/var/lib/kubelet/kubeadm-flags.env",
             "/var/lib/kubelet/config.yaml",
             "/etc/default/kubelet",
-        } <= expanded(move)
+        } <= expanded_words(move)
         for other in change.cluster.mapping.members:
             assert f"etcd_member {other.name} {other.old} {other.new}" in lines
 
 
-def expanded(code: str) -> set[str]:
+def expanded_words(code: str) -> set[str]:
     """Return the words of some bash, with lists such as /etc/{a,b}.conf expanded."""
     words = set(code.split())
     for before, items, after in re.findall(r"(\S*)\{(\S+)\}(\S*)", code):
@@ -199,17 +201,17 @@ UNUSUAL = [
 
 def test_a_rendered_command_passes_each_value_as_one_word(tmp_path: Path) -> None:
     values = [*UNUSUAL, ""]
-    ran = bash("-c", command("printf", r"%s\0", *values), cwd=tmp_path)
-    assert ran.stdout.split("\0")[:-1] == values
+    result = run_bash("-c", command("printf", r"%s\0", *values), cwd=tmp_path)
+    assert result.stdout.split("\0")[:-1] == values
     assert not list(tmp_path.iterdir())
 
 
 # The mapping's reader refuses a line separator.
 @pytest.mark.parametrize("value", [value.replace("\u2028", "") for value in UNUSUAL])
 def test_a_value_of_the_mapping_reaches_the_library_as_one_word(tmp_path: Path, value: str) -> None:
-    made = make_scenario(tmp_path, hosts(1), tools=f"/opt/{value}.d")
-    assert variable(made.host_folder("master1"), "TOOLS_DIR") == f"/opt/{value}.d"
-    assert lint(render(made.change)) == []
+    scenario = make_scenario(tmp_path, hosts(1), tools=f"/opt/{value}.d")
+    assert value_of_variable(scenario.host_folder("master1"), "TOOLS_DIR") == f"/opt/{value}.d"
+    assert lint(render(scenario.change)) == []
     assert not list(tmp_path.rglob("ran"))
 
 
@@ -218,17 +220,17 @@ def test_a_value_of_the_facts_reaches_the_library_as_one_word(tmp_path: Path) ->
     directory = "/var/lib/etcd it's `touch ran`;*"
     files = manifests(host, [host])
     files["etcd.yaml"] = files["etcd.yaml"].replace("/var/lib/etcd", directory)
-    made = render_scenario(tmp_path, [host], {host.name: files})
-    assert variable(made.host_folder(host.name), "DATA_DIR") == directory
-    assert lint(render(made.change)) == []
+    scenario = render_scenario(tmp_path, [host], {host.name: files})
+    assert value_of_variable(scenario.host_folder(host.name), "DATA_DIR") == directory
+    assert lint(render(scenario.change)) == []
     assert not list(tmp_path.rglob("ran"))
 
 
-def variable(folder: Path, name: str) -> str:
+def value_of_variable(folder: Path, name: str) -> str:
     """Return the value that a variable has after the runbook has listed its phases."""
-    ran = bash("-c", f'trap \'printf "\\0%s" "${name}"\' EXIT; source runbook.sh phases', cwd=folder)
-    assert (ran.returncode, ran.stderr) == (0, "")
-    return ran.stdout.partition("\0")[2]
+    result = run_bash("-c", f'trap \'printf "\\0%s" "${name}"\' EXIT; source runbook.sh phases', cwd=folder)
+    assert (result.returncode, result.stderr) == (0, "")
+    return result.stdout.partition("\0")[2]
 
 
 @pytest.mark.parametrize("value", ["a\nb", "a\r", "\x1b[2J"])

@@ -26,12 +26,14 @@ def summary(page: str) -> dict[str, str]:
 
 
 def test_the_page_counts_the_workers_and_their_time_and_names_their_folder(tmp_path: Path) -> None:
-    made = make_scenario(tmp_path, hosts(3), workers=[{"name": f"worker{n}"} for n in range(40)])
-    page, without = (made.folder / "RUNBOOK.md").read_text(), files_of("rolling")["RUNBOOK.md"]
+    scenario = make_scenario(tmp_path, hosts(3), workers=[{"name": f"worker{n}"} for n in range(40)])
+    page, without_workers = (scenario.folder / "RUNBOOK.md").read_text(), files_of("rolling")["RUNBOOK.md"]
     assert "40 workers" in page.partition("## Before you begin")[0]
     assert "NotReady" in summary(page)["Impact on workers"]
-    assert "`workers/`" in page.partition("## Steps")[0] and "workers/" not in without
-    minutes, minutes_without = (int(re.findall(r"\d+", summary(text)["Duration"])[0]) for text in (page, without))
+    assert "`workers/`" in page.partition("## Steps")[0] and "workers/" not in without_workers
+    minutes, minutes_without = (
+        int(re.findall(r"\d+", summary(text)["Duration"])[0]) for text in (page, without_workers)
+    )
     assert minutes >= minutes_without + 5
 
 
@@ -48,11 +50,11 @@ def test_load_balancers_and_references_are_rows_before_the_steps_that_depend_on_
 
 
 def test_the_page_shows_the_address_command_and_has_a_place_to_sign(tmp_path: Path) -> None:
-    made = make_scenario(tmp_path, hosts(3), address_command="/opt/ipam --vlan 0110")
-    page = (made.folder / "RUNBOOK.md").read_text()
+    scenario = make_scenario(tmp_path, hosts(3), address_command="/opt/ipam --vlan 0110")
+    page = (scenario.folder / "RUNBOOK.md").read_text()
     commands = {int(row[0]): row[3] for row in steps(page)}
-    members = {member.name: member for member in made.members}
-    address_steps = [line for line in made.change.order if line.kind == "address"]
+    members = {member.name: member for member in scenario.members}
+    address_steps = [line for line in scenario.change.order if line.kind == "address"]
     assert len(address_steps) == 6
     for line in address_steps:
         host = members[line.host]

@@ -17,24 +17,24 @@ from tests.support.markdown_tables import table, tables
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 VARIANTS = {
     "three hosts": hosts(3),
-    "one host alone": hosts(1),
+    "one host": hosts(1),
     "two hosts": hosts(2),
     "one of three stays": [*hosts(2), STAYS],
     "five on IPv6": hosts(5, "fd00:a::{}", "fd00:b::{}"),
 }
-every_variant = pytest.mark.parametrize("name", VARIANTS)
+for_each_variant = pytest.mark.parametrize("name", VARIANTS)
 
 
-@pytest.fixture(scope="module", name="scenarios")
-def made_of_all(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
+@pytest.fixture(scope="module")
+def scenarios(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scenario]:
     return {name: make_scenario(tmp_path_factory.mktemp("page"), members) for name, members in VARIANTS.items()}
 
 
-def page_of(scenarios: Scenario) -> str:
-    return (scenarios.folder / "RUNBOOK.md").read_text(encoding="utf-8")
+def page_of(scenario: Scenario) -> str:
+    return (scenario.folder / "RUNBOOK.md").read_text(encoding="utf-8")
 
 
-@every_variant
+@for_each_variant
 def test_every_table_is_complete_and_no_template_syntax_remains(scenarios: dict[str, Scenario], name: str) -> None:
     text = page_of(scenarios[name])
     for rows in tables(text):
@@ -42,7 +42,7 @@ def test_every_table_is_complete_and_no_template_syntax_remains(scenarios: dict[
     assert not re.search(r"None|\{\w*\}|\n\n\n", text)
 
 
-@every_variant
+@for_each_variant
 def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
     scenarios: dict[str, Scenario], name: str
 ) -> None:
@@ -50,11 +50,14 @@ def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
     assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
     for row, line in zip(rows, order, strict=True):
         member = next(m for m in scenarios[name].members if m.name == line.host)
-        typed = {"add": f"ip address add {member.new}/", "remove": f"verify move && ip address del {member.old}/"}
-        assert (line.command or typed[line.action]) in row[3] and row[2] and row[4] and row[5:] == [""]
+        manual_commands = {
+            "add": f"ip address add {member.new}/",
+            "remove": f"verify move && ip address del {member.old}/",
+        }
+        assert (line.command or manual_commands[line.action]) in row[3] and row[2] and row[4] and row[5:] == [""]
 
 
-@every_variant
+@for_each_variant
 def test_the_checksums_match_the_files(scenarios: dict[str, Scenario], name: str) -> None:
     for file, sha in table(page_of(scenarios[name]), "File", "SHA-256")[1:]:
         assert sha == f"`{sha256((scenarios[name].folder / file).read_text(encoding='utf-8'))}`", file
@@ -64,7 +67,7 @@ DOWN = {
     "three hosts": "stays available",
     "five on IPv6": "stays available",
     "two hosts": "**",
-    "one host alone": "**",
+    "one host": "**",
 }
 
 
@@ -91,14 +94,14 @@ def test_manual_work_is_a_numbered_step_at_the_right_place(scenarios: dict[str, 
 
 
 def test_the_notes_and_the_endpoint_are_on_the_page_and_survive_a_review(tmp_path: Path) -> None:
-    about = tmp_path / "facts/master1/host.txt"
-    about.parent.mkdir(parents=True)
-    about.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
-    made = make_scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
-    rows = dict(tables(page_of(made))[2])
+    host_txt = tmp_path / "facts/master1/host.txt"
+    host_txt.parent.mkdir(parents=True)
+    host_txt.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
+    scenario = make_scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
+    rows = dict(tables(page_of(scenario))[2])
     assert rows["**Notes by the requester**"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
     assert rows["**API servers in the kubeconfigs**"] == "https://api.example.com:6443"
-    assert [problem for problem in review(made.folder) if problem.severity == "error"] == []
+    assert [problem for problem in review(scenario.folder) if problem.severity == "error"] == []
 
 
 def test_a_host_that_stays_has_no_address_to_add(scenarios: dict[str, Scenario]) -> None:
@@ -111,7 +114,7 @@ def test_a_host_that_stays_has_no_address_to_add(scenarios: dict[str, Scenario])
 
 def test_every_link_of_the_page_has_a_target(scenarios: dict[str, Scenario]) -> None:
     text = page_of(scenarios["three hosts"])
-    assert "docs/" not in text, "its readers have this folder alone"
+    assert "docs/" not in text, "its readers have only this folder"
     page = (scenarios["three hosts"].folder / "RUNBOOK.html").read_text()
     links = set(re.findall(r'href="#([^"]+)"', page))
     assert len(links) > 8 and links <= set(re.findall(r' id="([^"]+)"', page))

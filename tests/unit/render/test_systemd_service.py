@@ -20,22 +20,24 @@ from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
 
 @pytest.mark.parametrize("name", SERVICE_LAYOUTS)
 def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path: Path) -> None:
-    shape = SERVICE_LAYOUTS[name]
-    made = render_scenario(tmp_path, MASTERS, {h.name: service_facts(shape, h, MASTERS) for h in MASTERS})
-    old = made.facts["master1"][shape.address_file]
-    name = Path(shape.paths[shape.address_file]).name
-    new = (made.host_folder("master1") / "manifests" / name).read_text()
+    layout = SERVICE_LAYOUTS[name]
+    scenario = render_scenario(tmp_path, MASTERS, {h.name: service_facts(layout, h, MASTERS) for h in MASTERS})
+    old = scenario.facts["master1"][layout.address_file]
+    name = Path(layout.paths[layout.address_file]).name
+    new = (scenario.host_folder("master1") / "manifests" / name).read_text()
     assert new == re.sub(r"192\.168\.100\.(1[012])", r"192.168.110.\1", old) != old
-    runbook = (made.host_folder("master1") / "runbook.sh").read_text()
+    runbook = (scenario.host_folder("master1") / "runbook.sh").read_text()
     assert "\netcd_service etcd.service\n" in runbook
     staged = re.findall(r"stage_copy \S+\s+(?:\\\s+)?(\S+)", runbook)
-    assert staged[-1] == shape.paths[shape.address_file], "etcd's own file is installed last"
-    assert render(from_json(made.change.json)) == render(made.change)
-    assert json.loads(made.change.json)["members"][0]["manifests"][name]["path"] == shape.paths[shape.address_file]
+    assert staged[-1] == layout.paths[layout.address_file], "etcd's own file is installed last"
+    assert render(from_json(scenario.change.json)) == render(scenario.change)
+    assert (
+        json.loads(scenario.change.json)["members"][0]["manifests"][name]["path"] == layout.paths[layout.address_file]
+    )
 
 
 @pytest.mark.parametrize(
-    ("shape", "old", "own"),
+    ("installer", "old", "replacement"),
     [
         ("Kubespray", "ETCD_DATA_DIR=/var/lib/etcd", "ETCD_DATA_DIR=/var/lib/etcd/192.168.100.10"),
         (
@@ -49,34 +51,35 @@ def test_only_addresses_change_and_the_folder_renders_again(name: str, tmp_path:
     ],
 )
 def test_an_address_in_a_path_or_name_of_a_unit_is_kept_and_reported(
-    shape: str, old: str, own: str, tmp_path: Path
+    installer: str, old: str, replacement: str, tmp_path: Path
 ) -> None:
-    every = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, MASTERS) for h in MASTERS}
-    file = SERVICE_LAYOUTS[shape].address_file
-    assert old in every["master1"][file]
-    every["master1"][file] = every["master1"][file].replace(old, own)
-    made = render_scenario(tmp_path, MASTERS, every)
-    new = (made.host_folder("master1") / "manifests" / file).read_text()
-    assert own in new and "https://192.168.110.10:2380" in new
+    facts = {h.name: service_facts(SERVICE_LAYOUTS[installer], h, MASTERS) for h in MASTERS}
+    file = SERVICE_LAYOUTS[installer].address_file
+    assert old in facts["master1"][file]
+    facts["master1"][file] = facts["master1"][file].replace(old, replacement)
+    scenario = render_scenario(tmp_path, MASTERS, facts)
+    new = (scenario.host_folder("master1") / "manifests" / file).read_text()
+    assert replacement in new and "https://192.168.110.10:2380" in new
     assert (
-        "192.168.100.10" in (made.folder / "RUNBOOK.md").read_text().partition("### Values that keep an old address")[2]
+        "192.168.100.10"
+        in (scenario.folder / "RUNBOOK.md").read_text().partition("### Values that keep an old address")[2]
     )
-    assert not [p for p in review(made.folder) if p.severity == "error"]
+    assert not [p for p in review(scenario.folder) if p.severity == "error"]
 
 
 def test_plan_lists_the_hosts_with_a_systemd_service(tmp_path: Path) -> None:
     render_scenario(tmp_path, MASTERS, {h.name: service_facts(SERVICE_LAYOUTS["Debian"], h, MASTERS) for h in MASTERS})
-    said = CliRunner().invoke(app, ["plan", str(tmp_path / "mapping.yaml")]).output
+    output = CliRunner().invoke(app, ["plan", str(tmp_path / "mapping.yaml")]).output
     values = ("master2", "etcd.service", "/etc/default/etcd")
-    assert any(all(value in line for value in values) for line in said.splitlines())
+    assert any(all(value in line for value in values) for line in output.splitlines())
 
 
 def test_a_cluster_of_pods_and_units_renders(tmp_path: Path) -> None:
-    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
-    given["master1"] = manifests(MASTERS[0], MASTERS, ("--initial-cluster-token=k8s_etcd",))
+    facts = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
+    facts["master1"] = manifests(MASTERS[0], MASTERS, ("--initial-cluster-token=k8s_etcd",))
     for host in MASTERS[1:]:
-        text = given[host.name]["etcd.env"]
-        given[host.name]["etcd.env"] = text.replace("PEER_CLIENT_CERT_AUTH=True", "PEER_CLIENT_CERT_AUTH=true")
-    made = render_scenario(tmp_path, MASTERS, given)
-    assert lint(render(made.change)) == []
-    assert "etcd_service" not in (made.host_folder("master1") / "runbook.sh").read_text()
+        text = facts[host.name]["etcd.env"]
+        facts[host.name]["etcd.env"] = text.replace("PEER_CLIENT_CERT_AUTH=True", "PEER_CLIENT_CERT_AUTH=true")
+    scenario = render_scenario(tmp_path, MASTERS, facts)
+    assert lint(render(scenario.change)) == []
+    assert "etcd_service" not in (scenario.host_folder("master1") / "runbook.sh").read_text()

@@ -19,13 +19,13 @@ from tests.support.fake_evidence import FakeEvidence, report_of
 WORDS = ["/opt/change", "0110", "yes", "1.10", "off", "22:00", "*", "~", "{{7*7}}", "$HOME", "'a'", '"', "\\n", "größe"]
 
 
-def exported(tmp: Path) -> Path:
+def export_example(tmp: Path) -> Path:
     export_fleet([make_scenario(tmp, hosts(1), address_command=" ".join(WORDS)).folder], tmp / "fleet")
     return tmp / "fleet"
 
 
 def test_the_export_tags_the_command_once_and_quotes_each_word(tmp_path: Path) -> None:
-    document = yaml.compose((exported(tmp_path) / "changes" / "test.yml").read_text(encoding="utf-8"))
+    document = yaml.compose((export_example(tmp_path) / "changes" / "test.yml").read_text(encoding="utf-8"))
     (command,) = (value for key, value in document.value if key.value == "address_command")
     assert command.tag == "!unsafe"
     assert [(word.value, word.style, word.tag) for word in command.value] == [
@@ -33,7 +33,7 @@ def test_the_export_tags_the_command_once_and_quotes_each_word(tmp_path: Path) -
     ]
 
 
-def as_github_shows_it(folder: Path) -> str:
+def github_html_of(folder: Path) -> str:
     """Return the HTML of RUNBOOK.md. cmark replaces a raw tag with a comment, so text that became a tag is missing."""
     return unescape(
         cmarkgfm.markdown_to_html_with_extensions((folder / "RUNBOOK.md").read_text("utf-8"), extensions=["table"])
@@ -44,9 +44,7 @@ def test_a_file_name_and_a_value_of_the_facts_stay_text(tmp_path: Path) -> None:
     (host,) = hosts(1)
     file, image = "x <script>.yaml", f"{host.old}/a`b`*c*|d:1"
     text = pod("x", "x").replace("'x:1'", json.dumps(image))
-    page = as_github_shows_it(
-        render_scenario(tmp_path, [host], {host.name: manifests(host, [host]) | {file: text}}).folder
-    )
+    page = github_html_of(render_scenario(tmp_path, [host], {host.name: manifests(host, [host]) | {file: text}}).folder)
     assert file in page and image in page
 
 
@@ -56,7 +54,7 @@ def test_a_path_of_the_facts_stays_text_and_one_word_of_a_command(method: str, c
     facts = {host.name: manifests(host, members) for host in members}
     for files in facts.values():
         files["etcd.yaml"] = files["etcd.yaml"].replace("path: /var/lib/etcd", f"path: {path}")
-    page = as_github_shows_it(render_scenario(tmp_path, members, facts, method=method).folder)
+    page = github_html_of(render_scenario(tmp_path, members, facts, method=method).folder)
     assert (f"{path}/.etcd-renumber-" if method == "restore" else f"mv {shlex.quote(path)} ") in page
 
 

@@ -1,4 +1,4 @@
-"""RUNBOOK.md for a move of the whole cluster, and its warnings in a change of the members alone."""
+"""RUNBOOK.md for a move of the whole cluster, and its warnings if only the members move."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def summary(topology: str) -> dict[str, str]:
     return {title.strip("*"): text for title, text in tables(page_of(topology))[0]}
 
 
-def numbers(row: list[str]) -> range:
+def step_numbers(row: list[str]) -> range:
     first, _, last = row[0].partition(" to ")
     return range(int(first), int(last or first) + 1)
 
@@ -63,15 +63,15 @@ def test_the_page_is_complete_markdown_whose_links_work(topology: str) -> None:
 def test_the_table_has_one_row_for_each_batch(tmp_path: Path, topology: str) -> None:
     change = PLANS[topology](tmp_path)
     rows = table(page_of(topology), "Step", "Host")
-    assert [number for row in rows for number in numbers(row)] == [line.line for line in change.order]
+    assert [number for row in rows for number in step_numbers(row)] == [line.line for line in change.order]
     assert len(rows) == len({line.batch or line.line for line in change.order})
     for row in rows:
-        lines = [change.order[number - 1] for number in numbers(row)]
+        lines = [change.order[number - 1] for number in step_numbers(row)]
         assert row[1].split(", ") == [line.host for line in lines]
         for line in lines:
-            own = change.cluster.nodes[line.host]
-            by_hand = {"add": f"ip address add {own.new}/24", "remove": f"ip address del {own.old}/24"}
-            assert (line.command or by_hand[line.action]) in row[3]
+            host = change.cluster.nodes[line.host]
+            manual_commands = {"add": f"ip address add {host.new}/24", "remove": f"ip address del {host.old}/24"}
+            assert (line.command or manual_commands[line.action]) in row[3]
 
 
 @pytest.mark.parametrize("topology", PLANS)
@@ -86,8 +86,8 @@ def test_the_page_names_only_phases_and_manual_steps_of_this_change(tmp_path: Pa
 def test_the_page_does_not_grow_with_the_workers(tmp_path: Path) -> None:
     small, large = (with_many_workers(tmp_path / str(count), count) for count in (200, 400))
     rows = list(batch_rows(large))
-    assert [number for row in rows for number in numbers(row)] == [line.line for line in large.order]
-    assert all(large.order[number - 1].command in row[3] for row in rows for number in numbers(row))
+    assert [number for row in rows for number in step_numbers(row)] == [line.line for line in large.order]
+    assert all(large.order[number - 1].command in row[3] for row in rows for number in step_numbers(row))
     assert len({render(change)["RUNBOOK.md"].count("\n") for change in (small, large)}) == 1
 
 
@@ -125,9 +125,9 @@ def test_a_file_has_its_lines_before_and_after_and_they_stay_text(tmp_path: Path
 
 
 def page_with_server(tmp: Path, server: str, **keys: object) -> str:
-    about = tmp / "facts/master1/host.txt"
-    about.parent.mkdir(parents=True)
-    about.write_text(f"server\t/etc/kubernetes/kubelet.conf\thttps://{server}:6443\n")
+    host_txt = tmp / "facts/master1/host.txt"
+    host_txt.parent.mkdir(parents=True)
+    host_txt.write_text(f"server\t/etc/kubernetes/kubelet.conf\thttps://{server}:6443\n")
     return (make_scenario(tmp, hosts(1), **keys).folder / "RUNBOOK.md").read_text()
 
 

@@ -17,12 +17,12 @@ from tests.support.bash_tree import BASH, calls
 # The tests replace this word with the state directory of their change.
 STATE = "STATE"
 PKI = "/etc/kubernetes/pki"
-CTL = (
+ETCDCTL = (
     f"timeout 10 {STATE}/etcdctl --endpoints=https://10.0.0.2:2379,https://10.0.0.3:2379 --cacert={PKI}/etcd/ca.crt "
     f"--cert={PKI}/etcd/peer.crt --key={PKI}/etcd/peer.key"
 )
 KUBECONFIG = r"""sed -E 's#^( *server: *["'\''"]?https://)10\.0\.0\.1([:/"'\''"]|$)#\110.1.0.1\2#' """
-DRAFT = "/etc/kubernetes/.admin.conf.etcd-renumber"
+STAGED = "/etc/kubernetes/.admin.conf.etcd-renumber"
 
 PLANNED = {
     "a route over a gateway": (
@@ -30,33 +30,34 @@ PLANNED = {
         "ip route replace 10.0.0.2 via 10.1.0.254 dev eth0 onlink src 10.1.0.1 proto 147",
     ),
     "a route on the link": ("move", "ip route replace 10.0.0.2 dev bond0.7 src 10.1.0.1 proto 147"),
-    "a copy beside its file": ("move", f"cp -a /etc/kubernetes/admin.conf {DRAFT}"),
-    "an exchange of the address": ("move", f"{KUBECONFIG}/etc/kubernetes/admin.conf >{DRAFT}"),
+    "a copy beside its file": ("move", f"cp -a /etc/kubernetes/admin.conf {STAGED}"),
+    "a replacement of the address": ("move", f"{KUBECONFIG}/etc/kubernetes/admin.conf >{STAGED}"),
     "a manifest of this folder": (
         "move",
         "cat /root/CHG-1/manifests/etcd.yaml >/etc/kubernetes/manifests/.etcd.yaml.etcd-renumber",
     ),
-    "a folder whose name has a blank": (
+    "a folder whose name has a space": (
         "move",
         "cat '/root/my change/manifests/etcd.yaml' >/etc/kubernetes/manifests/.etcd.yaml.etcd-renumber",
     ),
-    "a member that is recorded": ("move", f"{CTL} member update 8e9e05c52164694d --peer-urls=https://10.1.0.1:2380"),
-    "etcdctl out of the container": (
+    "a member update": ("move", f"{ETCDCTL} member update 8e9e05c52164694d --peer-urls=https://10.1.0.1:2380"),
+    "etcdctl from the container": (
         "prepare",
-        CTL.replace(f"{STATE}/etcdctl", "/proc/77/root/usr/local/bin/etcdctl").replace("10 ", "600 ", 1)
+        ETCDCTL.replace(f"{STATE}/etcdctl", "/proc/77/root/usr/local/bin/etcdctl").replace("10 ", "600 ", 1)
         + f" snapshot save {STATE}/before.db",
     ),
     "three processes at once": ("move", "kill -TERM 479 490 520"),
     "a certificate": (
         "prepare",
-        f"openssl x509 -x509toreq -in {PKI}/etcd/peer.crt -signkey {PKI}/etcd/peer.key -out {STATE}/reissue/peer.crt/csr",
+        f"openssl x509 -x509toreq -in {PKI}/etcd/peer.crt -signkey {PKI}/etcd/peer.key "
+        f"-out {STATE}/reissue/peer.crt/csr",
     ),
-    "a file in its place": ("move", f"mv {DRAFT} /etc/kubernetes/admin.conf"),
-    "a route that goes": ("finish", "ip route del 10.0.0.2 via 10.1.0.254 dev eth0 src 10.1.0.1 onlink proto 147"),
+    "a staged file that replaces its original": ("move", f"mv {STAGED} /etc/kubernetes/admin.conf"),
+    "a deleted route": ("finish", "ip route del 10.0.0.2 via 10.1.0.254 dev eth0 src 10.1.0.1 onlink proto 147"),
 }
 
 
-def checker(factory: pytest.TempPathFactory, old: str, new: str) -> Callable[..., bool]:
+def make_checker(factory: pytest.TempPathFactory, old: str, new: str) -> Callable[..., bool]:
     """Return a function that checks whether the only member of such a change may run a line in a phase."""
     change = make_scenario(factory.mktemp("commands"), [Host("a", old, new)]).change
 
@@ -69,7 +70,7 @@ def checker(factory: pytest.TempPathFactory, old: str, new: str) -> Callable[...
 
 @pytest.fixture(scope="module")
 def allowed(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., bool]:
-    return checker(tmp_path_factory, "10.0.0.1", "10.1.0.1")
+    return make_checker(tmp_path_factory, "10.0.0.1", "10.1.0.1")
 
 
 @pytest.mark.parametrize("case", PLANNED)
@@ -81,17 +82,17 @@ def test_a_planned_command_is_allowed(allowed: Callable[..., bool], case: str) -
 UNPLANNED = {
     "a command of another phase": ("release", "systemctl stop kubelet"),
     "another address": ("move", "ip route replace 10.0.0.2 dev eth0 src 10.9.0.1 proto 147"),
-    "the address of another member": ("move", f"{CTL} member update 8e9e --peer-urls=https://10.1.0.2:2380"),
-    "another word of etcdctl": ("move", f"{CTL} member remove 8e9e05c52164694d"),
-    "a file in the place of another": ("move", f"mv {DRAFT} /etc/kubernetes/kubelet.conf"),
-    "an exchange of something else": ("move", f"sed -E 's#a#b#' /etc/kubernetes/admin.conf >{DRAFT}"),
-    "a second command behind it": ("move", "systemctl stop kubelet; reboot"),
-    "a word more": ("move", "systemctl stop kubelet containerd"),
-    "a process that is no number": ("move", "kill -TERM 1 -- -1"),
+    "the address of another member": ("move", f"{ETCDCTL} member update 8e9e --peer-urls=https://10.1.0.2:2380"),
+    "another etcdctl subcommand": ("move", f"{ETCDCTL} member remove 8e9e05c52164694d"),
+    "a staged file that replaces another file": ("move", f"mv {STAGED} /etc/kubernetes/kubelet.conf"),
+    "a replacement of something else": ("move", f"sed -E 's#a#b#' /etc/kubernetes/admin.conf >{STAGED}"),
+    "an appended command": ("move", "systemctl stop kubelet; reboot"),
+    "an extra argument": ("move", "systemctl stop kubelet containerd"),
+    "an invalid process ID": ("move", "kill -TERM 1 -- -1"),
     "a longer address": ("release", "ss -Kt state established src 10.0.0.11"),
-    "a quote without its end": ("move", "systemctl 'stop kubelet"),
+    "an unclosed quote": ("move", "systemctl 'stop kubelet"),
     "nothing": ("move", ""),
-    "a phase that nobody knows": ("other", "systemctl stop kubelet"),
+    "an unknown phase": ("other", "systemctl stop kubelet"),
     "a change in preflight": ("preflight", "systemctl restart kubelet"),
 }
 
@@ -103,15 +104,15 @@ def test_another_command_is_not_allowed(allowed: Callable[..., bool], case: str)
 
 
 def test_an_undo_runs_the_same_commands_with_the_addresses_swapped(allowed: Callable[..., bool]) -> None:
-    assert allowed("move", f"{CTL} member update 8e9e --peer-urls=https://10.0.0.1:2380", "undo")
+    assert allowed("move", f"{ETCDCTL} member update 8e9e --peer-urls=https://10.0.0.1:2380", "undo")
     assert not allowed("move", "ip route replace 10.0.0.2 dev eth0 src 10.1.0.1 proto 147", "undo")
     assert not allowed("move", "ip route replace 10.0.0.2 dev eth0 src 10.0.0.1 proto 147")
     assert allowed("prepare", f"mv {STATE}/backup {STATE}/backup.1893553200", "undo")
 
 
 def test_brackets_of_ipv6_are_quoted_as_the_script_quotes_them(tmp_path_factory: pytest.TempPathFactory) -> None:
-    allowed = checker(tmp_path_factory, "fd00:a::1", "fd00:b::1")
-    assert allowed("move", f"{CTL} member update 8e9e '--peer-urls=https://[fd00:b::1]:2380'")
+    allowed = make_checker(tmp_path_factory, "fd00:a::1", "fd00:b::1")
+    assert allowed("move", f"{ETCDCTL} member update 8e9e '--peer-urls=https://[fd00:b::1]:2380'")
 
 
 def patterns() -> list[str]:

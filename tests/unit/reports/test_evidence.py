@@ -34,29 +34,32 @@ def test_complete_evidence_gives_operators_times_durations_and_changes(fake_evid
     assert row in text
     assert text.count("6bd655b0e74c0eaf") == 2
     assert "| master1 | 3.5.16 | 300 | 300 | 2 | 2 | [] |" in text
-    assert render_change_report(fake_evidence.scenario.folder)[0] == files, "the same evidence, the same bytes"
+    assert render_change_report(fake_evidence.scenario.folder)[0] == files, "the report is reproducible"
 
 
-def by_hand(p: FakeEvidence) -> None:
-    p.run("master1", "move", START + timedelta(hours=1), by_hand=True)
+def run_move_by_hand(evidence: FakeEvidence) -> None:
+    evidence.run("master1", "move", START + timedelta(hours=1), by_hand=True)
 
 
-def tried_twice(p: FakeEvidence) -> None:
-    p.run("master3", "finish", START + timedelta(hours=1), 3)
+def refuse_finish(evidence: FakeEvidence) -> None:
+    evidence.run("master3", "finish", START + timedelta(hours=1), 3)
 
 
-QUIET: dict[str, tuple[Callable[[FakeEvidence], None], str]] = {
-    "a line that was run by hand once more": (by_hand, "| by hand | 1 |"),
-    "a run that was refused": (tried_twice, "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):"),
+HARMLESS: dict[str, tuple[Callable[[FakeEvidence], None], str]] = {
+    "a step that was repeated by hand": (run_move_by_hand, "| by hand | 1 |"),
+    "a run that was refused": (
+        refuse_finish,
+        "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):",
+    ),
 }
 
 
-@pytest.mark.parametrize("case", QUIET)
+@pytest.mark.parametrize("case", HARMLESS)
 def test_harmless_deviations_are_not_faults(fake_evidence: FakeEvidence, case: str) -> None:
-    change, said = QUIET[case]
-    change(fake_evidence)
+    edit, expected = HARMLESS[case]
+    edit(fake_evidence)
     assert warnings_and_errors(fake_evidence) == []
-    assert said in report_of(fake_evidence)
+    assert expected in report_of(fake_evidence)
 
 
 def test_consecutive_identical_failures_are_one_entry_with_a_count(fake_evidence: FakeEvidence) -> None:
@@ -99,87 +102,105 @@ def test_the_ticket_with_the_highest_number_is_the_latest(fake_evidence: FakeEvi
     assert ticket.startswith("the last: ")
 
 
-def remove(p: FakeEvidence, name: str) -> None:
-    for path in [*(p.directory / name).rglob("*")]:
+def remove_files(evidence: FakeEvidence, name: str) -> None:
+    for path in [*(evidence.directory / name).rglob("*")]:
         if path.is_file():
             path.unlink()
 
 
-def undone(p: FakeEvidence) -> None:
-    p.run("master3", "move", START + timedelta(hours=1), verb="undo")
+def undo_move(evidence: FakeEvidence) -> None:
+    evidence.run("master3", "move", START + timedelta(hours=1), verb="undo")
 
 
-def killed(p: FakeEvidence) -> None:
-    p.journal("master2", "begin", "apply", "finish", START + timedelta(hours=1), 0)
+def kill_finish(evidence: FakeEvidence) -> None:
+    evidence.journal("master2", "begin", "apply", "finish", START + timedelta(hours=1), 0)
 
 
-def other_order(p: FakeEvidence) -> None:
-    p.edit("master2/journal.jsonl", f"2030-01-02T03:{p.step('master2', 'move')}:00.200Z", "2030-01-02T03:09:00.200Z")
+def start_too_early(evidence: FakeEvidence) -> None:
+    evidence.edit(
+        "master2/journal.jsonl", f"2030-01-02T03:{evidence.step('master2', 'move')}:00.200Z", "2030-01-02T03:09:00.200Z"
+    )
 
 
-def only_run_sh(p: FakeEvidence) -> None:
-    p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"')
-    for path in p.directory.glob(p.output("master1", "release") + ".*"):
+def drop_run_from_host(evidence: FakeEvidence) -> None:
+    evidence.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"')
+    for path in evidence.directory.glob(evidence.output("master1", "release") + ".*"):
         path.unlink()
 
 
-def stranger(p: FakeEvidence) -> None:
-    (p.directory / "master9").mkdir()
+def add_unknown_host(evidence: FakeEvidence) -> None:
+    (evidence.directory / "master9").mkdir()
 
 
-def other_plan(p: FakeEvidence) -> None:
-    (p.directory.parent / "0123456789ab").mkdir()
+def add_other_plan(evidence: FakeEvidence) -> None:
+    (evidence.directory.parent / "0123456789ab").mkdir()
 
 
 # Each case has the code of the problem, and a value that the problem must contain.
 FAULTS: dict[str, tuple[Callable[[FakeEvidence], object], str, str]] = {
-    "a host without any": (lambda p: remove(p, "master2"), "host-without-evidence", "master2"),
-    "a phase that was taken back": (undone, "step-not-completed", "master3: move"),
-    "a run without an end": (killed, "run-without-end", "2030-01-02T04:00:00.000Z"),
+    "a host without evidence": (lambda evidence: remove_files(evidence, "master2"), "host-without-evidence", "master2"),
+    "a phase that was rolled back": (undo_move, "step-not-completed", "master3: move"),
+    "a run without an end": (kill_finish, "run-without-end", "2030-01-02T04:00:00.000Z"),
     "half a line of a journal": (
-        lambda p: append_line(p.directory / "master1" / "journal.jsonl", '{"at":"20'), "invalid-journal-entry", "journal.jsonl",
+        lambda evidence: append_line(evidence.directory / "master1" / "journal.jsonl", '{"at":"20'),
+        "invalid-journal-entry",
+        "journal.jsonl",
     ),
     "an impossible time": (
-        lambda p: p.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"), "invalid-journal-entry", "run.jsonl",
+        lambda evidence: evidence.edit("run.jsonl", "2030-01-02T03:01:00", "2030-99-02T03:01:00"),
+        "invalid-journal-entry",
+        "run.jsonl",
     ),
-    "an exit that the journal does not know": (
-        lambda p: (p.directory / f"{p.output('master1', 'move')}.exit").write_text("5\n") and None,
-        "exit-status-mismatch", "-apply-move",
+    "an exit status that differs from the journal": (
+        lambda evidence: (evidence.directory / f"{evidence.output('master1', 'move')}.exit").write_text("5\n") and None,
+        "exit-status-mismatch",
+        "-apply-move",
     ),
-    "an output that the journal does not know": (
-        lambda p: p.edit("master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"'),
-        "run-not-in-journal", "-apply-release",
+    "output of a run that is not in the journal": (
+        lambda evidence: evidence.edit(
+            "master1/journal.jsonl", '"apply","phase":"release"', '"undo","phase":"release"'
+        ),
+        "run-not-in-journal",
+        "-apply-release",
     ),
-    "a line that only run.sh saw": (
-        only_run_sh,
-        "run-missing-on-host", "master1",
+    "a step that only run.sh recorded": (
+        drop_run_from_host,
+        "run-missing-on-host",
+        "master1",
     ),
-    "hosts out of order": (other_order, "steps-out-of-order", "2030-01-02T03:09:00.200Z"),
+    "hosts out of order": (start_too_early, "steps-out-of-order", "2030-01-02T03:09:00.200Z"),
     "two hosts that disagree about the members": (
-        lambda p: p.edit(p.output("master3", "finish") + ".out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"),
-        "member-lists-differ", "master3",
+        lambda evidence: evidence.edit(
+            evidence.output("master3", "finish") + ".out", "after:  member c2bde6fe848e75b1", "after:  member ffffffff"
+        ),
+        "member-lists-differ",
+        "master3",
     ),
-    "ids that are others than before": (
-        lambda p: [p.edit(f"{n}/before.txt", "cluster 6bd655b0e74c0eaf", "cluster 1") for n in NAMES] and None,
-        "ids-changed", "",
+    "changed IDs": (
+        lambda evidence: [evidence.edit(f"{n}/before.txt", "cluster 6bd655b0e74c0eaf", "cluster 1") for n in NAMES]
+        and None,
+        "ids-changed",
+        "",
     ),
     "another folder on the host": (
-        lambda p: (p.scenario.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n") and None,
-        "host-folder-differs", "hosts/master1",
+        lambda evidence: (evidence.scenario.host_folder("master1") / "SHA256SUMS").write_text("x  runbook.sh\n")
+        and None,
+        "host-folder-differs",
+        "hosts/master1",
     ),
-    "a host that is no member": (stranger, "evidence-of-unknown-host", "master9"),
-    "another plan's evidence": (other_plan, "evidence-of-other-plan", "0123456789ab"),
-}  # fmt: skip
+    "a host that is not a member": (add_unknown_host, "evidence-of-unknown-host", "master9"),
+    "another plan's evidence": (add_other_plan, "evidence-of-other-plan", "0123456789ab"),
+}
 
 
 @pytest.mark.parametrize("case", FAULTS)
 def test_incomplete_or_contradictory_evidence_is_reported(fake_evidence: FakeEvidence, case: str) -> None:
-    change, code, value = FAULTS[case]
-    change(fake_evidence)
+    edit, code, value = FAULTS[case]
+    edit(fake_evidence)
     files, problems = render_change_report(fake_evidence.scenario.folder)
-    found = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
-    assert found, problems
-    assert found[0].fact in files["REPORT.md"] and change_verdict([]) not in files["REPORT.md"]
+    matching = [p for p in problems if (p.code, p.severity) == (code, "error") and value in p.fact + p.place]
+    assert matching, problems
+    assert matching[0].fact in files["REPORT.md"] and change_verdict([]) not in files["REPORT.md"]
 
 
 def codes(fake_evidence: FakeEvidence) -> list[str]:
@@ -216,9 +237,9 @@ def test_host_output_is_escaped(fake_evidence: FakeEvidence) -> None:
 
 
 def test_without_evidence_there_is_no_report(tmp_path: Path) -> None:
-    made = make_scenario(tmp_path, hosts(1))
+    scenario = make_scenario(tmp_path, hosts(1))
     with pytest.raises(Refused) as refused:
-        render_change_report(made.folder)
+        render_change_report(scenario.folder)
     assert [p.code for p in refused.value.problems] == ["no-evidence"]
 
 

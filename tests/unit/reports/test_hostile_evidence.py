@@ -9,45 +9,47 @@ import pytest
 from tests.support.fake_evidence import FakeEvidence, append_line, report_of
 
 
-def many_digits(p: FakeEvidence) -> None:
-    paths = [p.directory / f"{p.output('master1', 'move')}.{kind}" for kind in ("exit", "out")]
+def write_long_numbers(evidence: FakeEvidence) -> None:
+    paths = [evidence.directory / f"{evidence.output('master1', 'move')}.{kind}" for kind in ("exit", "out")]
     paths[0].write_text("9" * 5000 + "\n")
     paths[1].write_text(f"done, {'9' * 5000} commands run\n")
 
 
-def other_digits(p: FakeEvidence) -> None:
-    (p.directory / f"{p.output('master1', 'move')}.exit").write_text("\u00b2\n")
-    p.edit("run.jsonl", "2030-01-02T03:01:00", "\u0662\u0660\u0663\u0660-01-02T03:01:00")
+def write_non_ascii_digits(evidence: FakeEvidence) -> None:
+    (evidence.directory / f"{evidence.output('master1', 'move')}.exit").write_text("\u00b2\n")
+    evidence.edit("run.jsonl", "2030-01-02T03:01:00", "\u0662\u0660\u0663\u0660-01-02T03:01:00")
 
 
-def deep(p: FakeEvidence) -> None:
-    append_line(p.directory / "master1" / "journal.jsonl", "[" * 200_000)
-    append_line(p.directory / "run.jsonl", '{"at":' * 200_000)
+def append_nested_json(evidence: FakeEvidence) -> None:
+    append_line(evidence.directory / "master1" / "journal.jsonl", "[" * 200_000)
+    append_line(evidence.directory / "run.jsonl", '{"at":' * 200_000)
 
 
-def large(p: FakeEvidence) -> None:
+def append_huge_step_number(evidence: FakeEvidence) -> None:
     append_line(
-        p.directory / "run.jsonl",
-        (p.directory / "run.jsonl").read_text().splitlines()[0].replace('"line": 1', f'"line": {10**400}'),
+        evidence.directory / "run.jsonl",
+        (evidence.directory / "run.jsonl").read_text().splitlines()[0].replace('"line": 1', f'"line": {10**400}'),
     )
 
 
-def unfinished(p: FakeEvidence) -> None:
-    append_line(p.directory / f"{p.output('master1', 'finish')}.out", "----- etcd-renumber x -----\n" * 100_000)
+def append_unfinished_tickets(evidence: FakeEvidence) -> None:
+    append_line(
+        evidence.directory / f"{evidence.output('master1', 'finish')}.out", "----- etcd-renumber x -----\n" * 100_000
+    )
 
 
-def without_rights(p: FakeEvidence) -> None:
-    (p.directory / f"{p.output('master1', 'move')}.exit").unlink()
-    (p.directory / f"{p.output('master1', 'move')}.exit").mkdir()
+def replace_file_with_folder(evidence: FakeEvidence) -> None:
+    (evidence.directory / f"{evidence.output('master1', 'move')}.exit").unlink()
+    (evidence.directory / f"{evidence.output('master1', 'move')}.exit").mkdir()
 
 
 HOSTILE: dict[str, Callable[[FakeEvidence], None]] = {
-    "numbers of five thousand digits": many_digits,
-    "digits of other scripts": other_digits,
-    "lines that nest two hundred thousand deep": deep,
-    "a line of the order that is no number of ours": large,
-    "a ticket that begins again and again": unfinished,
-    "a folder where a file belongs": without_rights,
+    "numbers of five thousand digits": write_long_numbers,
+    "digits of other scripts": write_non_ascii_digits,
+    "deeply nested JSON": append_nested_json,
+    "a huge step number": append_huge_step_number,
+    "many unfinished tickets": append_unfinished_tickets,
+    "a folder where a file belongs": replace_file_with_folder,
 }
 
 

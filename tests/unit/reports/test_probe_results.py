@@ -57,11 +57,11 @@ def test_outages_run_from_a_failure_or_a_silence_to_the_next_success(log: str, f
 def test_the_timeline_has_a_lane_for_each_kind_with_overlapping_outages_merged() -> None:
     run = sample_run(control_plane=replace(CONTROL_PLANE, traffic=TRAFFIC), lines=(MOVE_STEP,))
     assert traffic.lanes(run) == {"pod to pod": [Outage(10.0, 15.0), Outage(1000.0, 2.0)], "NodePort": []}
-    drawn = build_timeline(run, 960)
-    lanes = {name: y for y, name in drawn.lanes}
-    blocks = [block for block in drawn.blocks if block.kind == "outage"]
+    timeline = build_timeline(run, 960)
+    lanes = {name: y for y, name in timeline.lanes}
+    blocks = [block for block in timeline.blocks if block.kind == "outage"]
     assert [block.y for block in blocks] == [lanes["pod to pod"]] * 2
-    assert blocks[-1].x + blocks[-1].width <= drawn.width
+    assert blocks[-1].x + blocks[-1].width <= timeline.width
 
 
 def test_the_report_lists_totals_and_every_path_with_an_outage() -> None:
@@ -88,7 +88,7 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
 
 
 @pytest.mark.parametrize(
-    ("given", "address", "used"),
+    ("requested", "address", "expected"),
     [
         ("10.32.0.0/12", "192.168.1.10", "10.32.0.0/12"),
         ("", "192.168.1.10", "10.244.0.0/16"),
@@ -97,8 +97,8 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
         ("", "10.244.1.10", "172.30.0.0/16"),
     ],
 )
-def test_a_rehearsal_uses_a_pod_network_that_flannel_can_route(given: str, address: str, used: str) -> None:
-    assert pod_network(given, [NodeSpec("a", ip_address(address), ip_address("192.0.2.1"))], "") == used
+def test_a_rehearsal_uses_a_pod_network_that_flannel_can_route(requested: str, address: str, expected: str) -> None:
+    assert pod_network(requested, [NodeSpec("a", ip_address(address), ip_address("192.0.2.1"))], "") == expected
 
 
 def test_only_a_large_cluster_is_probed_in_part() -> None:

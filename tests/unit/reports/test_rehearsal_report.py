@@ -52,7 +52,7 @@ def test_every_command_is_listed_below_its_step_as_it_was_printed() -> None:
 def test_the_pages_contain_the_results_that_a_ticket_needs() -> None:
     pages = render_rehearsal_pages(sample_run())
     text, html = pages["REPORT.md"], pages["REPORT.html"]
-    for said in (
+    for value in (
         "2,400",
         "0.42 s",
         "ab" * 32,
@@ -60,7 +60,7 @@ def test_the_pages_contain_the_results_that_a_ticket_needs() -> None:
         "3.4.23: asked for",
         *dict(headline_figures(sample_run())),
     ):
-        assert said in text and said in html
+        assert value in text and value in html
     assert re.findall(r"^\w+|\d[\d,.]+", rehearsal_verdict(sample_run())) == ["passed", "2,400", "0.42"]
     assert rehearsal_verdict(sample_run()) in text
     assert "| 7 | master1 | move | 9.0 | 0 | 0.42 | 90 | 3 |  |" in text
@@ -76,18 +76,18 @@ def test_runbook_output_is_escaped() -> None:
     pages = render_rehearsal_pages(FAILED)
     assert "<script>" not in pages["REPORT.html"] and "&lt;script&gt;alert(1)" in pages["REPORT.html"]
     assert f"FAILED: {FAILED.faults[0]}" in pages["REPORT.md"]
-    assert "    <script>alert(1)</script> | x" in pages["REPORT.md"], "indented: code, and no markup"
+    assert "    <script>alert(1)</script> | x" in pages["REPORT.md"], "indented text is code, not markup"
 
 
 @pytest.mark.parametrize("width", [960.0, 358.0])
 def test_all_chart_elements_are_within_its_bounds(width: float) -> None:
-    drawn = build_timeline(sample_run(), width)
-    assert len(drawn.blocks) == 6 and len(drawn.marks) == 3 and len(drawn.lanes) == 3
-    assert all(drawn.left <= b.x and b.x + b.width <= width for b in drawn.blocks)
-    assert all(b.y + drawn.lane <= drawn.height for b in drawn.blocks)
-    assert all(0 <= t.x <= width for t in drawn.ticks)
-    points = [float(x) for x in re.findall(r"L([\d.]+) ", drawn.area)]
-    assert drawn.left <= min(points) and max(points) <= width
+    timeline = build_timeline(sample_run(), width)
+    assert len(timeline.blocks) == 6 and len(timeline.marks) == 3 and len(timeline.lanes) == 3
+    assert all(timeline.left <= b.x and b.x + b.width <= width for b in timeline.blocks)
+    assert all(b.y + timeline.lane <= timeline.height for b in timeline.blocks)
+    assert all(0 <= t.x <= width for t in timeline.ticks)
+    points = [float(x) for x in re.findall(r"L([\d.]+) ", timeline.area)]
+    assert timeline.left <= min(points) and max(points) <= width
 
 
 def test_a_drill_and_a_failure_have_distinct_colours() -> None:
@@ -99,8 +99,8 @@ def test_a_drill_and_a_failure_have_distinct_colours() -> None:
 
 
 def test_a_step_that_no_host_has_started_is_not_drawn() -> None:
-    open_line = StepRecord(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
-    assert build_timeline(sample_run(lines=(open_line,)), 960.0).blocks == ()
+    unstarted = StepRecord(7, "-", "phase", "restore", 1.0, 0.0, exit=-1, tries=0)
+    assert build_timeline(sample_run(lines=(unstarted,)), 960.0).blocks == ()
 
 
 def test_the_text_chart_has_one_row_per_host() -> None:
@@ -110,20 +110,20 @@ def test_the_text_chart_has_one_row_per_host() -> None:
     assert rows[-1] == "one column is 1.0 s; a preflight, b move"
 
 
-def about(run: Run | None, tmp_path: Path) -> Problem:
+def review_rehearsal(run: Run | None, tmp_path: Path) -> Problem:
     (tmp_path / "SHA256SUMS").write_text("x  y\n")
     return check_rehearsal(run, tmp_path)
 
 
 def test_review_reports_whether_these_files_were_rehearsed_and_the_result(tmp_path: Path) -> None:
-    these = sha256("x  y\n")
-    assert about(None, tmp_path).code == "not-rehearsed"
-    stale = about(sample_run(), tmp_path)
+    checksum = sha256("x  y\n")
+    assert review_rehearsal(None, tmp_path).code == "not-rehearsed"
+    stale = review_rehearsal(sample_run(), tmp_path)
     assert stale.code == "rehearsal-outdated" and stale.severity == "note" and "etcd-renumber rehearse" in stale.hint
-    passed = about(sample_run(folder_sha256=these, options=("--crash",)), tmp_path)
+    passed = review_rehearsal(sample_run(folder_sha256=checksum, options=("--crash",)), tmp_path)
     assert (passed.code, passed.severity) == ("rehearsal-passed", "note")
     assert all(value in passed.fact for value in ("2030-01-02T03:04:05Z", "--crash", "2,400"))
-    failed = about(replace(FAILED, folder_sha256=these), tmp_path)
+    failed = review_rehearsal(replace(FAILED, folder_sha256=checksum), tmp_path)
     assert (failed.code, failed.severity) == ("rehearsal-failed", "warning") and FAILED.faults[0] in failed.fact
 
 
@@ -132,17 +132,17 @@ def test_review_reports_whether_these_files_were_rehearsed_and_the_result(tmp_pa
 
 @pytest.fixture
 def scenario(tmp_path: Path) -> Scenario:
-    made = make_scenario(tmp_path, hosts(3))
-    FakeEvidence(made)
-    return made
+    rendered = make_scenario(tmp_path, hosts(3))
+    FakeEvidence(rendered)
+    return rendered
 
 
-def record(scenario: Scenario, run: Run) -> None:
+def write_rehearsal(scenario: Scenario, run: Run) -> None:
     (scenario.folder / "rehearsal").mkdir()
     (scenario.folder / "rehearsal" / "run.json").write_text(to_json(run))
 
 
-def rows(html: str) -> list[list[str]]:
+def step_rows(html: str) -> list[list[str]]:
     """Return the cells of the table of steps."""
     table = html[html.index('<table class="lines') :]
     table = table[: table.index("</table>") + 8]
@@ -150,11 +150,11 @@ def rows(html: str) -> list[list[str]]:
 
 
 def test_real_steps_are_shown_beside_the_rehearsed_ones(scenario: Scenario) -> None:
-    these = sha256((scenario.folder / "SHA256SUMS").read_text())
+    checksum = sha256((scenario.folder / "SHA256SUMS").read_text())
     lines = (StepRecord(11, "master1", "phase", "move", at=10.0, seconds=9.0, gap=0.42),)
-    record(scenario, sample_run(folder_sha256=these, lines=lines))
+    write_rehearsal(scenario, sample_run(folder_sha256=checksum, lines=lines))
     files, _ = render_change_report(scenario.folder)
-    move = next(r for r in rows(files["REPORT.html"]) if r[0] == "11")
+    move = next(r for r in step_rows(files["REPORT.html"]) if r[0] == "11")
     assert move == [
         "11", "master1", "move", "ann@jump", "2030-01-02 03:11:00", "29.8", "0", "1", "9.0", "0", "0.42", "",
     ]  # fmt: skip
@@ -163,7 +163,7 @@ def test_real_steps_are_shown_beside_the_rehearsed_ones(scenario: Scenario) -> N
 
 
 def test_a_rehearsal_of_other_files_does_not_count(scenario: Scenario) -> None:
-    record(scenario, sample_run())
+    write_rehearsal(scenario, sample_run())
     files, _ = render_change_report(scenario.folder)
     assert files["REPORT.html"].count("<figure>") == 1 and rehearsal_verdict(sample_run()) not in files["REPORT.md"]
     assert "not rehearsed" in files["REPORT.html"] and "not rehearsed" in files["REPORT.md"]

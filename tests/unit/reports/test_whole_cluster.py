@@ -34,7 +34,7 @@ PLANS: dict[str, Callable[[Path], Change]] = {
 
 def folder_of(tmp: Path, change: Change) -> Scenario:
     write_folder(tmp / "whole", render(change), change.digest)
-    members = [Host(one.name, str(one.old), str(one.new)) for one in change.cluster.mapping.members]
+    members = [Host(entry.name, str(entry.old), str(entry.new)) for entry in change.cluster.mapping.members]
     return Scenario(members, tmp / "whole", change)
 
 
@@ -62,20 +62,20 @@ def journal_command(fake_evidence: FakeEvidence, host: str, verb: str, phase: st
 
 
 def allows(change: Change, host: str, verb: str, phase: str, line: str) -> bool:
-    rules = rules_of(change, next(one for one in audited_hosts(change) if one.name == host))
+    rules = rules_of(change, next(entry for entry in audited_hosts(change) if entry.name == host))
     return rules.allows(verb, phase, line.replace("STATE", change.state_directory), completed=True)
 
 
 @pytest.mark.parametrize("plan", PLANS)
 def test_complete_evidence_has_no_finding(tmp_path: Path, plan: str) -> None:
-    paper = FakeEvidence(folder_of(tmp_path, PLANS[plan](tmp_path)))
-    journal_command(paper, "worker1", "apply", "switch", "systemctl restart kubelet")
-    steps = [(line.host, line.phase or line.action) for line in paper.scenario.change.order]
+    evidence = FakeEvidence(folder_of(tmp_path, PLANS[plan](tmp_path)))
+    journal_command(evidence, "worker1", "apply", "switch", "systemctl restart kubelet")
+    steps = [(line.host, line.phase or line.action) for line in evidence.scenario.change.order]
 
     assert len(steps) == len(set(steps)), "the audit relies on each host having each phase once"
-    assert any(line.batch for line in paper.scenario.change.order)
-    assert codes(paper) == []
-    assert audit_change(paper.scenario.folder).run.passed
+    assert any(line.batch for line in evidence.scenario.change.order)
+    assert codes(evidence) == []
+    assert audit_change(evidence.scenario.folder).run.passed
 
 
 def test_the_report_lists_the_addresses_of_workers_and_of_the_api(fake_evidence: FakeEvidence) -> None:
@@ -93,22 +93,22 @@ def test_a_step_must_wait_for_the_slowest_host_of_the_previous_batch(fake_eviden
 
 
 def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Path) -> None:
-    paper = FakeEvidence(folder_of(tmp_path, plan_complete_move(tmp_path, batch_size=2)))
-    begun = START + timedelta(minutes=paper.step("worker1", "confirm-gateway"), milliseconds=200)
+    evidence = FakeEvidence(folder_of(tmp_path, plan_complete_move(tmp_path, batch_size=2)))
+    begun = START + timedelta(minutes=evidence.step("worker1", "confirm-gateway"), milliseconds=200)
     # worker1 confirms while worker2 still switches its gateway. worker2 must wait for its own step.
-    gateway = START + timedelta(minutes=paper.step("worker1", "gateway"), seconds=30)
-    paper.edit("worker2/journal.jsonl", timestamp(gateway), timestamp(begun + timedelta(seconds=1)))
-    facts = [p.fact for p in render_change_report(paper.scenario.folder)[1] if p.code == "steps-out-of-order"]
+    gateway = START + timedelta(minutes=evidence.step("worker1", "gateway"), seconds=30)
+    evidence.edit("worker2/journal.jsonl", timestamp(gateway), timestamp(begun + timedelta(seconds=1)))
+    facts = [p.fact for p in render_change_report(evidence.scenario.folder)[1] if p.code == "steps-out-of-order"]
     assert len(facts) == 1 and "confirm-gateway on worker2" in facts[0]
 
 
 def test_an_address_step_that_was_reversed_is_not_complete(tmp_path: Path) -> None:
-    paper = FakeEvidence(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
-    line = next(line for line in paper.scenario.change.order if line.action == "remove")
-    paper.log_event(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
-    assert codes(paper) == ["step-not-completed"]
-    paper.log_event(line.line, line.host, "remove", START + timedelta(hours=4), "end")
-    assert codes(paper) == []
+    evidence = FakeEvidence(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
+    line = next(line for line in evidence.scenario.change.order if line.action == "remove")
+    evidence.log_event(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
+    assert codes(evidence) == ["step-not-completed"]
+    evidence.log_event(line.line, line.host, "remove", START + timedelta(hours=4), "end")
+    assert codes(evidence) == []
 
 
 def test_an_unplanned_command_on_a_worker_is_found(fake_evidence: FakeEvidence) -> None:
@@ -122,8 +122,8 @@ def test_a_step_that_was_rolled_back_on_a_worker_is_not_complete(fake_evidence: 
 
 
 def test_an_allowed_reference_is_reported_with_its_id(fake_evidence: FakeEvidence, tmp_path: Path) -> None:
-    ran = lib_call.call(tmp_path, "allowed_references=(hosts); blocking_reference hosts 'an entry remains'")
-    append_line(fake_evidence.directory / f"{fake_evidence.output('worker1', 'check-references')}.out", ran.stdout)
+    result = lib_call.call(tmp_path, "allowed_references=(hosts); blocking_reference hosts 'an entry remains'")
+    append_line(fake_evidence.directory / f"{fake_evidence.output('worker1', 'check-references')}.out", result.stdout)
     (problem,) = render_change_report(fake_evidence.scenario.folder)[1]
     assert (problem.code, problem.severity) == ("reference-allowed", "note") and problem.fact.endswith("[hosts]")
 
@@ -164,10 +164,10 @@ def test_the_edits_of_the_library_match_the_patterns_in_one_direction_only(
     tmp_path: Path, change: Change, verb: str
 ) -> None:
     (tmp_path / "kubelet.conf").write_text(f"    server: https://{VIP.old if verb == 'apply' else VIP.new}:8443\n")
-    ran = lib_call.call(tmp_path, RECORD + EDITS[verb].replace("ROOT", str(tmp_path)), verb=verb)
-    lines = [line.removeprefix("RAN ") for line in ran.stdout.splitlines() if line.startswith("RAN ")]
+    result = lib_call.call(tmp_path, RECORD + EDITS[verb].replace("ROOT", str(tmp_path)), verb=verb)
+    lines = [line.removeprefix("RAN ") for line in result.stdout.splitlines() if line.startswith("RAN ")]
 
-    assert (ran.returncode, len(lines)) == (0, 4 if verb == "apply" else 3), ran.stderr
+    assert (result.returncode, len(lines)) == (0, 4 if verb == "apply" else 3), result.stderr
     assert [line for line in lines if not allows(change, "master1", verb, "switch", line)] == []
     opposite = "undo" if verb == "apply" else "apply"
     assert [line for line in lines if allows(change, "master1", opposite, "switch", line)] == []
@@ -180,9 +180,9 @@ def test_the_last_step_of_a_rollback_may_remove_what_switch_has_added(tmp_path: 
         remove_added_node_ip_flag 192.168.100.10
         unpin_flannel_unless_needed 192.168.110.10
     """
-    ran = lib_call.call(tmp_path, RECORD + code, verb="undo")
-    lines = [line.removeprefix("RAN ") for line in ran.stdout.splitlines() if line.startswith("RAN ")]
-    assert [allows(change, "master1", "undo", "preflight", line) for line in lines] == [True, True], ran.stderr
+    result = lib_call.call(tmp_path, RECORD + code, verb="undo")
+    lines = [line.removeprefix("RAN ") for line in result.stdout.splitlines() if line.startswith("RAN ")]
+    assert [allows(change, "master1", "undo", "preflight", line) for line in lines] == [True, True], result.stderr
 
 
 PIN = """node_api PATCH /api/v1/nodes/{} '{{"metadata":{{"annotations":{{"{}":"192.168.110.51"}}}}}}'"""

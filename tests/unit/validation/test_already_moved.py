@@ -47,8 +47,8 @@ def test_a_reversed_mapping_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_half_finished_change_can_continue(tmp_path: Path) -> None:
-    found = problems_after(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
-    assert found == [Expected("member-already-moved", key="master1", hint="method: bridge", severity="note")]
+    problems = problems_after(tmp_path, "192.168.100.10", "192.168.110.10", "facts/master1/manifests/*")
+    assert problems == [Expected("member-already-moved", key="master1", hint="method: bridge", severity="note")]
 
 
 def test_a_test_cluster_is_not_bootstrapped_from_edited_manifests(tmp_path: Path) -> None:

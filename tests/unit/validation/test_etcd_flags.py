@@ -42,7 +42,7 @@ KUBEADM_1_34 = "    - --feature-gates=InitialCorruptCheck=true\n    - --watch-pr
 
 
 @pytest.mark.parametrize(
-    ("image", "flags", "said"),
+    ("image", "flags", "hints"),
     [
         ("3.5.21-0", KUBEADM_1_33, {}),
         ("3.6.10-0", KUBEADM_1_33, {}),
@@ -65,17 +65,13 @@ KUBEADM_1_34 = "    - --feature-gates=InitialCorruptCheck=true\n    - --watch-pr
     ],
 )
 def test_a_flag_that_the_images_etcd_version_rejects_is_reported(
-    image: str, flags: str, said: dict[str, str], tmp_path: Path
+    image: str, flags: str, hints: dict[str, str], tmp_path: Path
 ) -> None:
     problems = problems_after(tmp_path, (ETCD, FLAG, FLAG + flags), (ETCD, "etcd:3.4.13-0", f"etcd:{image}"))
     errors = {p.key: p for p in problems if p.severity == "error"}
-    assert set(errors) == set(said)
-    for name, hint in said.items():
+    assert set(errors) == set(hints)
+    for name, hint in hints.items():
         assert errors[name] == Expected("etcd-flag-wrong-version", f"--{name}", image[:3], hint=hint)
-
-
-# Flags that `--help` omits in at least one minor version.
-# Flags that were added in a later patch release than the tested one.
 
 
 def test_the_table_of_flags_has_reasons_for_every_refusal() -> None:

@@ -23,7 +23,7 @@ INITIAL = "--initial-cluster=master1=https://192.168.100.10:2380"
 TOKEN = "    - --snapshot-count=10000\n"
 
 
-def changed(tmp: Path, old: str, new: str, hosts: str = "*") -> Path:
+def edited_example(tmp: Path, old: str, new: str, hosts: str = "*") -> Path:
     """Return the mapping of a copy of the example, with a text replaced in etcd.yaml of these hosts."""
     shutil.copytree(EXAMPLE, tmp / "e")
     paths = list((tmp / "e/facts").glob(f"{hosts}/manifests/etcd.yaml"))
@@ -41,7 +41,7 @@ def problems_of(mapping: Path) -> list[Problem]:
         return list(refused.problems)
 
 
-SAID: dict[str, tuple[str, str, Expected]] = {
+REPORTED: dict[str, tuple[str, str, Expected]] = {
     "a member that was removed": (
         INITIAL,
         INITIAL + ",gone=https://192.168.100.9:2380",
@@ -52,7 +52,7 @@ SAID: dict[str, tuple[str, str, Expected]] = {
         INITIAL + ",gone=https://gone.example:2380",
         Expected("initial-cluster-host-name", "gone=https://gone.example:2380", severity="note"),
     ),
-    "a record on loopback": (
+    "a member on loopback": (
         INITIAL,
         "--initial-cluster=master1=https://127.0.0.1:2380",
         Expected("initial-cluster-loopback", "master1", "127.0.0.1", severity="warning"),
@@ -77,7 +77,7 @@ SAID: dict[str, tuple[str, str, Expected]] = {
         "--listen-metrics-urls=http://m1.example:2381",
         Expected("metrics-url-host-name", "m1.example", severity="warning"),
     ),
-    "two ports for others": (
+    "two ports for other hosts": (
         LISTEN,
         LISTEN.replace("127.0.0.1:2379", "192.0.2.1:2383"),
         Expected("listener-ports-differ", "2383"),
@@ -87,7 +87,7 @@ SAID: dict[str, tuple[str, str, Expected]] = {
         TOKEN + "    - --initial-cluster-token=x\n",
         Expected("cluster-token-differs", "master2", key="initial-cluster-token", severity="note"),
     ),
-    "plain http for others": (
+    "plain http for other hosts": (
         LISTEN,
         LISTEN.replace("https://192", "http://192"),
         Expected("url-not-https", "http://192.168.100.10"),
@@ -95,15 +95,15 @@ SAID: dict[str, tuple[str, str, Expected]] = {
 }
 
 
-@pytest.mark.parametrize("case", SAID)
+@pytest.mark.parametrize("case", REPORTED)
 def test_unusual_url_is_reported(case: str, tmp_path: Path) -> None:
-    old, new, expected = SAID[case]
-    found = problems_of(changed(tmp_path, old, new, "master1"))
-    assert {p.severity for p in found} == {expected.severity} and found[0] == expected, found
+    old, new, expected = REPORTED[case]
+    problems = problems_of(edited_example(tmp_path, old, new, "master1"))
+    assert {p.severity for p in problems} == {expected.severity} and problems[0] == expected, problems
 
 
 @pytest.mark.parametrize(
-    ("new", "asked"),
+    ("new", "queried_address"),
     [
         (LISTEN.replace("127.0.0.1:2379", "127.0.0.1:2383"), "192.168.100.10"),
         (LISTEN.replace("127.0.0.1", "localhost"), "192.168.100.10"),
@@ -111,11 +111,13 @@ def test_unusual_url_is_reported(case: str, tmp_path: Path) -> None:
         (LISTEN, "127.0.0.1"),
     ],
 )
-def test_loopback_may_be_on_another_port_by_name_and_without_tls(new: str, asked: str, tmp_path: Path) -> None:
-    mapping = changed(tmp_path, LISTEN, new)
+def test_loopback_may_be_on_another_port_by_name_and_without_tls(
+    new: str, queried_address: str, tmp_path: Path
+) -> None:
+    mapping = edited_example(tmp_path, LISTEN, new)
     assert problems_of(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
-    assert ("\netcd_without_loopback\n" in runbook) == (asked != "127.0.0.1")
+    assert ("\netcd_without_loopback\n" in runbook) == (queried_address != "127.0.0.1")
     assert "\netcd_ports 2379 2380\n" in runbook
 
 
@@ -128,14 +130,14 @@ def test_loopback_may_be_on_another_port_by_name_and_without_tls(new: str, asked
     ],
 )
 def test_metrics_on_the_address_of_the_node_move_with_it(urls: str, new: str, tmp_path: Path) -> None:
-    mapping = changed(tmp_path, METRICS, f"--listen-metrics-urls={urls}", "master1")
+    mapping = edited_example(tmp_path, METRICS, f"--listen-metrics-urls={urls}", "master1")
     assert problems_of(mapping) == []
     manifest = render(plan(load(mapping)))["hosts/master1/manifests/etcd.yaml"]
     assert f"    - --listen-metrics-urls={new}\n" in manifest
 
 
 def test_a_member_that_listens_only_on_loopback_gets_one_error_with_a_hint(tmp_path: Path) -> None:
-    found = problems_of(changed(tmp_path, "https://192.168.100.10:", "https://127.0.0.1:", "master1"))
-    errors = [p for p in found if p.severity == "error"]
+    problems = problems_of(edited_example(tmp_path, "https://192.168.100.10:", "https://127.0.0.1:", "master1"))
+    errors = [p for p in problems if p.severity == "error"]
     assert errors == [Expected("etcd-loopback-only", "master1", hint="etcdctl member update")]
-    assert not [p for p in found if p.code == "member-already-moved"]
+    assert not [p for p in problems if p.code == "member-already-moved"]

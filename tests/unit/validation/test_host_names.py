@@ -51,7 +51,7 @@ def test_peers_by_name_need_more_than_dns(tmp_path: Path) -> None:
     assert errors == [Expected("peer-url-host-name", f"etcd{n}.example", hint="--listen-peer-urls") for n in (1, 2, 3)]
 
 
-def kubeasz(tmp: Path) -> Path:
+def kubeasz_example(tmp: Path) -> Path:
     """Return the example with etcd members named after their addresses, as kubeasz names them."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob("*/manifests/etcd.yaml"):
@@ -62,14 +62,14 @@ def kubeasz(tmp: Path) -> Path:
 
 
 def test_a_member_with_a_different_name_is_reported_once(tmp_path: Path) -> None:
-    problems = validate_cluster(load(kubeasz(tmp_path)))
+    problems = validate_cluster(load(kubeasz_example(tmp_path)))
     assert problems == [
         Expected("member-name-mismatch", f"--name=etcd-192.168.100.{n + 9}", f"master{n}") for n in (1, 2, 3)
     ]
 
 
 def test_a_name_with_an_address_in_it_stays(tmp_path: Path) -> None:
-    mapping = kubeasz(tmp_path)
+    mapping = kubeasz_example(tmp_path)
     for n in (1, 2, 3):
         name = f"etcd-192.168.100.{n + 9}"
         (tmp_path / f"e/facts/master{n}").rename(tmp_path / f"e/facts/{name}")

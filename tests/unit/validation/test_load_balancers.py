@@ -19,8 +19,8 @@ from etcd_renumber.validation.validator import validate_cluster
 from tests.support.problem_matcher import Expected
 
 EXAMPLE = folder("examples") / "three-masters"
-OLDS = "192.168.100.10,192.168.100.11,192.168.100.12"
-BOTH = f"{OLDS},{OLDS.replace('.100.', '.110.')}"
+OLD_ADDRESSES = "192.168.100.10,192.168.100.11,192.168.100.12"
+BOTH_ADDRESSES = f"{OLD_ADDRESSES},{OLD_ADDRESSES.replace('.100.', '.110.')}"
 POD = """\
 apiVersion: v1
 kind: Pod
@@ -47,23 +47,23 @@ def with_pod(tmp: Path, file: str, text: str) -> Path:
     [("keepalived", "vrrp-lists-old-address", "error"), ("haproxy", "pod-lists-old-address", "warning")],
 )
 def test_a_list_of_only_old_addresses_is_reported(name: str, code: str, severity: str, tmp_path: Path) -> None:
-    problem = validate_cluster(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLDS))))[0]
+    problem = validate_cluster(load(with_pod(tmp_path, f"{name}.yaml", POD.format(name=name, peers=OLD_ADDRESSES))))[0]
     assert problem == Expected(code, "192.168.100.11", severity=severity, key=f"{name}.yaml") and problem.hint
 
 
 def test_a_list_with_both_addresses_stays_until_the_end(tmp_path: Path) -> None:
-    cluster = load(with_pod(tmp_path, "keepalived.yaml", POD.format(name="keepalived", peers=BOTH)))
+    cluster = load(with_pod(tmp_path, "keepalived.yaml", POD.format(name="keepalived", peers=BOTH_ADDRESSES)))
     problem = validate_cluster(cluster)[-1]
-    assert problem == Expected("kept-address-list", BOTH, "keepalived.yaml of master1", severity="note")
+    assert problem == Expected("kept-address-list", BOTH_ADDRESSES, "keepalived.yaml of master1", severity="note")
     change = plan(cluster)
     new = next(m.new for m in change.manifests["master1"] if m.file == "keepalived.yaml")
-    assert f'"{BOTH}"' in new and '{name: OWN, value: "192.168.110.10"}' in new
-    assert re.search(rf"{BOTH}`? \| keepalived.yaml of master1 \|", render(change)["RUNBOOK.md"])
+    assert f'"{BOTH_ADDRESSES}"' in new and '{name: OWN, value: "192.168.110.10"}' in new
+    assert re.search(rf"{BOTH_ADDRESSES}`? \| keepalived.yaml of master1 \|", render(change)["RUNBOOK.md"])
 
 
 def test_a_new_address_that_is_already_in_use_is_reported(tmp_path: Path) -> None:
-    found = validate_cluster(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
-    assert [p for p in found if p.severity == "error"] == [
+    problems = validate_cluster(load(with_pod(tmp_path, "vip.yaml", POD.format(name="vip", peers="192.168.110.12"))))
+    assert [p for p in problems if p.severity == "error"] == [
         Expected("address-used-by-pod", "192.168.110.12", "master1/vip.yaml")
     ]
 
@@ -75,7 +75,7 @@ def test_a_file_of_any_name_is_read(tmp_path: Path) -> None:
     assert "hosts/master1/manifests/kube-vip.yml" in render(change)
 
 
-def api(tmp: Path, old: str, new: str) -> list[Problem]:
+def problems_with_api_flag(tmp: Path, old: str, new: str) -> list[Problem]:
     """Return the problems after a flag of kube-apiserver on master1 is changed."""
     shutil.copytree(EXAMPLE, tmp / "e")
     path = tmp / "e/facts/master1/manifests/kube-apiserver.yaml"
@@ -88,30 +88,30 @@ SERVERS = "--etcd-servers=https://127.0.0.1:2379"
 
 
 def test_an_api_server_that_lists_all_members_gets_a_note(tmp_path: Path) -> None:
-    urls = ",".join(f"https://{a}:2379" for a in OLDS.split(","))
-    (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
+    urls = ",".join(f"https://{a}:2379" for a in OLD_ADDRESSES.split(","))
+    (problem,) = problems_with_api_flag(tmp_path, SERVERS, f"--etcd-servers={urls}")
     assert problem == Expected("etcd-servers-several-members", "master1", severity="note")
 
 
 @pytest.mark.parametrize("others", ["192.168.100.11", "192.168.100.11,192.168.100.12"])
 def test_an_api_server_that_connects_only_to_other_hosts_gets_a_warning(others: str, tmp_path: Path) -> None:
     urls = ",".join(f"https://{a}:2379" for a in others.split(","))
-    (problem,) = api(tmp_path, SERVERS, f"--etcd-servers={urls}")
+    (problem,) = problems_with_api_flag(tmp_path, SERVERS, f"--etcd-servers={urls}")
     assert problem == Expected("etcd-servers-only-remote", urls, hint="https://192.168.100.10:2379", severity="warning")
 
 
 def test_a_local_etcd_on_loopback_is_sufficient(tmp_path: Path) -> None:
-    assert api(tmp_path, SERVERS, f"{SERVERS},https://192.168.100.11:2379") == []
+    assert problems_with_api_flag(tmp_path, SERVERS, f"{SERVERS},https://192.168.100.11:2379") == []
 
 
 def test_an_api_server_that_connects_to_an_unknown_host_gets_a_warning(tmp_path: Path) -> None:
-    (problem,) = api(tmp_path, SERVERS, f"{SERVERS},https://etcd.example:2379")
+    (problem,) = problems_with_api_flag(tmp_path, SERVERS, f"{SERVERS},https://etcd.example:2379")
     assert problem == Expected("etcd-server-not-member", "https://etcd.example:2379", severity="warning")
 
 
 def test_certificates_for_names_of_the_api_are_a_note(tmp_path: Path) -> None:
     sni = "\n    - --tls-sni-cert-key=/etc/kubernetes/pki/a.crt,/etc/kubernetes/pki/a.key:192.168.100.10"
-    (problem,) = api(tmp_path, SERVERS, f"{SERVERS}{sni}")
+    (problem,) = problems_with_api_flag(tmp_path, SERVERS, f"{SERVERS}{sni}")
     assert (
         problem == Expected("sni-certificates-not-checked", "master1", key="tls-sni-cert-key", severity="note")
         and problem.hint
@@ -122,9 +122,9 @@ def test_a_range_that_also_contains_the_old_address_gets_a_warning(tmp_path: Pat
     shutil.copytree(EXAMPLE, tmp_path / "e")
     for path in (tmp_path / "e/facts").glob("*/manifests/kube-controller-manager.yaml"):
         path.write_text(path.read_text().replace("10.244.0.0/16", "192.168.0.0/16"))
-    found = validate_cluster(load(tmp_path / "e/mapping.yaml"))
-    assert [p.severity for p in found] == ["warning"] * 3
-    assert found[0] == Expected(
+    problems = validate_cluster(load(tmp_path / "e/mapping.yaml"))
+    assert [p.severity for p in problems] == ["warning"] * 3
+    assert problems[0] == Expected(
         "both-addresses-in-cluster-range", "192.168.100.10", hint="kubectl get pods,services", severity="warning"
     )
 
@@ -150,10 +150,10 @@ def test_a_long_election_timeout_is_reported(tmp_path: Path) -> None:
     etcd = tmp_path / "e/facts/master1/manifests/etcd.yaml"
     etcd.write_text(etcd.read_text().replace("--snapshot-count=10000", "--election-timeout=10000"))
     assert Expected("no-fault-tolerance", "10 to 20 s", severity="warning") in validate_cluster(load(mapping))
-    words = "some seconds and an election of 10 to 20 s (--election-timeout=10000)"
-    page, said = render(plan(load(mapping)))["RUNBOOK.md"], CliRunner().invoke(app, ["plan", str(mapping)]).output
-    assert words in page and words in said
-    assert not re.search("[34] to 5 s", page + said)
+    estimate = "some seconds and an election of 10 to 20 s (--election-timeout=10000)"
+    page, output = render(plan(load(mapping)))["RUNBOOK.md"], CliRunner().invoke(app, ["plan", str(mapping)]).output
+    assert estimate in page and estimate in output
+    assert not re.search("[34] to 5 s", page + output)
     for value in ("9" * 5000, "\u00b2", "\u0664"):  # etcd refuses each of them
         etcd.write_text(re.sub("--election-timeout=.*", f"--election-timeout={value}", etcd.read_text()))
         assert Expected("no-fault-tolerance", "4 to 5 s", severity="warning") in validate_cluster(load(mapping))

@@ -27,7 +27,7 @@ NEW = "192.168.110.10,192.168.110.11,192.168.110.12"
 PROXY = "{name: HTTPS_PROXY, value: 'http://proxy.example:3128'}"
 
 
-def with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Problem]:
+def problems_with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Problem]:
     """Return the example's problems with these variables in a pod on every host."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for path in (tmp / "e/facts").glob(f"*/manifests/{file}"):
@@ -35,16 +35,16 @@ def with_env(tmp: Path, *env: str, file: str = "kube-scheduler.yaml") -> list[Pr
     return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
-def named(name: str, value: str) -> str:
+def variable(name: str, value: str) -> str:
     return f"{{name: {name}, value: '{value}'}}"
 
 
 @pytest.mark.parametrize("name", ["no_proxy", "NO_PROXY"])
 def test_a_proxy_that_would_receive_traffic_between_hosts_is_refused(name: str, tmp_path: Path) -> None:
-    (problem,) = with_env(tmp_path, PROXY, named(name, f"localhost,{OLD},10.96.0.0/12,.svc"))
-    where = "kube-scheduler.yaml of master1, master2, master3"
+    (problem,) = problems_with_env(tmp_path, PROXY, variable(name, f"localhost,{OLD},10.96.0.0/12,.svc"))
+    location = "kube-scheduler.yaml of master1, master2, master3"
     assert problem == Expected(
-        "no-proxy-misses-new-address", OLD, "192.168.100.10", "192.168.110.10", where, key=name, hint=NEW
+        "no-proxy-misses-new-address", OLD, "192.168.100.10", "192.168.110.10", location, key=name, hint=NEW
     )
 
 
@@ -53,12 +53,12 @@ def test_a_proxy_that_would_receive_traffic_between_hosts_is_refused(name: str, 
     [f"{OLD},{NEW}", f"{OLD},192.168.110.0/24", "192.168.0.0/16", "0.0.0.0/0", "192.168.100.10,10.0.0.0/8", "a/24", ""],
 )  # fmt: skip
 def test_a_proxy_that_excludes_the_new_addresses_is_accepted(value: str, tmp_path: Path) -> None:
-    assert with_env(tmp_path, PROXY, named("no_proxy", value)) == []
+    assert problems_with_env(tmp_path, PROXY, variable("no_proxy", value)) == []
 
 
-@pytest.mark.parametrize("setting", [named("no_proxy", OLD), named("TRUSTED_PROXIES", f"127.0.0.1 {OLD}")])
+@pytest.mark.parametrize("setting", [variable("no_proxy", OLD), variable("TRUSTED_PROXIES", f"127.0.0.1 {OLD}")])
 def test_a_range_without_a_proxy_or_in_another_variable_gets_a_warning(setting: str, tmp_path: Path) -> None:
-    (problem,) = with_env(tmp_path, setting)
+    (problem,) = problems_with_env(tmp_path, setting)
     assert problem == Expected("range-misses-new-address", OLD, "192.168.100.10", severity="warning")
 
 
@@ -74,26 +74,28 @@ def test_a_range_in_a_flag_gets_a_warning_except_for_pods_and_services(tmp_path:
 def test_proxies_of_external_apiservers_are_checked(tmp_path: Path) -> None:
     external_etcd_scenario(tmp_path)
     api = tmp_path / "facts/master1/manifests/kube-apiserver.yaml"
-    env = f"    env: [{PROXY}, {named('no_proxy', OLD)}]\n    image:"
+    env = f"    env: [{PROXY}, {variable('no_proxy', OLD)}]\n    image:"
     api.write_text(api.read_text().replace("    image:", env, 1))
     (problem,) = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error"]
     assert problem == Expected("no-proxy-misses-new-address", "kube-apiserver.yaml of master1", place=str(api))
 
 
-def virtual(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[Problem]:
+def problems_with_vip(tmp: Path, address: str, mapping: tuple[str, str] = ("", "")) -> list[Problem]:
     """Return the example's problems with this kube-vip address on every host."""
     shutil.copytree(EXAMPLE, tmp / "e")
     (tmp / "e/mapping.yaml").write_text((tmp / "e/mapping.yaml").read_text().replace(*mapping))
     for host in (tmp / "e/facts").iterdir():
-        text = pod("kube-vip", "/kube-vip, manager", f"env: [{named('vip_arp', 'true')}, {named('address', address)}]")
+        text = pod(
+            "kube-vip", "/kube-vip, manager", f"env: [{variable('vip_arp', 'true')}, {variable('address', address)}]"
+        )
         (host / "manifests/kube-vip.yaml").write_text(text)
     return validate_cluster(load(tmp / "e/mapping.yaml"))
 
 
 def test_a_vip_in_a_network_that_all_hosts_leave_is_reported(tmp_path: Path) -> None:
-    where = "kube-vip.yaml of master1, master2, master3"
-    assert virtual(tmp_path, "192.168.100.100") == [
-        Expected("virtual-ip-in-old-network", "192.168.100.100", where, severity="warning")
+    location = "kube-vip.yaml of master1, master2, master3"
+    assert problems_with_vip(tmp_path, "192.168.100.100") == [
+        Expected("virtual-ip-in-old-network", "192.168.100.100", location, severity="warning")
     ]
 
 
@@ -110,7 +112,7 @@ def test_a_vip_in_a_network_that_all_hosts_leave_is_reported(tmp_path: Path) -> 
 def test_a_vip_is_not_reported_if_a_host_stays_in_its_network(
     address: str, mapping: tuple[str, str], tmp_path: Path
 ) -> None:
-    assert not {p.code for p in virtual(tmp_path, address, mapping)} & {
+    assert not {p.code for p in problems_with_vip(tmp_path, address, mapping)} & {
         "virtual-ip-in-old-network",
         "address-used-by-pod",
     }
@@ -118,8 +120,8 @@ def test_a_vip_is_not_reported_if_a_host_stays_in_its_network(
 
 def test_the_proxy_of_an_etcd_service_is_checked(tmp_path: Path) -> None:
     masters = hosts(3)
-    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
-    render_scenario(tmp_path, masters, given)
+    facts = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
+    render_scenario(tmp_path, masters, facts)
     env = tmp_path / "facts/master2/etcd.env"
     env.write_text(env.read_text() + f"HTTPS_PROXY=http://proxy.example:3128\nNO_PROXY=localhost,{OLD}\n")
     (problem,) = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "error"]

@@ -78,13 +78,13 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
         "--peer-client-cert-auth=false",
         Expected("etcd-setting-differs", "false", key="peer-client-cert-auth"),
     ),
-    "a token of its own": (
+    "a different token": (
         ETCD,
         FLAG,
         FLAG + "    - --initial-cluster-token=x\n",
         Expected("cluster-token-differs", key="initial-cluster-token", severity="note"),
     ),
-    "etcd 3.5 that forgets": (
+    "an etcd 3.5 that loses new addresses": (
         ETCD,
         "etcd:3.4.13-0",
         "etcd:3.5.4-0",
@@ -108,7 +108,7 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
         "--initial-advertise-peer-urls=https://m1.example:2380",
         Expected("peer-url-host-name", "m1.example"),
     ),
-    "a stranger in --initial-cluster": (
+    "an unknown member in --initial-cluster": (
         "facts/master2/manifests/etcd.yaml",
         "master2=https",
         "master9=https://192.0.2.9:2380,master2=https",
@@ -120,13 +120,13 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
         FLAG + "    - --new-thing=192.168.100.11\n",
         Expected("etcd-flag-unknown-with-host", "--new-thing=192.168.100.11"),
     ),
-    "an unknown flag without": (
+    "an unknown flag without an address": (
         ETCD,
         FLAG,
         FLAG + "    - --new-thing=7\n",
         Expected("etcd-flag-unknown", key="new-thing", severity="warning"),
     ),
-    "a flag that etcd of the image has no more": (
+    "a variable that the image's etcd no longer has": (
         ETCD,
         "etcd:3.4.13-0",
         "etcd:3.7.1-0\n    env: [{name: ETCD_ENABLE_V2, value: 'false'}]",
@@ -138,7 +138,7 @@ CASES: dict[str, tuple[str, str, str, Expected]] = {
         "    env: [{name: ETCD_NAME, value: 'master1'}]\n    image:",
         Expected("etcd-flag-and-variable", "--name", "ETCD_NAME"),
     ),
-    "a flag that is in the environment too, where etcd minds it not": (
+    "a flag that is in the environment too, with etcd 3.3": (
         ETCD,
         "    image: k8s.gcr.io/etcd:3.4.13-0",
         "    env: [{name: ETCD_NAME, value: 'master1'}]\n    image: k8s.gcr.io/etcd:3.3.10",
@@ -195,7 +195,7 @@ def test_clusters_of_one_or_two_members_lose_quorum_during_a_restart(size: int, 
     for number in range(size + 1, 4):
         shutil.rmtree(tmp_path / "e" / "facts" / f"master{number}")
     mapping = tmp_path / "e" / "mapping.yaml"
-    gone = [f"name: master{n}," for n in range(size + 1, 4)]
-    kept = [line for line in mapping.read_text().splitlines(keepends=True) if not any(g in line for g in gone)]
+    removed = [f"name: master{n}," for n in range(size + 1, 4)]
+    kept = [line for line in mapping.read_text().splitlines(keepends=True) if not any(g in line for g in removed)]
     mapping.write_text("".join(kept))
     assert Expected("no-fault-tolerance", f"{size}-member", severity="warning") in validate_cluster(load(mapping))

@@ -16,10 +16,10 @@ from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
 from tests.support.problem_matcher import Expected
 
 
-def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: object) -> list[Problem]:
+def problems_of(tmp: Path, installer: str, *changes: tuple[str, str, str], **mapping: object) -> list[Problem]:
     """Return the problems of three members with this layout, after a (file, old text, new text) edit on master1."""
-    given = {h.name: service_facts(SERVICE_LAYOUTS[shape], h, MASTERS) for h in MASTERS}
-    render_scenario(tmp, MASTERS, given)
+    facts = {h.name: service_facts(SERVICE_LAYOUTS[installer], h, MASTERS) for h in MASTERS}
+    render_scenario(tmp, MASTERS, facts)
     for file, old, new in changes:
         path = tmp / "facts" / "master1" / file
         assert old in path.read_text()
@@ -30,9 +30,12 @@ def checked(tmp: Path, shape: str, *changes: tuple[str, str, str], **mapping: ob
 
 
 RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] = {
-    "restore": ("Debian", ("etcd.env", "", ""), {"method": "restore"}, Expected("restore-needs-static-pod", key="method")),
-    "replace": ("Debian", ("etcd.env", "", ""), {"addresses": "replace"}, Expected("replace-needs-static-pod", key="addresses")),
-    "objects": ("kubeasz", ("etcd.service", "", ""), {"objects": "kubeadm"}, Expected("objects-need-static-pods", "master1")),
+    "restore": ("Debian", ("etcd.env", "", ""), {"method": "restore"},
+                Expected("restore-needs-static-pod", key="method")),
+    "replace": ("Debian", ("etcd.env", "", ""), {"addresses": "replace"},
+                Expected("replace-needs-static-pod", key="addresses")),
+    "objects": ("kubeasz", ("etcd.service", "", ""), {"objects": "kubeadm"},
+                Expected("objects-need-static-pods", "master1")),
     "no pods": ("kubeasz", ("etcd.service", "", ""), {}, Expected("no-static-pods", "master1", severity="warning")),
     "http peers": ("Debian", ("etcd.env", "PEER_URLS=\"https", "PEER_URLS=\"http"), {},
      Expected("url-not-https", key="listen-peer-urls")),
@@ -53,37 +56,39 @@ RULES: dict[str, tuple[str, tuple[str, str, str], dict[str, object], Expected]] 
 
 @pytest.mark.parametrize("name", RULES)
 def test_the_rules_also_apply_to_systemd_services(name: str, tmp_path: Path) -> None:
-    shape, change, mapping, expected = RULES[name]
-    problems = checked(tmp_path, shape, change, **mapping)
+    installer, change, mapping, expected = RULES[name]
+    problems = problems_of(tmp_path, installer, change, **mapping)
     assert expected in problems
 
 
 def test_a_cluster_of_only_systemd_services_must_declare_its_apiservers(tmp_path: Path) -> None:
-    for number, (mapping, times) in enumerate(
+    for number, (mapping, expected_count) in enumerate(
         (({}, 1), ({"method": "bridge"}, 1), ({"apiservers": []}, 0), ({"method": "bridge", "apiservers": []}, 0))
     ):
-        found = checked(tmp_path / str(number), "kubeasz", ("etcd.service", "", ""), **mapping)
-        assert [p.severity for p in found if p.code == "apiservers-not-declared"] == ["warning"] * times
-        assert not [p for p in found if p.severity == "error"]
+        problems = problems_of(tmp_path / str(number), "kubeasz", ("etcd.service", "", ""), **mapping)
+        assert [p.severity for p in problems if p.code == "apiservers-not-declared"] == ["warning"] * expected_count
+        assert not [p for p in problems if p.severity == "error"]
 
 
 @pytest.mark.parametrize(("method", "hint"), [("rolling", "before the first member"), ("bridge", "once etcd")])
 def test_an_apiserver_count_above_the_number_of_members_gets_a_warning(method: str, hint: str, tmp_path: Path) -> None:
-    for count, times in ((5, 1), (3, 0)):
+    for count, expected_count in ((5, 1), (3, 0)):
         flag = (
             "manifests/kube-apiserver.yaml",
             "    - --etcd-servers=",
             f"    - --apiserver-count={count}\n    - --etcd-servers=",
         )
-        found = [p for p in checked(tmp_path / str(count), "Kubespray", flag, method=method) if p.severity != "note"]
+        problems = [
+            p for p in problems_of(tmp_path / str(count), "Kubespray", flag, method=method) if p.severity != "note"
+        ]
         expected = Expected("apiservers-outside-mapping", "--apiserver-count=5", " 3 ", hint=hint, severity="warning")
-        assert [p for p in found if p.code == expected.code] == [expected] * times
-        assert times or not [p for p in found if "apiserver" in p.fact]
+        assert [p for p in problems if p.code == expected.code] == [expected] * expected_count
+        assert expected_count or not [p for p in problems if "apiserver" in p.fact]
 
 
 def test_a_host_with_both_an_etcd_service_and_an_etcd_pod_is_refused(tmp_path: Path) -> None:
-    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
-    render_scenario(tmp_path, MASTERS, given)
+    facts = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, MASTERS) for h in MASTERS}
+    render_scenario(tmp_path, MASTERS, facts)
     (tmp_path / "facts" / "master1" / "manifests" / "etcd.yaml").write_text(pod("etcd", "etcd, --name=master1"))
     with pytest.raises(Refused) as refused:
         load(tmp_path / "mapping.yaml")
@@ -92,25 +97,25 @@ def test_a_host_with_both_an_etcd_service_and_an_etcd_pod_is_refused(tmp_path: P
 
 def test_a_member_that_stays_and_refers_to_others_is_reported(tmp_path: Path) -> None:
     masters = [*hosts(2), Host("master3", "192.168.100.12", "192.168.100.12")]
-    given = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
-    given["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
-    made = render_scenario(tmp_path, masters, given)
+    facts = {h.name: service_facts(SERVICE_LAYOUTS["Kubespray"], h, masters) for h in masters}
+    facts["master3"]["etcd.env"] += "ETCDCTL_ENDPOINTS=https://192.168.100.10:2379\n"
+    scenario = render_scenario(tmp_path, masters, facts)
     problems = [p for p in validate_cluster(load(tmp_path / "mapping.yaml")) if p.severity == "warning"]
     assert (
         Expected("staying-member-has-old-address", "master3", "192.168.100.10", key="etcd.env", severity="warning")
         in problems
     )
-    assert not (made.host_folder("master3") / "manifests" / "etcd.env").exists()
+    assert not (scenario.host_folder("master3") / "manifests" / "etcd.env").exists()
 
 
 def test_a_real_control_plane_cannot_run_a_unit(tmp_path: Path) -> None:
     for name in ("Kubespray", "kubeasz"):
         folder = tmp_path / name
         folder.mkdir()
-        made = render_scenario(
+        scenario = render_scenario(
             folder, MASTERS, {h.name: service_facts(SERVICE_LAYOUTS[name], h, MASTERS) for h in MASTERS}
         )
         with pytest.raises(Refused) as refused:
-            refuse_unsupported_cluster(made.change)
-        said = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]
-        assert len(said) == 3 and said[0].hint == "rehearse without --control-plane"
+            refuse_unsupported_cluster(scenario.change)
+        problems = [p for p in refused.value.problems if p.code == "control-plane-service-unsupported"]
+        assert len(problems) == 3 and problems[0].hint == "rehearse without --control-plane"

@@ -25,7 +25,7 @@ INIT = "  initContainers:\n  - {name: wait, image: busybox:1, args: [ping, 192.1
 Edit = Callable[[str], str]
 
 
-def changed(tmp: Path, edits: dict[str, Edit]) -> Path:
+def edited_example(tmp: Path, edits: dict[str, Edit]) -> Path:
     """Return the mapping of a copy of the example in which these files are edited."""
     shutil.copytree(EXAMPLE, tmp / "e")
     for file, edit in edits.items():
@@ -50,21 +50,21 @@ def listening(urls: str) -> Edit:
 
 # --- only addresses differ ---
 
-SHAPES: dict[str, Edit] = {
-    "a blank after the comma": lambda t: t.replace(",https://192.168.100.10:2379", ", https://192.168.100.10:2379"),
+UNUSUAL_MANIFESTS: dict[str, Edit] = {
+    "a space after the comma": lambda t: t.replace(",https://192.168.100.10:2379", ", https://192.168.100.10:2379"),
     "loopback of IPv6 beside IPv4": listening(f"https://[::1]:2379,{LISTEN.partition('=')[2]}"),
     "an IPv6 address beside IPv4": listening(f"{LISTEN.partition('=')[2]},https://[2001:db8::10]:2379"),
     "JSON": lambda t: json.dumps(yaml.safe_load(t), indent=2),
     "a byte order mark": lambda t: "\ufeff" + t,
-    "a line of three dashes above": lambda t: "---\n" + t,
+    "a document start marker": lambda t: "---\n" + t,
     "a folded text": lambda t: t.replace(f"- {LISTEN}", f"- >-\n      {LISTEN}"),
-    "a container that runs before": lambda t: t.replace("  containers:\n", INIT),
+    "an init container": lambda t: t.replace("  containers:\n", INIT),
 }
 
 
-@pytest.mark.parametrize("shape", SHAPES)
-def test_only_addresses_change_in_unusual_manifests(shape: str, tmp_path: Path) -> None:
-    cluster = load(changed(tmp_path, {"facts/master1/manifests/etcd.yaml": SHAPES[shape]}))
+@pytest.mark.parametrize("case", UNUSUAL_MANIFESTS)
+def test_only_addresses_change_in_unusual_manifests(case: str, tmp_path: Path) -> None:
+    cluster = load(edited_example(tmp_path, {"facts/master1/manifests/etcd.yaml": UNUSUAL_MANIFESTS[case]}))
     assert validate_cluster(cluster) == []
     manifest = plan(cluster).manifests["master1"][0]
     assert manifest.file == "etcd.yaml" and "192.168.100." not in manifest.new
@@ -72,30 +72,30 @@ def test_only_addresses_change_in_unusual_manifests(shape: str, tmp_path: Path) 
 
 
 # Empty means that the address is detected on the host.
-ASKED = {
-    "loopback, after a blank": ("https://192.168.100.10:2379, https://127.0.0.1:2379", "127.0.0.1"),
+LISTENERS = {
+    "loopback, after a space": ("https://192.168.100.10:2379, https://127.0.0.1:2379", "127.0.0.1"),
     "loopback of IPv6": ("https://[::1]:2379,https://192.168.100.10:2379", ""),
     "every address": ("https://0.0.0.0:2379", "127.0.0.1"),
     "every address of IPv6": ("https://[::]:2379", "127.0.0.1"),
 }
 
 
-@pytest.mark.parametrize("case", ASKED)
+@pytest.mark.parametrize("case", LISTENERS)
 def test_etcd_is_queried_on_loopback_if_it_listens_there(case: str, tmp_path: Path) -> None:
-    urls, asked = ASKED[case]
-    mapping = changed(tmp_path, {"facts/master1/manifests/etcd.yaml": listening(urls)})
+    urls, queried_address = LISTENERS[case]
+    mapping = edited_example(tmp_path, {"facts/master1/manifests/etcd.yaml": listening(urls)})
     assert problems_of(mapping) == []
     runbook = render(plan(load(mapping)))["hosts/master1/runbook.sh"]
-    assert ("\netcd_without_loopback\n" in runbook) == (not asked)
+    assert ("\netcd_without_loopback\n" in runbook) == (not queried_address)
 
 
 # --- refused ---
 
 
-def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]:
+def problems_after_rename(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]:
     """Return the problems after a member of the example is renamed in the mapping and in its facts."""
     (old, new), edits = renamed, {"mapping.yaml": mapping}
-    path = changed(tmp, edits)
+    path = edited_example(tmp, edits)
     if new != old:
         (tmp / f"e/facts/{old}").rename(tmp / f"e/facts/{new}")
         etcd = tmp / f"e/facts/{new}/manifests/etcd.yaml"
@@ -104,23 +104,25 @@ def refused(tmp: Path, renamed: tuple[str, str], mapping: Edit) -> list[Problem]
 
 
 def test_names_that_differ_only_in_case_are_refused(tmp_path: Path) -> None:
-    found = refused(tmp_path, ("master2", "MASTER1"), lambda t: t.replace("name: master2", "name: MASTER1"))
-    assert Expected("member-listed-twice", "MASTER1") in found
+    problems = problems_after_rename(
+        tmp_path, ("master2", "MASTER1"), lambda t: t.replace("name: master2", "name: MASTER1")
+    )
+    assert Expected("member-listed-twice", "MASTER1") in problems
 
 
 def test_two_hosts_that_swap_their_addresses_are_refused(tmp_path: Path) -> None:
     def swap(text: str) -> str:
         return text.replace("new: 192.168.110.10", "new: 192.168.100.11").replace("192.168.110.11", "192.168.100.10")
 
-    found = refused(tmp_path, ("master1", "master1"), swap)
-    assert Expected("address-swap", "192.168.100.11", "master2", key="members.0.new") in found
+    problems = problems_after_rename(tmp_path, ("master1", "master1"), swap)
+    assert Expected("address-swap", "192.168.100.11", "master2", key="members.0.new") in problems
 
 
 def test_a_member_whose_name_is_its_address_is_refused(tmp_path: Path) -> None:
-    found = refused(
+    problems = problems_after_rename(
         tmp_path, ("master1", "192.168.100.10"), lambda t: t.replace("name: master1", "name: 192.168.100.10")
     )
-    assert Expected("member-name-is-address", "192.168.100.10") in found
+    assert Expected("member-name-is-address", "192.168.100.10") in problems
 
 
 def test_one_node_with_custom_paths_and_port_is_planned(tmp_path: Path) -> None:

@@ -61,9 +61,9 @@ Edit = Callable[[Input], None]
 def key(path: str, value: object = None) -> Edit:
     """Set a dotted key of the mapping, or remove it."""
 
-    def edit(given: Input) -> None:
+    def edit(cluster_input: Input) -> None:
         *parents, last = [int(part) if part.isdecimal() else part for part in path.split(".")]
-        target: Any = given.mapping
+        target: Any = cluster_input.mapping
         for part in parents:
             target = target[part]
         if value is None:
@@ -75,8 +75,8 @@ def key(path: str, value: object = None) -> Edit:
 
 
 def stay(*names: str) -> Edit:
-    def edit(given: Input) -> None:
-        for entry in (*given.mapping["members"], *given.mapping.get("workers", ())):
+    def edit(cluster_input: Input) -> None:
+        for entry in (*cluster_input.mapping["members"], *cluster_input.mapping.get("workers", ())):
             if entry["name"] in names:
                 del entry["new"]
                 entry["stays"] = True
@@ -87,10 +87,10 @@ def stay(*names: str) -> Edit:
 def replaced(old: str, new: str, *hosts: str, file: str = "host.txt") -> Edit:
     """Replace a text in the facts of these hosts, or of all hosts."""
 
-    def edit(given: Input) -> None:
-        paths = [f"{host}/{file}" for host in hosts] or [path for path in given.files if path.endswith(file)]
-        assert any(old in given.text(path) for path in paths), old
-        given.files |= {path: given.text(path).replace(old, new) for path in paths}
+    def edit(cluster_input: Input) -> None:
+        paths = [f"{host}/{file}" for host in hosts] or [path for path in cluster_input.files if path.endswith(file)]
+        assert any(old in cluster_input.text(path) for path in paths), old
+        cluster_input.files |= {path: cluster_input.text(path).replace(old, new) for path in paths}
 
     return edit
 
@@ -100,7 +100,7 @@ def fact(line: str, *hosts: str) -> Edit:
 
 
 def files(text: str | None, *paths: str) -> Edit:
-    return lambda given: given.files.update(dict.fromkeys(paths, text))
+    return lambda cluster_input: cluster_input.files.update(dict.fromkeys(paths, text))
 
 
 def api_flag(flag: str, host: str = "master1") -> Edit:
@@ -109,21 +109,21 @@ def api_flag(flag: str, host: str = "master1") -> Edit:
     )
 
 
-def one_master(given: Input) -> None:
-    del given.mapping["members"][1:]
+def one_master(cluster_input: Input) -> None:
+    del cluster_input.mapping["members"][1:]
     for name in ("master2", "master3"):
-        del given.files[f"{name}/host.txt"]
-        given.files[name] = None
-        replaced(f"node|{name}|", "ignored|", "master1")(given)
-        replaced(f"member|{name}|", "ignored|", "master1")(given)
+        del cluster_input.files[f"{name}/host.txt"]
+        cluster_input.files[name] = None
+        replaced(f"node|{name}|", "ignored|", "master1")(cluster_input)
+        replaced(f"member|{name}|", "ignored|", "master1")(cluster_input)
 
 
-def result(tmp: Path, *edits: Edit) -> tuple[Change | None, list[Problem]]:
-    given = Input()
+def plan_with(tmp: Path, *edits: Edit) -> tuple[Change | None, list[Problem]]:
+    cluster_input = Input()
     for edit in edits:
-        edit(given)
+        edit(cluster_input)
     shutil.copytree(EXAMPLE / "facts", tmp / "facts")
-    for name, text in given.files.items():
+    for name, text in cluster_input.files.items():
         path = tmp / "facts" / name
         if text is not None:
             path.parent.mkdir(exist_ok=True)
@@ -132,7 +132,7 @@ def result(tmp: Path, *edits: Edit) -> tuple[Change | None, list[Problem]]:
             shutil.rmtree(path)
         else:
             path.unlink(missing_ok=True)
-    (tmp / "mapping.yaml").write_text(yaml.safe_dump(given.mapping))
+    (tmp / "mapping.yaml").write_text(yaml.safe_dump(cluster_input.mapping))
     try:
         return load_validated_change(tmp, None)
     except Refused as refused:
@@ -173,7 +173,8 @@ WITHOUT_PROBLEMS: dict[str, tuple[Edit, ...]] = {
         key("workers.0.new", "192.168.100.120"),
     ),
     "a worker that connects to a member that stays": (*ONLY_WORKERS, key("workers.0.calls", "master2")),
-    "a kubeconfig with another member": (fact("server|/etc/kubernetes/admin.conf|https://192.168.100.10:6443", "master2"),),
+    "a kubeconfig with another member": (fact("server|/etc/kubernetes/admin.conf|https://192.168.100.10:6443",
+        "master2"),),
     "a local load balancer": (replaced("kubelet.conf|https://192.168.100.10", "kubelet.conf|https://127.0.0.1"),),
     "a public address that only a certificate has": (
         *ONLY_THE_VIP,
@@ -229,38 +230,43 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "a VIP in the Service range": ("address-in-cluster-range", (*EXTERNAL, key("api_address.new", "10.96.0.50"))),
     "a VIP of another IP version": ("mixed-address-families", (*EXTERNAL, key("api_address.new", "fd00::5"))),
     "a gateway of another IP version": ("mixed-address-families", (MANUAL, key("networks.0.gateway", "fd00::1"))),
-    "a chain of subnets": ("network-chain", (lambda given: given.mapping["networks"].append(SECOND_NETWORK),)),
+    "a chain of subnets": ("network-chain",
+        (lambda cluster_input: cluster_input.mapping["networks"].append(SECOND_NETWORK),)),
     "an unknown prefix": ("prefix-unknown", (*ONLY_WORKERS, MANUAL, NO_NETWORKS)),
     "an unknown interface": ("interface-unknown", (replaced("/24|eth0|", "/24|e$h0|", "worker1"),)),
     "the facts of another Node": (
         "worker-name-mismatch", (replaced("node-name|worker2", "node-name|worker1"),)),
     "two gateways for one subnet": (
         "networks-overlap",
-        (lambda given: given.mapping["networks"].append({"old": "10.9.0.0/24", "new": "192.168.110.0/24"}),)),
+        (lambda cluster_input: cluster_input.mapping["networks"].append({"old": "10.9.0.0/24",
+            "new": "192.168.110.0/24"}),)),
     "no new gateway": ("gateway-missing", (key("networks.0.gateway"),)),
     "auto with DHCP": ("auto-with-dhcp", (LEASE,)),
     "auto with cloud-init": ("auto-with-cloud-init", (fact(f"cloud-init|network|{NETPLAN}", "worker1"),)),
     "auto with wicked": ("auto-without-manager", (replaced("eth0|netplan", "eth0|wicked", "master2"),)),
     "auto without a file": ("auto-without-file", (replaced("file|netplan", "ignored|", "worker1"),)),
     "auto without the gateway in a file": ("auto-without-file", (replaced("|via: 192.168.100.1", "|", "worker1"),)),
-    "auto with two interfaces": ("auto-with-two-interfaces", (fact("address|192.168.110.20/24|eth1|stays", "worker1"),)),
+    "auto with two interfaces": ("auto-with-two-interfaces",
+        (fact("address|192.168.110.20/24|eth1|stays", "worker1"),)),
     "auto with address_command": ("auto-with-address-command", (key("address_command", "true"),)),
     "a VIP that is left behind": ("vip-left-behind", (NO_API,)),
     "a VIP that leaves its hosts": ("vip-outside-subnet", (stay(*MEMBERS),)),
-    "an API address that nothing uses": ("api-address-unused", (*ONLY_THE_VIP, key("api_address.old", "192.168.100.7"))),
+    "an API address that nothing uses": ("api-address-unused",
+        (*ONLY_THE_VIP, key("api_address.old", "192.168.100.7"))),
     "a cloud provider": ("cloud-provider", (fact("cloud-provider|external", "worker1"),)),
     "Rook": ("rook-on-host-network", (fact("rook-on-host-network|rook/mon-a|worker1"),)),
     "Kube-OVN": ("kube-ovn-central", (fact("ovn-central|kube-system/ovn-central-0|master2"),)),
     "--bind-address": ("apiserver-binds-old-address", (api_flag("--bind-address=192.168.100.10"),)),
     "kubelet's address": ("kubelet-binds-old-address", (fact("kubelet-address|192.168.100.20", "worker1"),)),
     "an API name in /etc/hosts": ("api-name-in-hosts-file", (*NAME_IN_HOSTS, key("hosts_file"))),
-    "a path with a blank": ("file-path-unsupported", (fact("refused-file|haproxy|/etc/haproxy/a b.cfg"),)),
+    "a path with a space": ("file-path-unsupported", (fact("refused-file|haproxy|/etc/haproxy/a b.cfg"),)),
     "nothing moves": ("nothing-to-change", (stay(*NODES), NO_NETWORKS, NO_API)),
 }  # fmt: skip
 
 REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "Cilium": (
-        "network-plugin-untested", (replaced("app=flannel", "k8s-app=cilium"), replaced("cni|flannel", "cni|cilium-cni"))),
+        "network-plugin-untested",
+        (replaced("app=flannel", "k8s-app=cilium"), replaced("cni|flannel", "cni|cilium-cni"))),
     "kube-vip": (
         "kube-vip-untested", (replaced("file|keepalived", "file|kube-vip"), replaced("\nvirtual|", "\nkube-vip|"))),
     "an old flannel": ("flannel-switches-late", (replaced("v0.28.4", "v0.22.0"),)),
@@ -278,20 +284,21 @@ REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
         "daemonset-has-old-address", (fact(f"variable|{FLANNEL}|KUBERNETES_SERVICE_HOST|{VIP}"),)),
     "a worker in a manifest": (
         "manifest-keeps-old-address",
-        (files(pod("agent", "agent, '--to=192.168.100.20:514'"), *(f"{one}/manifests/agent.yaml" for one in MEMBERS)),)),
+        (files(pod("agent", "agent, '--to=192.168.100.20:514'"), *(f"{host}/manifests/agent.yaml" for host in MEMBERS)),
+         )),
     "endpoint": ("endpoint-not-needed", (key("endpoint", "master2"),)),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("case", WITHOUT_PROBLEMS)
 def test_a_valid_move_has_no_problem(case: str, tmp_path: Path) -> None:
-    assert result(tmp_path, *WITHOUT_PROBLEMS[case])[1] == []
+    assert plan_with(tmp_path, *WITHOUT_PROBLEMS[case])[1] == []
 
 
 @pytest.mark.parametrize("case", ERRORS)
 def test_one_mistake_gives_one_kind_of_error_with_a_location_and_a_hint(case: str, tmp_path: Path) -> None:
     code, edits = ERRORS[case]
-    change, problems = result(tmp_path, *edits)
+    change, problems = plan_with(tmp_path, *edits)
     assert (change, codes(problems, "error")) == (None, {code})
     assert all(problem.place and problem.hint for problem in problems)
 
@@ -299,33 +306,33 @@ def test_one_mistake_gives_one_kind_of_error_with_a_location_and_a_hint(case: st
 @pytest.mark.parametrize("case", REMARKS)
 def test_a_warning_or_note_does_not_stop_the_plan(case: str, tmp_path: Path) -> None:
     code, edits = REMARKS[case]
-    change, problems = result(tmp_path, *edits)
+    change, problems = plan_with(tmp_path, *edits)
     assert [problem.code for problem in problems] == [code]
     assert change is not None
 
 
 def test_all_errors_are_reported_at_once(tmp_path: Path) -> None:
     cases = ["an unlisted Node", "a gateway outside its subnet", "auto with DHCP", "Rook", "--bind-address"]
-    _, problems = result(tmp_path, *(edit for case in cases for edit in ERRORS[case][1]))
+    _, problems = plan_with(tmp_path, *(edit for case in cases for edit in ERRORS[case][1]))
     assert codes(problems, "error") == {ERRORS[case][0] for case in cases}
 
 
 def test_the_mapping_is_checked_even_if_facts_are_missing(tmp_path: Path) -> None:
-    _, problems = result(tmp_path, files(None, "master2/host.txt", "master2"), *ERRORS["the broadcast address"][1])
+    _, problems = plan_with(tmp_path, files(None, "master2/host.txt", "master2"), *ERRORS["the broadcast address"][1])
     assert codes(problems, "error") == {"facts-missing", "address-reserved"}
 
 
 def test_apiservers_cannot_be_combined_with_the_new_keys(tmp_path: Path) -> None:
-    assert "whole-cluster-with-external-etcd" in codes(result(tmp_path, key("apiservers", []))[1], "error")
+    assert "whole-cluster-with-external-etcd" in codes(plan_with(tmp_path, key("apiservers", []))[1], "error")
 
 
 def test_a_subnet_must_not_overlap_the_service_range(tmp_path: Path) -> None:
-    assert "network-in-cluster-range" in codes(result(tmp_path, key("networks.0.new", "10.96.1.0/24"))[1], "error")
+    assert "network-in-cluster-range" in codes(plan_with(tmp_path, key("networks.0.new", "10.96.1.0/24"))[1], "error")
 
 
 @pytest.mark.parametrize("edits", [(), (MANUAL,), ONLY_WORKERS, ONLY_THE_VIP])
 def test_plan_prints_every_step_once_and_a_batch_in_one_row(edits: tuple[Edit, ...], tmp_path: Path) -> None:
-    change, _ = result(tmp_path, *edits)
+    change, _ = plan_with(tmp_path, *edits)
     assert change is not None
     spans = [row.split()[0].split("-") for row in format_steps(change).splitlines()]
     assert [n for span in spans for n in range(int(span[0]), int(span[-1]) + 1)] == [line.line for line in change.order]
@@ -335,7 +342,7 @@ def test_plan_prints_every_step_once_and_a_batch_in_one_row(edits: tuple[Edit, .
 
 
 def test_a_batch_of_address_steps_does_not_show_the_address_of_one_host(tmp_path: Path) -> None:
-    change, _ = result(tmp_path, MANUAL)
+    change, _ = plan_with(tmp_path, MANUAL)
     assert change is not None
     assert "192.168.110.10" not in format_steps(change)
 
@@ -353,13 +360,13 @@ NO_WORKER_FACTS = files(None, *(f"{name}/host.txt" for name in WORKERS))
 
 
 def members_only(tmp: Path, *edits: Edit) -> list[Problem]:
-    return result(tmp, *edits, NO_WORKER_FACTS)[1]
+    return plan_with(tmp, *edits, NO_WORKER_FACTS)[1]
 
 
 def test_an_api_name_in_the_hosts_file_needs_hosts_file(tmp_path: Path) -> None:
     assert "api-name-in-hosts-file" in codes(members_only(tmp_path / "a", *KUBEKEY, key("hosts_file")), "warning")
-    found = codes(members_only(tmp_path / "b", *KUBEKEY), "warning", "note")
-    assert found & {"api-name-in-hosts-file", "kube-proxy-needs-restart"} == {"kube-proxy-needs-restart"}
+    reported = codes(members_only(tmp_path / "b", *KUBEKEY), "warning", "note")
+    assert reported & {"api-name-in-hosts-file", "kube-proxy-needs-restart"} == {"kube-proxy-needs-restart"}
 
 
 def test_a_cluster_without_workers_gets_no_warning_about_their_load_balancers(tmp_path: Path) -> None:
@@ -373,7 +380,9 @@ def test_the_hint_for_a_vip_offers_api_address_only_if_the_method_has_it(
     method: str, offers_key: bool, tmp_path: Path
 ) -> None:
     problems = members_only(tmp_path, *ONLY_MEMBERS, key("method", method))
-    assert ["`api_address`" in one.hint for one in problems if one.code == "virtual-ip-in-old-network"] == [offers_key]
+    assert ["`api_address`" in problem.hint for problem in problems if problem.code == "virtual-ip-in-old-network"] == [
+        offers_key
+    ]
 
 
 def test_bridge_is_not_called_needless_if_a_host_lacks_its_old_address(tmp_path: Path) -> None:
