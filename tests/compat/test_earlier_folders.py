@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.earlier_releases import RELEASES
-from etcd_renumber.artifacts.files import read_checksums
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.rehearsal.change_reader import open_change_folder
+from tests.support.checksums import update_all_checksums
 from tests.support.release_archives import VERSIONS, recorded_files, run_command, unpack
 
 METHODS = ("rolling", "bridge", "restore")
@@ -30,14 +30,6 @@ def replace_in(path: Path, old: str, new: str) -> None:
     text = path.read_text(encoding="utf-8")
     assert old in text
     path.write_text(text.replace(old, new), encoding="utf-8")
-
-
-def update_checksums(folder: Path) -> None:
-    """Write every SHA256SUMS again, as somebody would after an edit."""
-    for directory in (*folder.glob("hosts/*/"), folder):
-        lines = [f"{sha256((directory / name).read_bytes())}  {name}\n" for name, _ in read_checksums(directory)]
-        if lines:
-            (directory / "SHA256SUMS").write_text("".join(lines))
 
 
 def test_every_release_whose_code_is_kept_has_test_data() -> None:
@@ -86,7 +78,7 @@ def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: 
     folder = change_folder(version, "rolling", tmp_path)
     replace_in(folder / file, old, new)
     assert "checksum-mismatch" in run_command(1, "verify", folder, "--checksums-only").codes
-    update_checksums(folder)
+    update_all_checksums(folder)
     assert set(run_command(2, "sign", folder, "--key", tmp_path / "unused").codes) == {"differs-from-plan"}
     assert not (folder / "signatures").exists()
 
@@ -106,7 +98,7 @@ def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tm
 def test_a_plan_that_its_release_cannot_read_is_an_error(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
     replace_in(folder / "change.json", '"ca_fingerprint"', '"renamed"')
-    update_checksums(folder)
+    update_all_checksums(folder)
     assert "change-json-unusable" in run_command(1, "review", folder).codes
 
 

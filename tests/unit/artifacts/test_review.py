@@ -58,7 +58,7 @@ def edit(path: Path, old: str, new: str) -> None:
 
 
 def update_checksums(directory: Path) -> None:
-    """Rewrite SHA256SUMS so that it matches the edited files."""
+    """Rewrite SHA256SUMS to match the edited files. Unlike tests.support.checksums, omit the deleted ones."""
     names = [line.split("  ", 1)[1] for line in (directory / SHA256SUMS).read_text().splitlines()]
     kept = [n for n in names if (directory / n).is_file()]
     text = "".join(f"{hashlib.sha256((directory / n).read_bytes()).hexdigest()}  {n}\n" for n in kept)

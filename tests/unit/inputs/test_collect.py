@@ -16,12 +16,11 @@ from etcd_renumber.inputs.collect import unpack_archive
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.validation.validator import validate_cluster
-from harness.paths import ROOT
+from harness.paths import EXAMPLE
 from harness.scenario import hosts, make_scenario
 from tests.support.collect_command import files, output_of, problems_of
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = ROOT / "examples" / "three-masters"
 # A fake of `ssh HOST COMMAND`. The folder HOST is that host's /etc/kubernetes. Four hosts fail in different ways.
 SSH = """#!/bin/bash
 cd "${0%/*}"

@@ -9,12 +9,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load, load_mapping
 from etcd_renumber.model.problem import Problem, Refused
+from harness.paths import EXAMPLE
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = folder("examples") / "three-masters"
 VALID = """\
 cluster: prod
 change: CHG-1

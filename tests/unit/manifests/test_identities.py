@@ -10,7 +10,6 @@ import pytest
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.rewrite import rewrite_manifest
 from etcd_renumber.manifests.verify import verify_manifest
@@ -18,9 +17,9 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
+from harness.paths import EXAMPLE
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = folder("examples") / "three-masters"
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 MOVES: dict[Address, Address] = {ip_address(OLD): ip_address(NEW), ip_address("fd00::1"): ip_address("fd01::1")}
 

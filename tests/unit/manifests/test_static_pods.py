@@ -11,16 +11,15 @@ import pytest
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.review import review
-from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.static_pod import main_command_of, process_of_pod
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
+from harness.paths import EXAMPLE
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = folder("examples") / "three-masters"
 Edit = Callable[[str], str]
 
 

@@ -13,16 +13,17 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from harness.paths import EXAMPLE
 from harness.scenario import hosts, make_scenario
+from tests.support.markdown_tables import table, tables
 from tests.support.topologies import TOPOLOGIES, files_of
 
 
 def steps(page: str) -> list[list[str]]:
     """Return the cells of each numbered step: number, host, description, command, rollback and signature."""
-    return [[cell.strip() for cell in row.split("|")[1:-1]] for row in re.findall(r"(?m)^\| \d+ \|.*", page)]
+    return table(page, "Step", "Host")
 
 
 def summary(page: str) -> dict[str, str]:
-    return dict(re.findall(r"(?m)^\| \*\*([^|]+)\*\* \| (.*) \|$", page.partition("\n## ")[0]))
+    return {title.strip("*"): text for title, text in tables(page)[0]}
 
 
 def test_the_page_counts_the_workers_and_their_time_and_names_their_folder(tmp_path: Path) -> None:

@@ -10,16 +10,14 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.bundle import open_folder_or_bundle, write_bundle
-from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.integrity import verify_checksums
 from etcd_renumber.artifacts.review import review
 from etcd_renumber.model.change import Change
 from etcd_renumber.planning.command_values import audited_hosts, rules_of
-from etcd_renumber.render.change_folder import render
 from etcd_renumber.reports.change_report import audit_change, render_change_report
-from harness.scenario import Host, Scenario
 from tests.support import lib_call
 from tests.support.fake_evidence import START, FakeEvidence, append_line, timestamp
+from tests.support.topologies import write_scenario
 from tests.support.whole_cluster import HAPROXY, KEEPALIVED, VIP, masters, plan_complete_move, plan_move, workers
 
 PLANS: dict[str, Callable[[Path], Change]] = {
@@ -32,12 +30,6 @@ PLANS: dict[str, Callable[[Path], Change]] = {
 }
 
 
-def folder_of(tmp: Path, change: Change) -> Scenario:
-    write_folder(tmp / "whole", render(change), change.digest)
-    members = [Host(entry.name, str(entry.old), str(entry.new)) for entry in change.cluster.mapping.members]
-    return Scenario(members, tmp / "whole", change)
-
-
 @pytest.fixture(scope="module")
 def change(tmp_path_factory: pytest.TempPathFactory) -> Change:
     return plan_complete_move(tmp_path_factory.mktemp("plan"))
@@ -45,7 +37,7 @@ def change(tmp_path_factory: pytest.TempPathFactory) -> Change:
 
 @pytest.fixture
 def fake_evidence(tmp_path: Path, change: Change) -> FakeEvidence:
-    return FakeEvidence(folder_of(tmp_path, change))
+    return FakeEvidence(write_scenario(lambda _: change, tmp_path))
 
 
 def codes(fake_evidence: FakeEvidence) -> list[str]:
@@ -68,7 +60,7 @@ def allows(change: Change, host: str, verb: str, phase: str, line: str) -> bool:
 
 @pytest.mark.parametrize("plan", PLANS)
 def test_complete_evidence_has_no_finding(tmp_path: Path, plan: str) -> None:
-    evidence = FakeEvidence(folder_of(tmp_path, PLANS[plan](tmp_path)))
+    evidence = FakeEvidence(write_scenario(PLANS[plan], tmp_path))
     journal_command(evidence, "worker1", "apply", "switch", "systemctl restart kubelet")
     steps = [(line.host, line.phase or line.action) for line in evidence.scenario.change.order]
 
@@ -93,7 +85,7 @@ def test_a_step_must_wait_for_the_slowest_host_of_the_previous_batch(fake_eviden
 
 
 def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Path) -> None:
-    evidence = FakeEvidence(folder_of(tmp_path, plan_complete_move(tmp_path, batch_size=2)))
+    evidence = FakeEvidence(write_scenario(lambda tmp: plan_complete_move(tmp, batch_size=2), tmp_path))
     begun = START + timedelta(minutes=evidence.step("worker1", "confirm-gateway"), milliseconds=200)
     # worker1 confirms while worker2 still switches its gateway. worker2 must wait for its own step.
     gateway = START + timedelta(minutes=evidence.step("worker1", "gateway"), seconds=30)
@@ -103,7 +95,7 @@ def test_a_host_confirms_its_gateway_without_waiting_for_its_batch(tmp_path: Pat
 
 
 def test_an_address_step_that_was_reversed_is_not_complete(tmp_path: Path) -> None:
-    evidence = FakeEvidence(folder_of(tmp_path, PLANS["addresses by hand"](tmp_path)))
+    evidence = FakeEvidence(write_scenario(PLANS["addresses by hand"], tmp_path))
     line = next(line for line in evidence.scenario.change.order if line.action == "remove")
     evidence.log_event(line.line, line.host, "remove", START + timedelta(hours=3), "undo-end")
     assert codes(evidence) == ["step-not-completed"]
@@ -224,7 +216,7 @@ def test_every_pattern_has_its_values_on_every_host(change: Change) -> None:
 
 @pytest.mark.parametrize("plan", ["everything", "only workers"])
 def test_a_bundle_passes_review_and_an_edited_list_of_files_does_not(tmp_path: Path, plan: str) -> None:
-    folder = folder_of(tmp_path, PLANS[plan](tmp_path)).folder
+    folder = write_scenario(PLANS[plan], tmp_path).folder
     write_bundle(folder, tmp_path / "change.tar.gz")
     with open_folder_or_bundle(tmp_path / "change.tar.gz") as source:
         assert [problem for problem in review(source.folder) if problem.severity != "note"] == []

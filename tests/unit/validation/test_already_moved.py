@@ -6,7 +6,6 @@ import re
 import shutil
 from pathlib import Path
 
-from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
@@ -14,9 +13,8 @@ from etcd_renumber.rehearsal.control_plane.compatibility import find_incompatibi
 from etcd_renumber.rehearsal.control_plane.lab_plan import images_of
 from etcd_renumber.rehearsal.simulated_rehearsal import validate_old_manifests
 from etcd_renumber.validation.validator import validate_cluster
+from harness.paths import EXAMPLE
 from tests.support.problem_matcher import Expected
-
-EXAMPLE = folder("examples") / "three-masters"
 
 
 def problems_after(tmp: Path, old: str, new: str, files: str, method: str = "rolling") -> list[Problem]:

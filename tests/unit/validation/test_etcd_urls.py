@@ -7,15 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.assets import folder
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
+from harness.paths import EXAMPLE
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = folder("examples") / "three-masters"
 LISTEN = "--listen-client-urls=https://127.0.0.1:2379,https://192.168.100.1"
 ADVERTISE = "--advertise-client-urls=https://192.168.100.10:2379"
 METRICS = "--listen-metrics-urls=http://127.0.0.1:2381"

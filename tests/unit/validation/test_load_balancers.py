@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.assets import folder
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.validation.validator import validate_cluster
+from harness.paths import EXAMPLE
+from tests.support.edited_example import problems_after
 from tests.support.problem_matcher import Expected
 
-EXAMPLE = folder("examples") / "three-masters"
 OLD_ADDRESSES = "192.168.100.10,192.168.100.11,192.168.100.12"
 BOTH_ADDRESSES = f"{OLD_ADDRESSES},{OLD_ADDRESSES.replace('.100.', '.110.')}"
 POD = """\
@@ -77,11 +77,7 @@ def test_a_file_of_any_name_is_read(tmp_path: Path) -> None:
 
 def problems_with_api_flag(tmp: Path, old: str, new: str) -> list[Problem]:
     """Return the problems after a flag of kube-apiserver on master1 is changed."""
-    shutil.copytree(EXAMPLE, tmp / "e")
-    path = tmp / "e/facts/master1/manifests/kube-apiserver.yaml"
-    assert old in path.read_text()
-    path.write_text(path.read_text().replace(old, new))
-    return validate_cluster(load(tmp / "e/mapping.yaml"))
+    return problems_after(tmp, ("facts/master1/manifests/kube-apiserver.yaml", old, new))
 
 
 SERVERS = "--etcd-servers=https://127.0.0.1:2379"
