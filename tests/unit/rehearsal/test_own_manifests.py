@@ -153,5 +153,6 @@ def test_a_folder_of_another_release_is_not_rendered_again(three_members: Scenar
     refuse_other_templates(three_members.change, three_members.folder)
     text = (three_members.folder / "change.json").read_text()
     (tmp_path / "change.json").write_text(text.replace('"templates_sha256": "', '"templates_sha256": "0'))
-    with pytest.raises(Refused, match="rendered by another release"):
+    with pytest.raises(Refused) as refused:
         refuse_other_templates(three_members.change, tmp_path)
+    assert [problem.code for problem in refused.value.problems] == ["other-release"]

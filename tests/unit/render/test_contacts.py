@@ -15,6 +15,7 @@ from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
 from harness.paths import ROOT
 from harness.scenario import Scenario, hosts, make_scenario
+from tests.support.problem_matcher import Expected
 
 PAGES = {"the short runbook": {}, "another runbook": {"objects": "kubeadm"}, "a bridge": {"method": "bridge"}}
 for_each_page = pytest.mark.parametrize("keys", PAGES.values(), ids=PAGES.keys())
@@ -78,23 +79,26 @@ def test_change_json_has_the_keys_only_if_the_mapping_has_them(tmp_path: Path) -
 
 
 REFUSED = {
-    "nothing": ("window: ''", "empty", "window", "write a value, or remove the key"),
-    "only a name": ("contacts: Ann", "'Ann'", "contacts", "decides"),
-    "another key": ("contacts: {oncall: Ann}", "unknown key oncall", "contacts.oncall", "did you mean on_call?"),
-    "a lone surrogate": (r'window: "\ud83d"', r"'\ud83d'", "window", "write the character"),
+    "nothing": ("window: ''", Expected("empty-value", key="window")),
+    "only a name": ("contacts: Ann", Expected("wrong-type", "'Ann'", key="contacts", hint="decides")),
+    "another key": (
+        "contacts: {oncall: Ann}",
+        Expected("unknown-key", "oncall", key="contacts.oncall", hint="on_call"),
+    ),
+    "a lone surrogate": (r'window: "\ud83d"', Expected("unpaired-surrogate", r"'\ud83d'", key="window")),
 }
 
 
 @pytest.mark.parametrize("case", REFUSED)
 def test_invalid_contacts_are_refused_with_their_location(case: str, tmp_path: Path) -> None:
-    line, fact, key, hint = REFUSED[case]
+    line, expected = REFUSED[case]
     path = tmp_path / "mapping.yaml"
     path.write_text(f"cluster: a\nchange: b\n{line}\nmembers: [{{name: m, old: 10.0.0.1, new: 10.0.0.2}}]\n")
     with pytest.raises(Refused) as refused:
         load_mapping(path)
     (problem,) = refused.value.problems
-    assert fact in problem.fact and hint in problem.hint
-    assert problem.key == key and problem.place.startswith(f"{path}:3:")
+    assert problem == expected and problem.hint
+    assert problem.place.startswith(f"{path}:3:")
 
 
 def test_a_change_json_of_the_first_release_is_still_read(tmp_path: Path) -> None:

@@ -63,18 +63,13 @@ def test_the_checksums_match_the_files(scenarios: dict[str, Scenario], name: str
         assert sha == f"`{sha256((scenarios[name].folder / file).read_text(encoding='utf-8'))}`", file
 
 
-DOWN = {
-    "three hosts": "stays available",
-    "five on IPv6": "stays available",
-    "two hosts": "**",
-    "one host": "**",
-}
-
-
-@pytest.mark.parametrize("name", DOWN)
-def test_the_summary_states_the_api_downtime(scenarios: dict[str, Scenario], name: str) -> None:
+@pytest.mark.parametrize(
+    ("name", "has_outage"), [("three hosts", False), ("five on IPv6", False), ("two hosts", True), ("one host", True)]
+)
+def test_the_summary_has_an_api_outage_in_bold(scenarios: dict[str, Scenario], name: str, has_outage: bool) -> None:
     impact = dict(row[:2] for row in tables(page_of(scenarios[name]))[0])["**Impact on the API**"]
-    assert DOWN[name] in impact and ("stays available" in impact) == (len(scenarios[name].members) > 2)
+    assert ("**" in impact) == has_outage
+    assert re.search(r"\d s\b", impact)
 
 
 def test_the_page_shows_the_phases_of_the_script(scenarios: dict[str, Scenario]) -> None:

@@ -12,8 +12,10 @@ from typer.testing import CliRunner
 
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load_mapping
+from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.reconnect import plan_reconnect
 from etcd_renumber.render.reconnect import render_reconnect_sh
+from tests.support.problem_matcher import Expected
 
 
 def write_mapping(tmp_path: Path, *members: dict[str, object]) -> Path:
@@ -48,9 +50,9 @@ def test_the_help_names_every_sysctl_that_on_sets(tmp_path: Path) -> None:
 
 def test_all_reasons_that_prevent_a_reconnect_are_reported_together(tmp_path: Path) -> None:
     rows = [{"name": "a", "old": "10.0.0.1", "new": "10.0.0.2"}, {"name": "b", "old": "10.0.0.2", "new": "10.0.0.3"}]
-    with pytest.raises(Exception, match=r"10\.0\.0\.2 of a is the old address of b"):
-        render_reconnect_sh(plan_reconnect(load_mapping(write_mapping(tmp_path, *rows))))
-    with pytest.raises(Exception, match="no member has a new address"):
-        render_reconnect_sh(
-            plan_reconnect(load_mapping(write_mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "stays": True})))
-        )
+    with pytest.raises(Refused) as refused:
+        plan_reconnect(load_mapping(write_mapping(tmp_path, *rows)))
+    assert Expected("reconnect-address-reused", "10.0.0.2", " a ", " b") in refused.value.problems
+    with pytest.raises(Refused) as refused:
+        plan_reconnect(load_mapping(write_mapping(tmp_path, {"name": "a", "old": "10.0.0.1", "stays": True})))
+    assert Expected("nothing-to-change") in refused.value.problems

@@ -16,6 +16,7 @@ from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
 from harness.scenario import manifests, render_scenario
 from tests.support.etcd_services import MASTERS, SERVICE_LAYOUTS, service_facts
+from tests.support.markdown_tables import table
 
 
 @pytest.mark.parametrize("name", SERVICE_LAYOUTS)
@@ -60,10 +61,8 @@ def test_an_address_in_a_path_or_name_of_a_unit_is_kept_and_reported(
     scenario = render_scenario(tmp_path, MASTERS, facts)
     new = (scenario.host_folder("master1") / "manifests" / file).read_text()
     assert replacement in new and "https://192.168.110.10:2380" in new
-    assert (
-        "192.168.100.10"
-        in (scenario.folder / "RUNBOOK.md").read_text().partition("### Values that keep an old address")[2]
-    )
+    kept = table((scenario.folder / "RUNBOOK.md").read_text(), "Value", "Where")
+    assert any("192.168.100.10" in value for value, _, _ in kept)
     assert not [p for p in review(scenario.folder) if p.severity == "error"]
 
 

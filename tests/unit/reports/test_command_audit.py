@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.planning.command_values import values_of
-from etcd_renumber.reports.change_report import render_change_report
+from etcd_renumber.reports.change_report import audit_change, render_change_pages, render_change_report
 from harness.scenario import hosts, make_scenario
 from tests.support.fake_evidence import (
     NAMES,
@@ -22,7 +23,6 @@ from tests.support.fake_evidence import (
     warnings_and_errors,
 )
 
-EXACTLY = "The hosts ran exactly the commands that RUNBOOK.md lists."
 ROUTE = "ip route replace 10.0.0.9 dev e src 192.168.110.10 proto 147"
 SAMPLE_VALUES = {
     "DIR": "/etc/kubernetes",
@@ -77,17 +77,21 @@ def journal_required_commands(evidence: FakeEvidence) -> None:
                     journal_command(evidence, host, phase.name, sample_command(evidence, host, command.pattern))
 
 
+def report_confirms_commands(evidence: FakeEvidence) -> bool:
+    """Return whether REPORT.md has the extra statement that the hosts ran exactly the planned commands."""
+    folder = evidence.scenario.folder
+    without_statement = render_change_pages(folder, replace(audit_change(folder), exactly=False))["REPORT.md"]
+    return len(report_of(evidence)) > len(without_statement)
+
+
 def test_matching_commands_are_summarised_in_one_sentence(fake_evidence: FakeEvidence) -> None:
     journal_required_commands(fake_evidence)
-    assert warnings_and_errors(fake_evidence) == [] and EXACTLY in report_of(fake_evidence)
+    assert warnings_and_errors(fake_evidence) == [] and report_confirms_commands(fake_evidence)
 
 
 def test_journals_without_commands_get_no_command_audit(fake_evidence: FakeEvidence) -> None:
-    assert (
-        warnings_and_errors(fake_evidence) == []
-        and EXACTLY not in report_of(fake_evidence)
-        and "command of" not in report_of(fake_evidence)
-    )
+    assert render_change_report(fake_evidence.scenario.folder)[1] == []
+    assert not report_confirms_commands(fake_evidence)
 
 
 @pytest.mark.parametrize(
@@ -145,4 +149,4 @@ def test_a_command_that_deviates_from_the_plan_is_reported(fake_evidence: FakeEv
         problem for problem in render_change_report(fake_evidence.scenario.folder)[1] if problem.severity != "note"
     )
     assert problem.code == code and problem.fact.startswith(host) and problem.fact.endswith(line)
-    assert EXACTLY not in report_of(fake_evidence)
+    assert not report_confirms_commands(fake_evidence)

@@ -37,29 +37,22 @@ def test_complete_evidence_gives_operators_times_durations_and_changes(fake_evid
     assert render_change_report(fake_evidence.scenario.folder)[0] == files, "the report is reproducible"
 
 
-def run_move_by_hand(evidence: FakeEvidence) -> None:
-    evidence.run("master1", "move", START + timedelta(hours=1), by_hand=True)
+def failed_attempts_of(report: str) -> list[list[str]]:
+    """Return the values of each failed `apply finish`: host, exit status, count if above 1, times and operator."""
+    value = r"master\d|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d|\d+|\w+@\w+"
+    return [re.findall(value, line) for line in re.findall(r"(?m)^master\d: apply finish\b.*", report)]
 
 
-def refuse_finish(evidence: FakeEvidence) -> None:
-    evidence.run("master3", "finish", START + timedelta(hours=1), 3)
-
-
-HARMLESS: dict[str, tuple[Callable[[FakeEvidence], None], str]] = {
-    "a step that was repeated by hand": (run_move_by_hand, "| by hand | 1 |"),
-    "a run that was refused": (
-        refuse_finish,
-        "master3: apply finish, exit status 3, at 2030-01-02 04:00:00 (ann@jump):",
-    ),
-}
-
-
-@pytest.mark.parametrize("case", HARMLESS)
-def test_harmless_deviations_are_not_faults(fake_evidence: FakeEvidence, case: str) -> None:
-    edit, expected = HARMLESS[case]
-    edit(fake_evidence)
+def test_a_step_that_was_repeated_by_hand_is_not_a_fault(fake_evidence: FakeEvidence) -> None:
+    fake_evidence.run("master1", "move", START + timedelta(hours=1), by_hand=True)
     assert warnings_and_errors(fake_evidence) == []
-    assert expected in report_of(fake_evidence)
+    assert "| by hand | 1 |" in report_of(fake_evidence)
+
+
+def test_a_refused_run_is_listed_but_is_not_a_fault(fake_evidence: FakeEvidence) -> None:
+    fake_evidence.run("master3", "finish", START + timedelta(hours=1), 3)
+    assert warnings_and_errors(fake_evidence) == []
+    assert failed_attempts_of(report_of(fake_evidence)) == [["master3", "3", "2030-01-02 04:00:00", "ann@jump"]]
 
 
 def test_consecutive_identical_failures_are_one_entry_with_a_count(fake_evidence: FakeEvidence) -> None:
@@ -70,14 +63,13 @@ def test_consecutive_identical_failures_are_one_entry_with_a_count(fake_evidence
         f"master2/output/{fake_evidence.run_counts['master2']:03}-apply-finish.err", "no disk", "no route"
     )
     text = report_of(fake_evidence)
-    assert re.findall(r"(?m)^(master\d): apply finish, exit status (\d), (?:(\d+) attempts)?", text) == [
-        ("master3", "3", "3"),
-        ("master3", "3", ""),
-        ("master3", "4", ""),
-        ("master2", "4", ""),
-        ("master2", "4", ""),
+    assert failed_attempts_of(text) == [
+        ["master3", "3", "3", "2030-01-02 04:00:00", "2030-01-02 04:02:00", "ann@jump"],
+        ["master3", "3", "2030-01-02 04:04:00", "ann@jump"],
+        ["master3", "4", "2030-01-02 04:05:00", "ann@jump"],
+        ["master2", "4", "2030-01-02 04:06:00", "ann@jump"],
+        ["master2", "4", "2030-01-02 04:07:00", "ann@jump"],
     ]
-    assert "from 2030-01-02 04:00:00 to 2030-01-02 04:02:00" in text
     assert (text.count("no disk"), text.count("no route")) == (4, 1)
 
 

@@ -84,7 +84,9 @@ def test_a_record_of_a_release_without_probes_still_opens() -> None:
     older = json.loads(to_json(run))
     del older["control_plane"]["traffic"]
     assert from_json(json.dumps(older)) == run
-    assert "Pods and Services" not in render_rehearsal_pages(run)["REPORT.md"]
+    with_probes = sample_run(control_plane=replace(CONTROL_PLANE, traffic=TRAFFIC))
+    page, page_with_probes = (render_rehearsal_pages(record)["REPORT.md"] for record in (run, with_probes))
+    assert page.count("\n## ") == page_with_probes.count("\n## ") - 1
 
 
 @pytest.mark.parametrize(

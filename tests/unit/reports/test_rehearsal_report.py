@@ -107,7 +107,7 @@ def test_the_text_chart_has_one_row_per_host() -> None:
     rows = text_timeline(sample_run(), LOAD, columns=40)
     assert rows[0] == "writes   " + "█" * 40
     assert rows[1] == "master1  aa        bbbbbbbbb"
-    assert rows[-1] == "one column is 1.0 s; a preflight, b move"
+    assert rows[-1].endswith(" 1.0 s; a preflight, b move")
 
 
 def review_rehearsal(run: Run | None, tmp_path: Path) -> Problem:
@@ -180,7 +180,5 @@ def test_a_change_without_load_has_a_chart_of_its_phases(scenario: Scenario) -> 
 
 def test_a_narrow_block_shows_its_step_number_and_the_legend_its_phase() -> None:
     assert [b.label for b in build_timeline(sample_run(), 700).blocks] == ["1", "2", "3", "move", "move", "move"]
-    assert (
-        '<span class="key reads">checks and cleanup: preflight</span> <span class="key changes">changes: move</span>'
-        in render_html_report(sample_run())
-    )
+    legend = re.findall(r'<span class="key (\w+)">[^<:]+: ([^<]+)</span>', render_html_report(sample_run()))
+    assert legend == [("reads", "preflight"), ("changes", "move")]
