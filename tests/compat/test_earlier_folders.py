@@ -72,7 +72,10 @@ def test_an_earlier_folder_can_be_exported_and_opened_for_a_rehearsal(version: s
 @for_each_release
 @pytest.mark.parametrize(
     ("file", "old", "new"),
-    [("RUNBOOK.md", "192.168.110.10", "192.168.110.99"), ("hosts/master2/runbook.sh", "stop kubelet", "stop sshd")],
+    [
+        ("RUNBOOK.md", "192.168.110.10", "192.168.110.99"),
+        ("hosts/master2/runbook.sh", "192.168.110.11", "192.168.110.99"),
+    ],
 )
 def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: str, tmp_path: Path) -> None:
     folder = change_folder(version, "rolling", tmp_path)

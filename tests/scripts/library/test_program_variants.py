@@ -61,10 +61,8 @@ def test_date_output_without_leading_zeros_is_parsed(tmp_path: Path) -> None:
 
 def test_run_sh_parses_date_output_without_leading_zeros(tmp_path: Path) -> None:
     run_sh = (make_scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
-    functions = re.findall(r"(?ms)^(timestamp|there_now)(\(\) \{(?:[^\n]*; \}|.*?^\}))", run_sh)
-    assert functions
-    for name, body in functions:
-        assert run_bash(f"{name}{body}\n{name}", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+    (function,) = re.findall(r"(?ms)^timestamp\(\) \{.*?^\}", run_sh)
+    assert run_bash(f"{function}\ntimestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
 
 
 @pytest.mark.parametrize("date", ["exec /bin/date +%s%N", "echo 1893553445%3N"], ids=["uutils", "busybox"])

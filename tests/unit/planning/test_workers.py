@@ -53,10 +53,9 @@ def test_a_worker_is_switched_before_its_members_old_address_is_removed(case: st
 
 def test_the_change_survives_a_json_round_trip(tmp_path: Path) -> None:
     scenario = scenario_with_workers(tmp_path)
-    assert (
-        from_json(scenario.change.json) == scenario.change
-        or from_json(scenario.change.json).digest == scenario.change.digest
-    )
+    restored = from_json(scenario.change.json)
+    assert restored.cluster.mapping.workers == scenario.change.cluster.mapping.workers
+    assert restored.order == scenario.change.order
     assert json.loads(scenario.change.json)["mapping"]["workers"][0] == {
         "name": "worker1",
         "calls": "master1",

@@ -19,7 +19,8 @@ TEXTS = {
     "both addresses as keys": "192.168.100.10: before\n192.168.110.10: after\n",
     "another distribution": "We moved here from /var/lib/rancher/k3s/ last year.\n",
     "a fragment of a pod": (
-        "spec:\n  containers:\n  - env: [{name: HTTPS_PROXY, value: proxy}, {name: NO_PROXY, value: 192.168.100.0/24}]\n"
+        "spec:\n  containers:\n"
+        "  - env: [{name: HTTPS_PROXY, value: proxy}, {name: NO_PROXY, value: 192.168.100.0/24}]\n"
     ),
 }
 
