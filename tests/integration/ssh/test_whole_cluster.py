@@ -59,7 +59,8 @@ def test_run_sh_shares_a_login_between_steps_but_not_with_a_confirmation(worksta
         lambda: not cluster.lab["worker1"].run_or_fail(["ss", "-Htn", "state", "established"]), "no login is left", 5
     )
     workstation.run("bash", cluster.scenario.folder / "run.sh", "undo", "--yes", "--confirm", "check-references")
-    assert cluster.calls("worker1")[-1] == "undo add-address"
+    # The undo of preflight checks that the cluster works as it did before.
+    assert cluster.calls("worker1")[-2:] == ["undo add-address", "undo preflight"]
 
 
 def test_ansible_confirms_each_host_at_once_over_a_new_login(workstation: Workstation) -> None:

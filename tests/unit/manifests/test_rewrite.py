@@ -198,9 +198,17 @@ def test_a_member_that_stays_keeps_every_byte() -> None:
 
 def test_all_manifests_that_fail_verification_are_reported_together() -> None:
     member = Member("192.168.100.10", ip_address("192.168.100.10"), ip_address("192.168.110.10"))
+    pod = """apiVersion: v1
+kind: Pod
+metadata: {name: a}
+spec:
+  containers:
+  - {name: a, image: a, args: ["\\n192.168.100.10"]}
+"""
     with pytest.raises(Refused) as refused:
-        rewrite_host_files(facts({"a.yaml": "[", "b.yaml": 'x: "\\n192.168.100.10"\n'}), member, MOVES)
-    assert [p.code for p in refused.value.problems] == ["member-name-is-address", "invalid-yaml", "rewrite-mismatch"]
+        rewrite_host_files(facts({"a.yaml": pod, "b.yaml": pod}), member, MOVES)
+    codes = [problem.code for problem in refused.value.problems]
+    assert codes == ["member-name-is-address", "rewrite-mismatch", "rewrite-mismatch"]
 
 
 def test_a_no_break_space_is_reported_with_its_location() -> None:
