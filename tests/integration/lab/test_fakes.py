@@ -188,8 +188,9 @@ def test_the_api_authorizes_each_client(host: LabHost) -> None:
     as_kubelet = ("-cert", KUBELET_CERTIFICATE)
     assert [status(path) for path in ("/readyz", "/version", NODE)] == ["200", "200", "403"]
     assert [status(path, *as_kubelet) for path in (NODE, f"{LEASES}/kube-node-lease/leases/master1")] == ["200"] * 2
-    forbidden = ("/api/v1/pods", f"{LEASES}/kube-system/leases/kube-scheduler")
-    assert [status(path, *as_kubelet) for path in forbidden] == ["403"] * 2
+    forbidden = ("/api/v1/pods", "/api/v1/nodes", f"{LEASES}/kube-system/leases/kube-scheduler")
+    assert [status(path, *as_kubelet) for path in forbidden] == ["403"] * 3
+    assert status("/api/v1/nodes?fieldSelector=metadata.name%3Dmaster1", *as_kubelet) == "200"
     assert status("/api/v1/pods?fieldSelector=spec.nodeName%3Dmaster1", *as_kubelet) == "200"
 
 

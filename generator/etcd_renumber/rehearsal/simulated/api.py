@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from urllib.parse import parse_qs
 
 from etcd_renumber.rehearsal.lab.certificates import PKI
 from etcd_renumber.rehearsal.lab.host_spec import Flags
@@ -52,8 +53,11 @@ def is_authorized(subject: dict[str, str], node: str, target: str) -> bool:
         return True
     if user != f"system:node:{node}":
         return False
+    field_selectors = parse_qs(query).get("fieldSelector", [])
     if path == "/api/v1/pods":
-        return f"fieldSelector=spec.nodeName={node}" in query.replace("%3D", "=")
+        return f"spec.nodeName={node}" in field_selectors
+    if path == "/api/v1/nodes":
+        return f"metadata.name={node}" in field_selectors
     return path == f"/api/v1/nodes/{node}" or path.startswith("/api/v1/namespaces/kube-system/pods/")
 
 

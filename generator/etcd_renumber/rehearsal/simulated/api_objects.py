@@ -109,6 +109,13 @@ def node(api_state: ApiState) -> dict[str, Any]:
     return {"kind": "Node", "apiVersion": "v1", "metadata": meta, "spec": {}, "status": status}
 
 
+def nodes(api_state: ApiState) -> dict[str, Any]:
+    """Return a list with only this host's Node."""
+    item = node(api_state)
+    del item["kind"], item["apiVersion"]
+    return {"kind": "NodeList", "apiVersion": "v1", "metadata": {"resourceVersion": "1000"}, "items": [item]}
+
+
 def ips(address: str) -> list[dict[str, str]]:
     """Return an address in the format of hostIPs and podIPs."""
     return [{"ip": address}] if address else []
@@ -192,6 +199,8 @@ def find_object(api_state: ApiState, flags: Flags, path: str) -> dict[str, Any] 
     """Return the object at an API path, or None."""
     if path == f"{CORE}/nodes/{api_state.node}":
         return node(api_state)
+    if path == f"{CORE}/nodes":
+        return nodes(api_state)
     if path == f"{CORE}/pods":
         return pods(api_state)
     if path == "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes":

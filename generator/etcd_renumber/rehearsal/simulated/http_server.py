@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 REASONS = {200: "OK", 401: "Unauthorized", 403: "Forbidden", 404: "NotFound", 405: "MethodNotAllowed", 504: "Timeout"}
 # Like a real API server, the fake indents JSON for these clients and sends longer bodies in chunks.
@@ -91,7 +92,7 @@ class _RequestHandler(BaseHTTPRequestHandler):
         if isinstance(content, str):
             content_type = "text/plain; charset=utf-8"
             body = content.encode()
-        elif self.headers.get("User-Agent", "").startswith(INTERACTIVE_CLIENTS):
+        elif self._wants_indented_json():
             body = json.dumps(content, indent=2).encode()
         else:
             body = json.dumps(content, separators=(",", ":")).encode() + b"\n"
@@ -109,6 +110,10 @@ class _RequestHandler(BaseHTTPRequestHandler):
             self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
+
+    def _wants_indented_json(self) -> bool:
+        is_interactive = self.headers.get("User-Agent", "").startswith(INTERACTIVE_CLIENTS)
+        return is_interactive or parse_qs(urlsplit(self.path).query).get("pretty") == ["true"]
 
     do_GET = do_HEAD = do_PUT = do_POST = do_PATCH = do_DELETE = do_OPTIONS = _respond  # noqa: N815
 
