@@ -81,7 +81,7 @@ def measure(version: str, procedure: str) -> Measurement:
 def table() -> Iterator[str]:
     """Yield a Markdown table, with a row for each version and procedure as soon as it is measured."""
     yield from (
-        "| Kubernetes | way | without API writes | in all | failed requests | of them time-outs | lost |",
+        "| Kubernetes | procedure | largest API gap | time | failed requests | timed out | lost writes |",
         "|---|---|---|---|---|---|---|",
     )
     for version in (CURRENT_VERSION, OLD_VERSION):

@@ -16,7 +16,7 @@ PROCEDURES = ("copy one database", "restore", "reconnect")
 
 def table() -> Iterator[str]:
     """Yield a Markdown table with a row for each procedure and database size."""
-    yield "| data | etcd | way | acknowledged | lost | first new write after | commands | files changed |"
+    yield "| data | etcd | procedure | acknowledged writes | lost writes | first new write after | commands | files changed |"
     yield "|---|---|---|---|---|---|---|---|"
     for size, version in CASES:
         for procedure in PROCEDURES:

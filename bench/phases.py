@@ -31,7 +31,7 @@ def measure(method: str) -> dict[str, list[float]]:
 
 def table() -> Iterator[str]:
     """Yield a Markdown table with a row for each phase, from the fastest to the slowest of the three hosts."""
-    yield "| method | phase | seconds a host |"
+    yield "| method | phase | seconds per host |"
     yield "|---|---|---|"
     for method in METHODS:
         for phase, seconds in measure(method).items():

@@ -32,7 +32,7 @@ def measure(method: str, crash: bool, version: str) -> tuple[float, float, int]:
 
 def table() -> Iterator[str]:
     """Yield a Markdown table with a row for each method and version."""
-    yield "| method | etcd | seconds | of them the order | acknowledged | lost |"
+    yield "| method | etcd | seconds | seconds in steps | acknowledged writes | lost writes |"
     yield "|---|---|---|---|---|---|"
     for method, crash in CASES:
         for version in VERSIONS:

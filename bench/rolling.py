@@ -116,7 +116,8 @@ def raft_term(simulation: SimulatedChange) -> int:
 def table() -> Iterator[str]:
     """Yield a Markdown row for each case and procedure as it is measured, then the ratio of their longest gaps."""
     yield from (
-        "| etcd | NEW in | way | largest gap before | moving | old addresses going | failed requests | terms | lost |",
+        "| etcd | new addresses in | procedure | largest gap before | during the moves | during the removals "
+        "| failed requests | raft terms | lost writes |",
         "|---|---|---|---|---|---|---|---|---|",
     )
     for version, network in CASES:
