@@ -97,6 +97,10 @@ is_mounted_with() {
 require_etcdctl() {
   local directory
 
+  # etcdctl is in etcd's container, which may not have been running when this run began.
+  if [[ -z $ETCDCTL ]]; then
+    find_etcdctl
+  fi
   directory=$(tool_directory)
   if [[ -n $ETCDCTL ]]; then
     if [[ -z $directory && $ETCDCTL == /proc/* ]]; then

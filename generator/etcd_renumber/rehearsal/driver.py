@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
@@ -161,6 +162,9 @@ class ChangeDriver:
         for member in self.planned_members:
             self.lab[member.name].run_or_fail(["ip", "address", "add", str(member.old), "dev", "lo"])
             self.lab[member.name].run_or_fail(["systemctl", "restart", "kubelet"])
+        for member in self.planned_members:
+            host = self.lab[member.name]
+            host.wait_for(partial(_etcd_is_listening, host), 60, "etcd listens on its old address")
 
     def distribute_newest_snapshot(self) -> str:
         """Copy the snapshot with the highest revision to the other hosts for `restore`, and return its checksum.
@@ -267,3 +271,7 @@ def printed_commands(result: CommandResult) -> list[str]:
 def address_of_socket(socket: str) -> str:
     """Return the address in a socket column of `ss`, for example "192.0.2.1" for "[::ffff:192.0.2.1]:6443"."""
     return socket.rpartition(":")[0].strip("[]").removeprefix("::ffff:")
+
+
+def _etcd_is_listening(host: LabHost) -> bool:
+    return '"etcd"' in host.run_or_fail(["ss", "-Hltnp"])

@@ -66,6 +66,13 @@ def test_without_such_a_directory_preflight_refuses_unless_the_mapping_has_tools
     assert (result.returncode, result.stdout) == (0, "")
 
 
+def test_etcdctl_is_found_if_etcd_has_started_since_the_run_began(tmp_path: Path, container: Path) -> None:
+    stopped = tmp_path / "stopped"
+    container.rename(stopped)
+    result = run_with_tools(tmp_path, f"mv {stopped} {container}; require_etcdctl", "none")
+    assert result.returncode == 0, result.stderr
+
+
 def test_a_copy_that_cannot_run_is_refused_before_etcd_stops(tmp_path: Path, container: Path) -> None:
     write_program(
         container / "etcdutl", '#!/bin/sh\ncase $0 in /proc/*) ;; *) echo "not permitted"; exit 126 ;; esac\n'
