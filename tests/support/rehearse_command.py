@@ -50,7 +50,9 @@ def owned_by(folder: Path, user: User) -> Iterator[Path]:
         for path in (Path(directory), copy, *copy.rglob("*")):
             os.chown(path, NOBODY, NOBODY)
         yield copy
-        shutil.copytree(copy / "rehearsal", folder / "rehearsal", dirs_exist_ok=True)
+        # A rehearsal that was refused has no results. The caller reports its output.
+        if (copy / "rehearsal").is_dir():
+            shutil.copytree(copy / "rehearsal", folder / "rehearsal", dirs_exist_ok=True)
 
 
 def rehearse(folder: Path, *arguments: str, non_root: bool = False, expect: int = 0) -> tuple[Run, str]:

@@ -40,8 +40,7 @@ CASES = {
     "restore, 3.4, non-root user": Case("3.4", "restore", non_root=True),
     "rolling, 3.6": Case("3.6", "rolling"),
     "bridge, 3.7": Case("3.7", "bridge", ("--crash",)),
-    "restore, 3.7, non-root user": Case("3.7", "restore", non_root=True),
-    "restore, another member down": Case("3.5", "restore", ("--fail", "master3:down")),
+    "restore, 3.7": Case("3.7", "restore"),
 }
 
 

@@ -57,9 +57,9 @@ def ensure_built(
         hint = f"choose one of {', '.join(names())}"
         raise Refused(Problem(f"there is no go.mod for {name}", hint=hint, code="unknown-build-target"))
     folder = cache() / f"{name}-{_cache_key_of(target_dir)}"
-    if folder.exists():
-        return folder
     try:
+        if folder.exists():
+            return folder
         folder.parent.mkdir(parents=True, exist_ok=True)
         with open(folder.parent / f"{folder.name}.lock", "w") as lock:
             _take_lock(lock, lambda: report(f"{name} is being built by another process"))
