@@ -60,6 +60,12 @@ RELEASES = (
         render_module="etcd_renumber.change_folder.rendering.render",
         compare=COMPARE_0_3,
     ),
+    Release(
+        "0.4.0",
+        "f7438a341e88881f7c8777bad09ea2ef0e276a4a027afbd404c9d0b8a376f47a",
+        render_module="etcd_renumber.render.change_folder",
+        compare=COMPARE_SINCE_0_4,
+    ),
 )
 
 # The release's package has the same name as this one, so it needs its own process.
