@@ -49,7 +49,7 @@ def read_log(log: Path) -> None:
         return
     for location in set(log.read_text().split()):
         name, _, number = location.partition(":")
-        if (file := TEMPLATES / "lib" / Path(name).name).is_file():
+        if (file := TEMPLATES / "lib" / name.rpartition("/lib/")[2].lstrip("/")).is_file():
             covered_lines.add(logical_lines(file.read_text())[int(number)])
 
 
@@ -71,7 +71,7 @@ def logical_lines(text: str) -> dict[int, str]:
 
 def command_lines() -> set[str]:
     """Return every line of the library that runs a command."""
-    lines = (line for file in TEMPLATES.glob("lib/*.sh") for line in logical_lines(file.read_text()).values())
+    lines = (line for file in TEMPLATES.glob("lib/**/*.sh") for line in logical_lines(file.read_text()).values())
     return {line for line in lines if COMMAND.match(line)}
 
 

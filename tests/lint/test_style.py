@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.methods import METHODS
+from etcd_renumber.render.library import library_files
 from harness.paths import ROOT
 from tests.support.topologies import TOPOLOGIES, files_of, runbooks_of
 
@@ -59,7 +60,7 @@ def test_shellcheck_passes_for_each_file_outside_the_library() -> None:
 
 def test_shellcheck_passes_for_the_library_as_one_program() -> None:
     """`render` does not check the library. A runbook is appended, because it uses functions and variables."""
-    parts = {path.name: path.read_text() for path in sorted((ROOT / "templates/lib").glob("*.sh"))}
+    parts = dict(library_files())
     parts["runbook.sh"] = runbooks_of("rolling")["hosts/master1/runbook.sh"]
     locations = [f"{name}:{n}" for name, text in parts.items() for n in range(1, text.count("\n") + 1)]
     # These two report optional arguments that only the runbooks of other topologies pass.

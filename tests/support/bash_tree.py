@@ -13,7 +13,7 @@ from pathlib import Path
 from harness.paths import TEMPLATES
 
 BIN = Path(sys.executable).parent
-BASH = sorted(TEMPLATES.glob("lib/*.sh"))
+BASH = sorted(TEMPLATES.glob("lib/**/*.sh"))
 
 
 @dataclass(frozen=True)

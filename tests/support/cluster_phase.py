@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcd_renumber.model.checksums import sha256
+from etcd_renumber.render.library import library_checksum
 from etcd_renumber.rehearsal.driver import KILL_SCRIPT
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness import command_coverage
@@ -27,10 +27,9 @@ api_get() { [[ " $UNREACHABLE " == *" $1 "* ]] || echo ok; }
 """
 
 
-def library_checksum(folder: Path) -> str:
+def checksum_of_library(folder: Path) -> str:
     """Return the checksum of lib/ as runbook.sh computes it."""
-    files = sorted((folder / "lib").glob("*.sh"))
-    return sha256("".join(f"{sha256(file.read_bytes())}  lib/{file.name}\n" for file in files).encode())
+    return library_checksum({str(file.relative_to(folder)): file.read_text() for file in folder.glob("lib/**/*.sh")})
 
 
 @dataclass
@@ -67,12 +66,12 @@ class FakeMember:
         (self.kubernetes / "admin.conf").write_text(self.api.kubeconfig.read_text())
         source = self.scenario.host_folder("master1")
         shutil.copytree(source / "lib", self.folder / "lib", dirs_exist_ok=True)
-        for file in (self.folder / "lib").iterdir():
+        for file in (self.folder / "lib").rglob("*.sh"):
             text = file.read_text().replace("/var/lib/etcd-renumber", str(self.folder / "var/lib/etcd-renumber"))
             text = text.replace("/etc/kubernetes", str(self.kubernetes))
             file.write_text(text.replace("PATH=/usr/local/sbin:", f"PATH={programs}:"))
         text = (source / "runbook.sh").read_text()
-        text = text.replace(library_checksum(source), library_checksum(self.folder))
+        text = text.replace(checksum_of_library(source), checksum_of_library(self.folder))
         members = zip(self.scenario.members, self.registered.split(), strict=True)
         member_list = "\n".join(f"1 https://{getattr(m, side)}:2380 {m.name}" for m, side in members)
         values = f"MEMBER_LIST='{member_list}' UNREACHABLE='{self.unreachable}'"

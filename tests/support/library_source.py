@@ -9,5 +9,5 @@ SETTINGS = "set -o errexit -o nounset -o pipefail\n"
 
 def library_source() -> str:
     """Return every file of lib/ except all.sh, which would replace PATH and so hide a test's fake programs."""
-    files = sorted(path for path in (TEMPLATES / "lib").glob("*.sh") if path.name != "all.sh")
+    files = sorted(path for path in (TEMPLATES / "lib").rglob("*.sh") if path.name != "all.sh")
     return "".join(path.read_text() for path in files)

@@ -51,8 +51,8 @@ ARRAY_ITEM = re.compile(rf"  {WORD}")
 # The lines with which runbook.sh loads the library.
 LIBRARY_CHECKSUM = re.compile(r"^readonly LIBRARY_SHA256=([0-9a-f]{64})$", re.MULTILINE)
 LOADS_LIBRARY = "source lib/all.sh"
-# A file of the library: hosts/master1/lib/move.sh. The group is the folder that has the library.
-LIBRARY_FILE = re.compile(r"((?:hosts/[^/]+|workers|apiservers)/)lib/[^/]+\.sh")
+# A file of the library: hosts/master1/lib/methods/move.sh. The group is the folder that has the library.
+LIBRARY_FILE = re.compile(r"((?:hosts/[^/]+|workers|apiservers)/)lib/(?:[^/]+/)?[^/]+\.sh")
 # The first line of a function: move() {
 FUNCTION = re.compile(r"^(\w+)\(\) ", re.MULTILINE)
 # The start of a command, up to the end of its name: "  if ! has_address"

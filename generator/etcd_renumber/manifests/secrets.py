@@ -1,7 +1,7 @@
 """Finds the secrets in a manifest, and replaces them with a placeholder.
 
 A secret is recognised by the name of its variable, flag or key, or by its place in a URL. Comments are searched too.
-This is the only detector: on a host, templates/lib/masked_manifests.sh takes the secrets' places from the placeholders.
+This is the only detector: on a host, templates/lib/host/masked_manifests.sh takes the secrets' places from the placeholders.
 """
 
 from __future__ import annotations

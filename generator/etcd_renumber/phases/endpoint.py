@@ -22,7 +22,7 @@ INSTALL_AND_RELOAD = (
 
 
 def _change_to(stage: str) -> tuple[Command, ...]:
-    """Return the commands that take the endpoint's files to a stage. templates/lib/endpoint.sh explains the stages."""
+    """Return the commands that take the endpoint's files to a stage. See templates/lib/endpoint/stages.sh."""
     editors = [f"balancer_config {stage} {kind}" for kind in ("haproxy", "nginx")]
     editors.append(f"keepalived_config {stage} {VIP_SETTINGS}")
     manifests = [f"kube_vip_manifest {role} {VIP_SETTINGS}" for role in ("second", "services")]

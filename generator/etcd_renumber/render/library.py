@@ -12,13 +12,15 @@ from etcd_renumber.model.checksums import sha256
 @cache
 def library_files() -> Mapping[str, str]:
     """Return the text of each file by its path in a host's folder."""
-    names = sorted(f"lib/{path.name}" for path in (folder("templates") / "lib").glob("[!.]*.sh"))
+    templates = folder("templates")
+    names = sorted(path.relative_to(templates).as_posix() for path in (templates / "lib").rglob("[!.]*.sh"))
     return {name: template(name) for name in names}
 
 
 def library_checksum(files: Mapping[str, str]) -> str:
-    """Return what `sha256sum lib/*.sh | sha256sum` prints for these files."""
-    return sha256("".join(f"{sha256(files[name])}  {name}\n" for name in sorted(files)))
+    """Return what `sha256sum lib/*.sh lib/*/*.sh | sha256sum` prints for these files."""
+    names = sorted(files, key=lambda name: (name.count("/"), name))
+    return sha256("".join(f"{sha256(files[name])}  {name}\n" for name in names))
 
 
 @cache

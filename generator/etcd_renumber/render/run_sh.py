@@ -28,7 +28,7 @@ REVERSE_INSTRUCTIONS = {"add": "remove {new}", "remove": "add {old}"}
 def render_run_sh(change: Change, files: dict[str, str]) -> str:
     """Return the script. `files` are the rendered files of the hosts, whose checksums it contains."""
     # The first paragraph of a library file is a comment about that file.
-    _, _, progress = template("lib/progress.sh").partition("\n\n")
+    _, _, progress = template("lib/core/progress.sh").partition("\n\n")
     parts = [*(template(f"run_sh/{name}.sh") for name in PARTS), progress]
     return (
         environment()

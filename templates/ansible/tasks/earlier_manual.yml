@@ -2,7 +2,13 @@
 # A manual step before from_line must be complete, unless the variable "confirm" names it.
 - name: Read the completed phases of {{ host }}
   ansible.builtin.command:
-    argv: [bash, -c, 'source lib/progress.sh && completed_phases "$1"', "-", "{{ state_folder }}/journal.jsonl"]
+    argv:
+      - bash
+      - -c
+      # The place of this file in lib/ depends on the release that rendered the folder.
+      - source "$(find lib -name progress.sh)" && completed_phases "$1"
+      - "-"
+      - "{{ state_folder }}/journal.jsonl"
     chdir: "{{ folder }}"
     expand_argument_vars: false
   delegate_to: "{{ node }}"

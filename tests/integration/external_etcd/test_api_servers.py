@@ -21,9 +21,9 @@ SHORTEN_THE_WAIT = r"""
 set -o errexit
 export LC_ALL=C
 cd /root/change
-grep -q 'wait_for_stable 180' lib/external_api.sh
-sed -i 's/wait_for_stable 180/wait_for_stable 6/' lib/external_api.sh
-checksum=$(sha256sum lib/*.sh | sha256sum | cut -d ' ' -f 1)
+grep -q 'wait_for_stable 180' lib/methods/external_etcd.sh
+sed -i 's/wait_for_stable 180/wait_for_stable 6/' lib/methods/external_etcd.sh
+checksum=$(sha256sum lib/*.sh lib/*/*.sh | sha256sum | cut -d ' ' -f 1)
 sed -i "s/^readonly LIBRARY_SHA256=.*/readonly LIBRARY_SHA256=$checksum/" runbook.sh
 checksums=$(cut -c 67- SHA256SUMS | xargs sha256sum)
 echo "$checksums" >SHA256SUMS

@@ -84,7 +84,7 @@ def test_a_phase_that_run_sh_starts_as_a_systemd_service_gets_sigpipe(node: Mach
     """A service ignores SIGPIPE by default. Pipelines that end early would then print "Broken pipe"."""
     node.run_or_fail(["mkdir", "-p", "/root/state/folder"])
     command = "grep -o 'etcd-renumber.*service' /proc/self/cgroup | sort -u; yes | head -n 1"
-    functions = template("lib/progress.sh") + template("run_sh/remote.sh")
+    functions = template("lib/core/progress.sh") + template("run_sh/remote.sh")
     script = f'STATE=/root/state\n{functions}\nremote_follow 1-apply-move 1 test bash -c "$1"'
     node.run_or_fail(["bash", "-c", script, "-", command])
     assert node.read_text("/root/state/output/1-apply-move.out") == "etcd-renumber-1-apply-move.service\ny\n"

@@ -30,7 +30,7 @@ def test_only_the_values_differ_between_changes(tmp_path: Path) -> None:
         for scenario in (rolling, restore)
     )
     assert first == second
-    assert template("lib/progress.sh").partition("\n\n")[2] in first
+    assert template("lib/core/progress.sh").partition("\n\n")[2] in first
 
 
 def test_help_lists_the_options(three_hosts: FakeRunbooks) -> None:

@@ -15,7 +15,7 @@ OLD = {"db": "old", "0-0.wal": "old", "1-9.wal": "old"}
 NEW = {"db": "new", "0-0.wal": "new"}
 # Exits before the command with this number. Waiting for the disk would only make the test slow.
 SETUP = """set -o errexit -o nounset -o pipefail
-source {templates}/lib/restore.sh
+source {templates}/lib/methods/restore.sh
 DATA_DIR={root}/data WAL_DIR={root}/wal DIGEST=d snapshot_id=s commands_run=0
 run() {{
   ((++commands_run != {stop_at})) || exit 1

@@ -110,13 +110,14 @@ def append(path: Path, text: str) -> None:
 
 
 DAMAGE: dict[str, Callable[[Path], object]] = {
-    "a file is missing": lambda lib: (lib / "move.sh").unlink(),
+    "a file is missing": lambda lib: (lib / "methods/move.sh").unlink(),
     "all.sh is missing": lambda lib: (lib / "all.sh").unlink(),
     "lib is missing": shutil.rmtree,
-    "a file is altered": lambda lib: append(lib / "etcd.sh", "# edited\n"),
-    "a file is empty": lambda lib: (lib / "workers.sh").write_text(""),
-    "a file is renamed": lambda lib: (lib / "move.sh").rename(lib / "moved.sh"),
+    "a file is altered": lambda lib: append(lib / "etcd/client.sh", "# edited\n"),
+    "a file is empty": lambda lib: (lib / "methods/workers.sh").write_text(""),
+    "a file is renamed": lambda lib: (lib / "methods/move.sh").rename(lib / "methods/moved.sh"),
     "a file prints when it is loaded": lambda lib: append(lib / "all.sh", "echo loaded\n"),
+    "a folder is added": lambda lib: shutil.copytree(lib / "etcd", lib / "extra"),
     "a file is added": lambda lib: (lib / "extra.sh").write_text("echo loaded\n"),
 }
 

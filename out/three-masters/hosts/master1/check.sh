@@ -12,7 +12,7 @@ case ${1-} in
     sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
     ;;
   *)
-    # runbook.sh has the names and addresses, and loads lib/status.sh.
+    # runbook.sh has the names and addresses, and loads lib/inspect/status.sh.
     exec bash "$(dirname -- "${BASH_SOURCE[0]}")/runbook.sh" check "$@"
     ;;
 esac

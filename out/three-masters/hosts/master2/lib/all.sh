@@ -2,10 +2,13 @@
 # The library behind runbook.sh. It is the same in every change that one release renders.
 #
 # Where to start reading:
-#   main.sh       the verbs: status, plan, apply, verify and undo
-#   execution.sh  run, require and wait_for, through which every change and every check goes
-#   move.sh       how etcd is stopped and started on another address
-#   recovery.sh   how a cluster is repaired after its addresses have changed
+#   main.sh              the verbs: status, plan, apply, verify and undo
+#   core/execution.sh    run, require and wait_for, through which every change and every check goes
+#   methods/move.sh      how etcd is stopped and started on another address
+#   methods/recovery.sh  how a cluster is repaired after its addresses have changed
+#
+# Each folder is a layer, which calls only itself and the layers after it in this list:
+#   methods, inspect, plugins, endpoint, kubernetes, etcd, network, host, core
 #
 # Function names follow a pattern:
 #   require_*     Stops the phase with exit status 3 or 4 if a precondition does not hold.
@@ -30,11 +33,9 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bi
 # runbook.sh has changed to its own directory, and has verified the checksum of this library.
 readonly HERE=$PWD
 
-for library_file in "$HERE"/lib/*.sh; do
-  if [[ $library_file != */all.sh ]]; then
-    # shellcheck source=/dev/null
-    source "$library_file"
-  fi
+for library_file in "$HERE"/lib/*/*.sh "$HERE"/lib/main.sh; do
+  # shellcheck source=/dev/null
+  source "$library_file"
 done
 
 use_openssl_configuration /etc/etcd-renumber/openssl.cnf

@@ -1,15 +1,6 @@
 # shellcheck shell=bash
 # The command line of runbook.sh.
 
-# The verb and the phase of this run.
-VERB='' PHASE=''
-
-# The options. active_members are the members that --without has not left out.
-accept_outage=no
-confirmed=no
-active_members=()
-left_out_hosts=()
-
 main() {
   local -a words=() left_out=()
 
@@ -47,6 +38,28 @@ main() {
     check) run_check "${words[1]-}" ;;
     *) run_phase "${words[@]:1}" ;;
   esac
+}
+
+# run_check [addresses|ticket]
+run_check() {
+  case $1 in
+    '') show_status ;;
+    addresses)
+      require_right_host
+      show_references
+      ;;
+    ticket) show_ticket ;;
+    *) usage_error "invalid argument: $1" ;;
+  esac
+}
+
+show_status() {
+  case $ROLE in
+    member) show_member_status ;;
+    worker) describe_worker ;;
+    apiserver) note "The manifest of kube-apiserver is the $(api_manifest_version) version." ;;
+  esac
+  show_next_step
 }
 
 # print_help SCRIPT
@@ -132,20 +145,6 @@ set_active_members() {
     hint 'Without a majority, etcd cannot register a new address. Use method: restore.'
     fail 2
   fi
-}
-
-# is_first_active_of NAME...
-# Succeeds if this host is the first of these members that --without has not left out.
-is_first_active_of() {
-  local name
-
-  for name in "$@"; do
-    if contains_word "$name" "${active_members[@]}"; then
-      [[ $name == "$HOST" ]]
-      return
-    fi
-  done
-  return 1
 }
 
 # run_phase [PHASE [ARGUMENT...]]
@@ -251,17 +250,4 @@ on_exit() {
   fi
   end_journal "$status"
   exit "$status"
-}
-
-# contains_word WORD [LIST...]
-contains_word() {
-  local wanted=$1
-  local word
-
-  for word in "${@:2}"; do
-    if [[ $word == "$wanted" ]]; then
-      return 0
-    fi
-  done
-  return 1
 }

@@ -1,0 +1,35 @@
+# shellcheck shell=bash
+# systemd services.
+
+# Prints the systemd services that `move` stops and starts.
+services_of_this_host() {
+  if [[ -n $SYSTEMD_SERVICE ]]; then
+    printf '%s\n' "$SYSTEMD_SERVICE"
+  fi
+  if [[ $HAS_KUBELET == yes ]]; then
+    echo kubelet
+  fi
+}
+
+# unit_files_of SERVICE
+# Prints the service's unit file and its drop-ins.
+unit_files_of() {
+  systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
+}
+
+# reload_changed_services SERVICE...
+# A reload can take GPUs away from running containers, and an environment file does not need one.
+# systemd compares only file times, so a unit file with this host's address always counts.
+reload_changed_services() {
+  local service
+  local -a files
+
+  for service in "$@"; do
+    mapfile -t files < <(unit_files_of "$service")
+    if [[ $(systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
+      grep -qswF -e "$OLD" -e "$NEW" /dev/null ${files[@]+"${files[@]}"}; then
+      run systemctl daemon-reload
+      return 0
+    fi
+  done
+}

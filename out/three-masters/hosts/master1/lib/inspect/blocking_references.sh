@@ -1,0 +1,148 @@
+# shellcheck shell=bash
+# References to an old address that the cluster depends on. They stop the change before that address
+# is removed. references.sh lists all others.
+#
+# Each has an ID. "--allow-reference ID" turns it into a warning, in later phases too.
+
+# What the current check has found.
+blocking_references=''
+
+# require_no_blocking_reference CHECK...
+# Each check gets the old addresses that stop working in this change.
+require_no_blocking_reference() {
+  local check
+  local -a departing
+
+  mapfile -t departing < <(departing_addresses)
+  if ((${#departing[@]} == 0)); then
+    return 0
+  fi
+  for check in "$@"; do
+    "$check" "${departing[@]}"
+  done
+  if [[ -z $blocking_references ]]; then
+    note 'ok: nothing that the cluster depends on uses an old address on this node'
+  fi
+  refuse_blocking_references 'Point each of them to the new address.'
+}
+
+# require_no_listener_on_departing ADDRESS
+require_no_listener_on_departing() {
+  # shellcheck disable=SC2046 # One address per word.
+  if contains_word "$1" $(departing_addresses); then
+    require_no_listener_on "$1"
+  fi
+}
+
+# Only the operator knows whether such a pod uses the address, and when it may restart.
+require_pods_with_node_address_confirmed() {
+  problem pods-with-node-address "some pods took their node's old address from the downward API"
+  hint 'Restart the pods that RUNBOOK.md lists. Then run the same command with --confirm.'
+  refuse_unless_confirmed
+}
+
+# ------------------------------------------------------------------------------------------ checks
+
+in_kubeconfigs() {
+  local file server address
+
+  for file in "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler,kubelet}.conf; do
+    for server in $(kubeconfig_hosts "$file"); do
+      if address=$(first_mentioned "$(resolve "$server")" "$@"); then
+        blocking_reference "kubeconfig:${file##*/}" "the server in $file leads to $address"
+      fi
+    done
+  done
+}
+
+in_hosts_file() {
+  local address
+
+  if address=$(first_mentioned "$(without_comments /etc/hosts)" "$@"); then
+    blocking_reference hosts "/etc/hosts contains $address"
+  fi
+}
+
+in_connections() {
+  local process servers address
+
+  for process in kubelet kube-proxy kube-controller kube-scheduler; do
+    if ! servers=$(api_connections_of "$process"); then
+      blocking_reference connections 'ss has failed, so the connections were not checked'
+      return 0
+    fi
+    if address=$(first_mentioned "$servers" "$@"); then
+      blocking_reference "connection:$process" "$process is connected to $address"
+    fi
+  done
+}
+
+# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
+in_load_balancers() {
+  local file text name
+
+  while IFS= read -r file; do
+    text=$(without_comments "$file")
+    for name in "${active_members[@]}"; do
+      if contains_word "${OLD_ADDRESS[$name]}" "$@" && mentions "$text" "${OLD_ADDRESS[$name]}" \
+        "$API_PORT" && ! mentions "$text" "${NEW_ADDRESS[$name]}" "$API_PORT"; then
+        blocking_reference "balancer:$file" "$file lacks the backend ${NEW_ADDRESS[$name]}"
+        break
+      fi
+    done
+  done < <(balancer_files)
+}
+
+in_node_and_pods() {
+  local pod
+
+  if ! contains_word "$OLD" "$@"; then
+    return 0
+  fi
+  if ! with_retries node_is_off "$OLD"; then
+    blocking_reference node "$problem_text"
+  fi
+  for pod in $(pods_that_report "$OLD"); do
+    blocking_reference "pod:$pod" "the pod $pod reports $OLD"
+  done
+}
+
+in_network_plugin() {
+  if contains_word "$OLD" "$@" && ! with_retries network_plugin_is_off "$OLD"; then
+    blocking_reference network-plugin "$problem_text"
+  fi
+}
+
+in_default_route() {
+  if contains_word "$OLD" "$@" && default_route_needs_old_address; then
+    blocking_reference default-route "the default route depends on $OLD"
+  fi
+}
+
+in_configmaps() {
+  local name json
+
+  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
+    if ! json=$(admin_api GET \
+      "/api/v1/namespaces/${name%/*}/configmaps?fieldSelector=metadata.name%3D${name#*/}"); then
+      blocking_reference "configmap:$name" "the ConfigMap $name cannot be read"
+    elif has_server_setting_with "$json" "$@"; then
+      blocking_reference "configmap:$name" "the ConfigMap $name contains an old address"
+    fi
+  done
+}
+
+# The old address would come back at the next boot.
+in_network_configuration() {
+  local file
+
+  if ! contains_word "$OLD" "$@"; then
+    return 0
+  fi
+  while IFS= read -r file; do
+    if ! is_backup_file "$file" && mentions "$(without_comments "$file")" "$OLD"; then
+      blocking_reference "network:$file" "$file contains $OLD"
+    fi
+  done < <(grep -rslwF "$OLD" /etc/{netplan,network,NetworkManager,systemd/network} \
+    /etc/sysconfig/network*)
+}

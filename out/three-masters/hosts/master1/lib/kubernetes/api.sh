@@ -1,0 +1,227 @@
+# shellcheck shell=bash
+# Requests to the Kubernetes API from any node, without kubectl.
+#
+# They go straight to the API servers, so they work whatever state the load balancer is in. A node
+# uses its kubelet's certificate, which may annotate its own Node and delete its own pods.
+
+readonly LEASES=/apis/coordination.k8s.io/v1/namespaces
+
+# node_api METHOD PATH [JSON]
+node_api() {
+  any_api_server kubelet_credential "$@"
+}
+
+# admin_api METHOD PATH [JSON]
+# Only members have the administrator's certificate.
+admin_api() {
+  any_api_server admin_credential "$@"
+}
+
+# any_api_server CREDENTIAL_FUNCTION METHOD PATH [JSON]
+# Prints the body of a successful response. Otherwise it prints the errors to stderr and fails.
+any_api_server() {
+  local credential=$1 method=$2 path=$3
+  local errors=''
+  local address response
+
+  for address in $(api_server_addresses); do
+    response=$(api_exchange "$credential" "$address" "$address" "$API_PORT" "${@:2}")
+    case $method:${response%%$'\r\n'*} in
+      GET:*' 200 '*)
+        printf '%s\n' "${response#*$'\r\n\r\n'}"
+        return 0
+        ;;
+      # What is already gone need not be deleted.
+      *:*' 20'[0-2]' '* | DELETE:*' 404 '*) return 0 ;;
+    esac
+    errors+=$(request_error)
+    # The other API servers would refuse this request too.
+    if [[ $response == HTTP/1.?' 4'* ]]; then
+      break
+    fi
+  done
+  record_request_error "$method $path has failed$errors"
+  printf '%s\n' "$method $path has failed$errors" >&2
+  return 1
+}
+
+# Prints the addresses of the API servers. Those that this node should be using come first.
+api_server_addresses() {
+  local name
+  local -a on_old=() on_new=()
+
+  for name in "${active_members[@]}"; do
+    on_old+=("${OLD_ADDRESS[$name]}")
+    on_new+=("${NEW_ADDRESS[$name]}")
+  done
+  if [[ $RECOVERS == yes ]]; then
+    printf '%s\n' "${on_new[@]}"
+  elif [[ $VERB == undo || $(remembered switched old) == old ]]; then
+    printf '%s\n' "${on_old[@]}" "${on_new[@]}"
+  else
+    printf '%s\n' "${on_new[@]}" "${on_old[@]}"
+  fi | awk '!seen[$0]++'
+}
+
+# api_exchange CREDENTIAL_FUNCTION NAME ADDRESS PORT METHOD PATH [JSON]
+# Prints the whole response, or nothing if there is none. The certificate must be valid for NAME.
+api_exchange() {
+  local credential=$1 name=$2 address=$3 port=$4 method=$5 path=$6 json=${7-}
+  local format='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
+  format+='Content-Length: %d\r\n\r\n%s'
+  local seconds=5
+  local request response
+
+  # A list of all nodes or pods can be long.
+  if [[ $credential == admin_credential ]]; then
+    seconds=30
+  fi
+  # shellcheck disable=SC2059 # The format is the constant above.
+  printf -v request "$format" "$method" "$path" "${#json}" "$json"
+  response=$(
+    tls_exchange "$seconds" "$name" "$address" "$port" \
+      <("$credential" client-certificate) <("$credential" client-key) "$API_CA" "$request"
+  ) || return 0
+
+  if [[ $response != HTTP/1.?' 2'* ]]; then
+    record_request_error "$(url_host "$address"):$port: $(describe_response "$response")"
+  fi
+  printf '%s\n' "$response"
+}
+
+# api_table API_FUNCTION PATH FIELD...
+# Prints one line for each object of a list, with one word for each field. See json_table.
+api_table() {
+  local api=$1 path=$2
+  local json
+
+  if [[ $path != *'?'* ]]; then
+    path+='?'
+  fi
+  json=$("$api" GET "$path&pretty=true" 2>/dev/null) || return 1
+  # A response that was cut off must not pass for a shorter list.
+  [[ $json == *$'\n}' ]] || return 1
+  json_table "${@:3}" <<<"$json"
+}
+
+# json_table FIELD...
+# Reads a list as the API prints it with pretty=true: one value per line, indented by its depth.
+# A field is a path such as metadata.name. An entry of an array that has a "type" is named by it,
+# as in status.conditions.Ready.status. Commas join several values, and "-" stands for none.
+json_table() {
+  awk -v fields="$*" '
+    function print_object(  line, i) {
+      for (i = 1; i <= count; i++) {
+        line = line (i > 1 ? " " : "") (wanted[i] in found ? found[wanted[i]] : "-")
+      }
+      print line
+      split("", found)
+    }
+    BEGIN { count = split(fields, wanted, " ") }
+    /^    }/ && path[1] == "items." { print_object(); next }
+    {
+      match($0, /^ */)
+      depth = RLENGTH / 2
+      value = substr($0, RLENGTH + 1)
+      key = ""
+      # Matches the key in: "name": "master1",
+      if (match(value, /^"([^"\\]|\\.)*": /)) {
+        key = substr(value, 2, RLENGTH - 4)
+        value = substr(value, RLENGTH + 1)
+      }
+      if (value == "{" || value == "[") {
+        path[depth] = key == "" ? "" : key "."
+        next
+      }
+      if (depth < 3 || value ~ /^[]}]/) next
+      gsub(/^"|"?,?$/, "", value)
+      gsub(/[ \t]/, "_", value)
+      if (key == "type" && path[depth - 1] == "") path[depth - 1] = value "."
+
+      name = ""
+      for (i = 3; i < depth; i++) name = name path[i]
+      name = name key
+      sub(/[.]$/, "", name)
+      if (name in found) value = found[name] "," value
+      if (value != "") found[name] = value
+    }
+  '
+}
+
+# own_node FIELD...
+own_node() {
+  api_table node_api "/api/v1/nodes?fieldSelector=metadata.name%3D$(node_name)" "$@"
+}
+
+# own_pods LABEL_SELECTOR FIELD...
+# With an empty selector, it lists all pods of this node.
+own_pods() {
+  local selector=${1//=/%3D}
+
+  api_table node_api \
+    "/api/v1/pods?labelSelector=$selector&fieldSelector=spec.nodeName%3D$(node_name)" "${@:2}"
+}
+
+api_has_failed() {
+  problem not-checked "$1 cannot be read from any API server$(request_error)"
+  hint "Check that this host reaches port $API_PORT of the control plane nodes."
+}
+
+# annotate_node NAME VALUE
+# An empty value removes the annotation.
+annotate_node() {
+  local name=$1 value=${2:+\"$2\"}
+
+  run node_api PATCH "/api/v1/nodes/$(node_name)" \
+    "{\"metadata\":{\"annotations\":{\"$name\":${value:-null}}}}"
+}
+
+# api_get ADDRESS PATH [EXPECTED_IP]
+# Queries the API server as the administrator of admin.conf. See https_get for the result.
+api_get() {
+  https_get "$1" "$API_PORT" "$2" \
+    <(admin_credential client-certificate) <(admin_credential client-key) "$API_CA" "${3-}"
+}
+
+# kubelet_api_get ADDRESS PATH
+kubelet_api_get() {
+  https_get "$1" "$API_PORT" "$2" \
+    <(kubelet_credential client-certificate) <(kubelet_credential client-key) "$API_CA"
+}
+
+api_is_ready() {
+  local address=$1
+
+  if [[ $(api_get "$address" /readyz) != ok ]]; then
+    problem api-not-ready "kube-apiserver is not ready on $address, port $API_PORT$(request_error)"
+    hint 'See its log on that host: crictl ps -a; crictl logs ID.' \
+      'Also check whether admin.conf has expired: kubeadm certs check-expiration.'
+    return 1
+  fi
+}
+
+# Prints an address of this host on which its API server is ready, or fails.
+ready_api_address() {
+  local address
+
+  for address in "$NEW" "$OLD"; do
+    if has_address "$address" && api_is_ready "$address"; then
+      printf '%s\n' "$address"
+      return 0
+    fi
+  done
+  return 1
+}
+
+# api_answers_at NAME ADDRESS PORT
+api_answers_at() {
+  local name=$1 address=$2 port=$3
+
+  if [[ $(api_exchange kubelet_credential "$@" GET /readyz) != *$'\r\n\r\nok' ]]; then
+    problem api-not-ready "the API does not answer on $address, port $port," \
+      "with a certificate for $name$(request_error)"
+    hint 'Check that the earlier steps are complete on all nodes, and the firewalls.' \
+      'kube-apiserver can take a minute to present a new certificate.'
+    return 1
+  fi
+}

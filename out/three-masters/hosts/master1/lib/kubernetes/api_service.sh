@@ -1,0 +1,78 @@
+# shellcheck shell=bash
+# Takes this host's API server out of the Service "kubernetes" before it stops.
+#
+# The API server does that itself, but closes its port before kube-proxy has noticed. Each API
+# server renews a key in etcd every 10 s, and writes the addresses of all keys into the Service.
+# So right after a renewal, this one can be taken out, and stays out until it has stopped.
+
+readonly KUBERNETES_ENDPOINTS=/apis/discovery.k8s.io/v1/namespaces/default/endpointslices
+
+# withdraw_from_kubernetes_service ADDRESS
+# This only spares pods a refused connection, so a failure does not stop the phase.
+withdraw_from_kubernetes_service() {
+  local address=$1
+  local key=/registry/masterleases/$address
+  local others
+
+  if ! is_changing || ! is_running kube-apiserver || ! wait_for_renewal_of "$key"; then
+    return 0
+  fi
+  others=$(other_kubernetes_endpoints "$address") || return 0
+  if [[ -z $others ]]; then
+    return 0
+  fi
+
+  heading "Take $address out of the Service kubernetes"
+  try_etcdctl 3 "$(local_endpoint)" del "$key"
+  run_and_ignore_failure admin_api PATCH "$KUBERNETES_ENDPOINTS/kubernetes" \
+    "{\"endpoints\":[$others]}"
+  # kube-proxy needs up to a second to update its rules.
+  sleep 2
+}
+
+# wait_for_renewal_of KEY
+wait_for_renewal_of() {
+  local key=$1
+  local deadline=$(($(uptime_seconds) + 12))
+  local first
+
+  first=$(revision_of_key "$key") || return 1
+  while [[ -n $first ]] && (($(uptime_seconds) < deadline)); do
+    sleep 0.4
+    if [[ $(revision_of_key "$key") != "$first" ]]; then
+      return 0
+    fi
+  done
+  return 1
+}
+
+# other_kubernetes_endpoints ADDRESS
+# Prints the Service's other endpoints as the entries of a JSON array.
+other_kubernetes_endpoints() {
+  local own=$1
+  local addresses address
+
+  addresses=$(api_table admin_api "$KUBERNETES_ENDPOINTS?fieldSelector=metadata.name%3Dkubernetes" \
+    endpoints.addresses) || return 1
+  for address in ${addresses//,/ }; do
+    if [[ $address != "$own" ]] && is_address "$address"; then
+      printf '{"addresses":["%s"],"conditions":{"ready":true}}\n' "$address"
+    fi
+  done | paste -sd ,
+}
+
+# remove_api_endpoints ADDRESS...
+# In a snapshot, these keys have lost their lease. Pods would be sent to the old addresses forever.
+remove_api_endpoints() {
+  local address key found
+
+  for address in "$@"; do
+    key=/registry/masterleases/$address
+    if ! found=$(query_etcd "$(local_endpoint)" get --keys-only "$key" 2>&1); then
+      problem not-checked "etcdctl cannot read $key: ${found##*$'\n'}"
+      refuse 1
+    elif [[ $found == *"$key"* ]]; then
+      run_etcdctl 10 "$(local_endpoint)" del "$key"
+    fi
+  done
+}

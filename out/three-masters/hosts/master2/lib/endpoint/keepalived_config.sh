@@ -1,0 +1,182 @@
+# shellcheck shell=bash
+# Rewrites the configuration of keepalived. stages.sh explains the stages.
+#
+# A VIP that moves gets a second instance. With both VIPs in one instance, nodes would ignore each
+# other's advertisements until all have reloaded, and there would be two masters. A reload
+# recognises an instance by its router ID. So in the end, the new one can take the old one's name.
+#
+# An instance whose VIP stays needs three steps if it uses unicast, because it receives only on its
+# source address: send to both addresses of each peer, change the source, drop the old addresses.
+
+# Reads the file. For line n, block[n] is the first line of its top-level block, section[n] is its
+# keyword in that block, and code[n] is the line without strings and comments.
+# shellcheck disable=SC2016 # This is awk.
+readonly AWK_READ_KEEPALIVED='
+  { line[NR] = $0 }
+  NR == 1 && /^#!/ { is_script = 1 }
+  is_script { next }
+  {
+    gsub(/"[^"]*"/, "")
+    sub(/[#!\r].*/, "")
+    # "@master1 priority 100" applies only to that host.
+    sub(/^[ \t]*@[^ \t]*/, "")
+    code[NR] = $0; key[NR] = $1; value[NR] = $2
+    if (depth == 0 && NF > 0 && $1 != "{") { start = NR; inner = "" }
+    if (depth == 1 && NF > 0 && $1 != "{") inner = $1
+    block[NR] = start; section[NR] = inner
+    if (NF > 0) last[start] = NR
+    if (inner ~ /^(unicast|mcast)_src_ip$/) has_source[start] = 1
+    if (inner == "unicast_peer") is_unicast[start] = 1
+    if (inner == "interface") interface_of[start] = $2
+    for (i = 1; i <= NF; i++) {
+      if ($i ~ /[{]$/) depth++
+      if ($i == "}") depth--
+      address = tolower($i)
+      sub(/\/.*/, "", address)
+      if (inner ~ /^virtual_ipaddress/ && address ~ /^[0-9.]+$|^[0-9a-f]*:/ && $(i - 1) != "brd") {
+        if (address == old_vip) has_vip[start] = 1
+        else has_other_vip[start] = 1
+      }
+    }
+    if ($1 == "virtual_server" && tolower($2) == old_vip) has_vip[start] = 1
+  }
+'
+
+# stage_keepalived STAGE FILE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE
+# ROUTER_ID and PREFIX are those of the new VIP. The prefix "-" keeps the old one.
+stage_keepalived() {
+  local stage=$1 file=$2
+
+  if [[ $stage == reviewed ]]; then
+    stage_config "$file" cat
+  else
+    stage_config "$file" keepalived_config "$stage" "${@:3}"
+  fi
+}
+
+# keepalived_config STAGE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE FILE
+keepalived_config() {
+  awk_with_addresses -v stage="$1" -v router_id="$2" -v prefix="$3" -v old_interface="$4" \
+    -v new_interface="$5" -v old="$OLD" -v new="$NEW" "$AWK_READ_KEEPALIVED"'
+    # Replaces the word after a keyword, and keeps the spaces and the comment.
+    function with_value(text, keyword, word) {
+      if (!match(text, keyword "[ \t]+")) return text
+      keyword = substr(text, 1, RSTART + RLENGTH - 1)
+      text = substr(text, RSTART + RLENGTH)
+      sub(/^[^ \t\r]+/, word, text)
+      return keyword text
+    }
+    # Without a source, keepalived takes the first address of the interface, which is the old one.
+    # IPv6 multicast is sent from the link-local address, which stays.
+    function print_missing_source(n,  b, indent) {
+      b = block[n]
+      if (key[n] != "virtual_router_id" || has_source[b] || old == new) return
+      if (interface_of[b] != old_interface || (!is_unicast[b] && new ~ /:/)) return
+      indent = line[n]
+      sub(/[^ \t].*/, "", indent)
+      print indent (is_unicast[b] ? "unicast" : "mcast") "_src_ip " new
+    }
+    function print_for_new_vip(n,  text) {
+      text = renumber(line[n])
+      if (key[n] == "virtual_router_id") text = with_value(text, key[n], router_id)
+      if (code[n] ~ "(interface|dev)[ \t]+" old_interface "([ \t]|$)") {
+        text = with_value(text, "(interface|dev)", new_interface)
+      }
+      if (section[n] ~ /^virtual_ipaddress/) {
+        if (prefix != "-" && text !~ (new ~ /:/ ? "/128" : "/32")) sub(/\/[0-9]+/, "/" prefix, text)
+        sub(/[ \t]+brd[ \t]+[0-9.]+/, "", text)
+      }
+      if (key[n] == "vrrp_instance" && stage != "closed") {
+        text = with_value(text, key[n], value[n] "_new")
+      }
+      print text
+      print_missing_source(n)
+    }
+    function print_for_staying_vip(n) {
+      if (stage == "closed" || (stage == "switched" && key[n] ~ /_src_ip$/)) print renumber(line[n])
+      else print line[n]
+      if (stage != "closed" && section[n] == "unicast_peer" && moves(code[n])) {
+        print renumber(line[n])
+      }
+      if (stage != "opened" && is_unicast[block[n]]) print_missing_source(n)
+    }
+    END {
+      for (n = 1; n <= NR; n++) {
+        b = block[n]
+        if (has_vip[b] && n <= last[b] && stage == "closed") print_for_new_vip(n)
+        else if (!has_vip[b] && key[b] == "vrrp_instance") print_for_staying_vip(n)
+        else print (stage == "closed" ? renumber(line[n]) : line[n])
+
+        if (has_vip[b] && n == last[b] && stage != "closed") {
+          print ""
+          for (copied = b; copied <= n; copied++) print_for_new_vip(copied)
+        }
+      }
+    }
+  ' "$6"
+}
+
+# keepalived_obstacles FILE
+# Prints why the file cannot be rewritten. It never quotes the file.
+keepalived_obstacles() {
+  awk_with_addresses "$AWK_READ_KEEPALIVED"'
+    END {
+      for (n = 1; n <= NR && !is_script; n++) {
+        b = block[n]
+        reason = ""
+        if (n == b && has_vip[b] && has_other_vip[b]) {
+          reason = "begins an instance that has other VIPs too, which need their own instance"
+        } else if (has_vip[b] && key[n] ~ /^virtual_(routes|rules)$/) {
+          reason = "has routes or rules, which two instances cannot share"
+        } else if (has_vip[b] && key[n] ~ /^use_(vmac|ipvlan)$/ && value[n] != "") {
+          reason = "names a device, which two instances cannot share"
+        } else if (!moves(code[n])) {
+          continue
+        } else if (key[n] ~ /^[$]/) {
+          reason = "puts an address into a variable"
+        } else if (moves(key[b]) || key[b] ~ /^(virtual_ipaddress|unicast_|mcast_src_ip)/) {
+          reason = "is part of an instance that begins in another file"
+        } else if (section[n] == "unicast_peer" && code[n] ~ /[{}]/) {
+          reason = "has a peer that is not alone on its line"
+        }
+        if (reason != "") print "line " n " " reason
+      }
+    }
+  ' "$1"
+}
+
+# Prints the keyword of each line of the instances that have the old VIP.
+vip_instance_keywords() {
+  local file
+
+  while IFS= read -r file; do
+    awk_with_addresses "$AWK_READ_KEEPALIVED"'
+      END { for (n = 1; n <= NR; n++) if (has_vip[block[n]]) print key[n] }
+    ' "$(original_of "$file")"
+  done < <(config_files keepalived)
+}
+
+# require_free_router_id ROUTER_ID
+require_free_router_id() {
+  local id=$1
+  local file
+
+  while IFS= read -r file; do
+    if grep -qE "^[^#!]*virtual_router_id[[:space:]]+$id\\b" "$(original_of "$file")"; then
+      problem router-id-in-use "$file already has the router ID $id, which the new VIP would get"
+      hint 'Collect, render and review again. The change then gets a free ID.'
+      refuse 3
+    fi
+  done < <(config_files keepalived)
+}
+
+# A script that stops the load balancer on a backup would now do so on the old VIP's master too.
+require_notify_scripts_confirmed() {
+  if [[ $'\n'$(vip_instance_keywords) == *$'\n'notify* ]]; then
+    problem notify-scripts "keepalived's instance for $OLD_API_ADDRESS has notify scripts." \
+      'They will also run for the new VIP, and for a fault when the old one is removed'
+    hint 'If they only send messages, add --confirm. If they start or stop something,' \
+      'remove them. Then collect, render and review again.'
+    refuse_unless_confirmed
+  fi
+}

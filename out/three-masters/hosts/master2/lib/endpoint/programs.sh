@@ -1,0 +1,315 @@
+# shellcheck shell=bash
+# Finds HAProxy, nginx and keepalived, lets them check a configuration, and reloads them.
+# Each can be a service of the host or a static pod.
+
+# processes_of KIND
+# kubeasz installs nginx under the name kube-lb.
+processes_of() {
+  if [[ $1 == nginx ]]; then
+    pids_of nginx kube-lb
+  else
+    pids_of "$1"
+  fi
+}
+
+# main_processes_of KIND
+# Prints each main process that can see a reviewed file. An ingress controller cannot.
+main_processes_of() {
+  local kind=$1
+  local pids pid parent file
+
+  pids=$(processes_of "$kind")
+  for pid in $pids; do
+    parent=$(awk '$1 == "PPid:" { print $2 }' "/proc/$pid/status" 2>/dev/null) || continue
+    if [[ " $pids " == *" $parent "* ]]; then
+      continue
+    fi
+    while IFS= read -r file; do
+      if [[ -n $(path_for_process "$pid" "$file") ]]; then
+        printf '%s\n' "$pid"
+        break
+      fi
+    done < <(config_files "$kind")
+  done
+}
+
+is_in_container() {
+  [[ ! /proc/$1/root -ef / ]]
+}
+
+# path_for_process PID FILE
+# Prints the path under which the process sees this file of the host, if it does.
+path_for_process() {
+  local pid=$1 file=$2
+  local mount_point part
+
+  if ! is_in_container "$pid"; then
+    printf '%s\n' "$file"
+    return 0
+  fi
+  # The container may have mounted the file, or a directory above it.
+  for mount_point in $(mount_points_of "$pid"); do
+    part=$file
+    while [[ -n $part ]]; do
+      if [[ /proc/$pid/root$mount_point -ef $part ]]; then
+        printf '%s\n' "$mount_point${file#"$part"}"
+        return 0
+      fi
+      part=${part%/*}
+    done
+  done
+}
+
+mount_points_of() {
+  awk '{ print $5 }' "/proc/$1/mountinfo" 2>/dev/null || true
+}
+
+# is_mounted_in_container FILE
+is_mounted_in_container() {
+  local file=$1
+  local pid mount_point
+
+  for pid in $(pids_of haproxy nginx keepalived); do
+    for mount_point in $(mount_points_of "$pid"); do
+      if [[ /proc/$pid/root$mount_point -ef $file ]]; then
+        return 0
+      fi
+    done
+  done
+  return 1
+}
+
+# service_of PID
+# Prints nothing for a process in a container, or one that another service such as sshd has started.
+service_of() {
+  # Matches the end of "0::/system.slice/haproxy.service".
+  local own_service='/([^/]*(haproxy|nginx|kube-lb|keepalived)[^/]*[.]service)$'
+
+  if ! is_in_container "$1"; then
+    sed -nE "s#.*$own_service#\\1#p" "/proc/$1/cgroup" | tail -n 1
+  fi
+}
+
+# ---------------------------------------------------------------------------------------- checking
+
+# require_valid_staged_files KIND
+require_valid_staged_files() {
+  local kind=$1
+  local pids pid
+
+  pids=$(main_processes_of "$kind")
+  if [[ -z $pids ]]; then
+    problem program-not-running "no $kind runs with these files:" \
+      "$(config_files "$kind" | paste -sd ' ')"
+    hint 'Start it. If it is meant to be off, add --confirm to change its files without a check.'
+    refuse_unless_confirmed
+  fi
+  for pid in $pids; do
+    require_reloadable "$kind" "$pid"
+    if is_changing; then
+      require_accepted_by "$kind" "$pid"
+    fi
+  done
+}
+
+# require_reloadable KIND PID
+require_reloadable() {
+  local kind=$1 pid=$2
+
+  # A HAProxy without workers cannot load its configuration again.
+  if [[ $kind == haproxy && -z $(service_of "$pid") && -z $(pgrep -P "$pid") ]]; then
+    problem cannot-reload "haproxy (process $pid) is no systemd service and has no master process"
+    hint 'Start it with the option -W, then run the same command again.'
+    refuse 3
+  fi
+}
+
+# require_accepted_by KIND PID
+# The messages stay on this host, because they can quote a secret.
+require_accepted_by() {
+  local kind=$1 pid=$2
+  local log=$STATE/$kind-check
+  local staged=0 current=0
+
+  check_configuration "$kind" "$pid" staged >"$log.staged" 2>&1 || staged=$?
+  if ((staged != 0)); then
+    check_configuration "$kind" "$pid" current >"$log.current" 2>&1 || current=$?
+  fi
+
+  if ((staged == 0)); then
+    note "ok: $kind accepts the new configuration"
+  elif [[ $kind:$staged == keepalived:[56] && $staged == "$current" ]] &&
+    [[ -z $(comm -23 <(message_kinds "$log.staged") <(message_kinds "$log.current")) ]]; then
+    # These two statuses stand for faults with which keepalived still runs.
+    note "ok: $kind has the same warnings for the new configuration as for the current one"
+  elif ((current == 0)) || [[ $kind:$current == keepalived:[56] ]]; then
+    discard_staged_files
+    problem invalid-configuration "$kind rejects the new configuration. Nothing was installed"
+    hint "Its messages are in $log.staged. The rejected files are $STATE/config/*.written."
+    refuse 3
+  else
+    problem not-checked "$kind fails to check even its current configuration"
+    hint "Its messages are in $log.current. If the configuration is fine, add --confirm."
+    refuse_unless_confirmed
+  fi
+}
+
+# message_kinds FILE
+# Prints the messages without line numbers and without the names of files and instances.
+message_kinds() {
+  sed -E 's/\([^)]*\)//g; s/_new\b//g; s/[0-9]+//g' "$1" | sort -u
+}
+
+# check_configuration KIND PID VERSION
+# Runs the process's own program with its own files. VERSION is "current" or "staged".
+check_configuration() {
+  local kind=$1 pid=$2 version=$3
+  local program file
+  local -a checker files=() replacements=()
+
+  program=$(readlink "/proc/$pid/exe")
+  mapfile -t checker < <(checker_arguments "$kind" "$pid")
+  checker=("${program% (deleted)}" "${checker[@]}")
+  mapfile -t files < <(staged_files_of "$kind")
+
+  for file in "${files[@]}"; do
+    if [[ $version == staged ]]; then
+      replacements+=("$(staged_path "$file")" "$file")
+    else
+      replacements+=("$file" "$file")
+    fi
+  done
+  if is_in_container "$pid"; then
+    check_in_container "$pid" "${replacements[@]}" -- "${checker[@]}"
+  else
+    check_on_host "${replacements[@]}" -- "${checker[@]}"
+  fi 9>&-
+}
+
+# checker_arguments KIND PID
+# Prints the option that only checks, and the process's options that select its configuration.
+checker_arguments() {
+  local kind=$1 pid=$2
+  local word previous=''
+  local -a words
+
+  # nginx joins its arguments with spaces.
+  read -ra words <<<"$(tr '\0' ' ' <"/proc/$pid/cmdline")"
+  if [[ $kind == haproxy ]]; then
+    printf '%s\n' -c
+  else
+    printf '%s\n' -t
+  fi
+  # check_in_container must find the file among the arguments, even if it is the default.
+  if is_in_container "$pid" && [[ ! " ${words[*]}" =~ \ (-[cf]\ |--use-file) ]]; then
+    case $kind in
+      nginx) printf '%s\n' -c /etc/nginx/nginx.conf ;;
+      keepalived) printf '%s\n' -f /etc/keepalived/keepalived.conf ;;
+    esac
+  fi
+  for word in "${words[@]}"; do
+    case $kind:$previous:$word in
+      haproxy:-[fC]:* | nginx:-[cp]:* | keepalived:-[fi]:*) printf '%s\n' "$previous" "$word" ;;
+      keepalived:--use-file:* | keepalived:*:--use-file=*) printf '%s\n' -f "${word#--use-file=}" ;;
+    esac
+    previous=$word
+  done
+}
+
+# check_on_host [SOURCE FILE]... -- COMMAND...
+# The checker sees each SOURCE in place of its FILE, also through an include. Nothing else does.
+check_on_host() {
+  # shellcheck disable=SC2016 # The inner bash expands these.
+  timeout -k 1 30 unshare --mount bash -c '
+    mount --make-rprivate / || exit
+    while [[ $1 != -- ]]; do
+      mount --bind "$1" "$2" || exit
+      shift 2
+    done
+    exec "${@:2}"
+  ' check "$@" </dev/null
+}
+
+# check_in_container PID [SOURCE FILE]... -- COMMAND...
+# The container cannot see a staged file, so the checker reads it from standard input. That works
+# only for a file on its command line. Each of these programs refuses to load a faulty include.
+check_in_container() {
+  local pid=$1
+  local index inside word
+  local -a sources=() files=() checker
+  shift
+
+  while [[ $1 != -- ]]; do
+    sources+=("$1")
+    files+=("$2")
+    shift 2
+  done
+  shift
+  for index in "${!sources[@]}"; do
+    inside=$(path_for_process "$pid" "${files[index]}")
+    checker=()
+    for word in "$@"; do
+      if [[ $word == "$inside" ]]; then
+        word=/proc/self/fd/0
+      fi
+      checker+=("$word")
+    done
+    timeout -k 1 30 nsenter --target "$pid" --mount --pid "${checker[@]}" <"${sources[index]}" ||
+      return
+  done
+}
+
+# --------------------------------------------------------------------------------------- reloading
+
+# reload_program KIND
+# The former workers of a load balancer keep their connections, and new workers take new ones.
+reload_program() {
+  local kind=$1
+  local pid service before
+
+  for pid in $(main_processes_of "$kind"); do
+    heading "Reload $kind"
+    service=$(service_of "$pid")
+    before=$(processes_of "$kind")
+    if [[ -n $service ]]; then
+      run systemctl reload "$service"
+    elif [[ $kind == haproxy ]]; then
+      run kill -USR2 "$pid"
+    else
+      run kill -HUP "$pid"
+    fi
+    if [[ $kind != keepalived ]] && is_changing; then
+      wait_for 30 "$kind has loaded its configuration" has_new_worker "$kind" "$pid" "$before"
+    fi
+  done
+}
+
+# has_new_worker KIND MAIN_PID EARLIER_PIDS
+# A reload that fails leaves the former workers running, and starts none.
+has_new_worker() {
+  local kind=$1 main=$2 earlier=$3
+  local pid candidates
+
+  # Without a master process, a reload replaces the main process itself.
+  candidates="$(pgrep -P "$main") $(main_processes_of "$kind")"
+  for pid in $candidates; do
+    if [[ " $earlier " != *" $pid "* ]]; then
+      return 0
+    fi
+  done
+  problem not-reloaded "$kind has started no new process"
+  hint 'See its log.'
+  return 1
+}
+
+# staged_files_of KIND
+staged_files_of() {
+  local file
+
+  while IFS= read -r file; do
+    file=$(readlink -f "$file")
+    if contains_word "$file" ${staged_files[@]+"${staged_files[@]}"}; then
+      printf '%s\n' "$file"
+    fi
+  done < <(config_files "$1")
+}

@@ -1,0 +1,134 @@
+# shellcheck shell=bash
+# The API's VIP on a node that can hold it: its arrival, its clients and its departure.
+#
+# These functions do nothing on a node whose keepalived or kube-vip has only other addresses.
+
+manages_vip() {
+  local file
+
+  while IFS= read -r file; do
+    if mentions "$(without_comments "$(original_of "$file")")" "$OLD_API_ADDRESS"; then
+      return 0
+    fi
+  done < <(config_files keepalived kube-vip)
+  return 1
+}
+
+# require_vip ADDRESS
+require_vip() {
+  if manages_vip; then
+    require_within 20 api_address_answers "$1"
+  fi
+}
+
+# wait_for_vip ADDRESS
+wait_for_vip() {
+  if manages_vip; then
+    wait_for_stable 120 "$1 answers" api_address_answers "$1"
+  fi
+}
+
+# require_single_holder_of ADDRESS
+# If a firewall blocks VRRP between the new addresses, every node takes the VIP, and it still
+# answers. Another holder replies to this host's ARP request. With IPv6, the kernel drops the reply.
+require_single_holder_of() {
+  local vip=$1
+  local interface
+
+  interface=$(ip -o address show to "$vip" | awk 'NR == 1 { print $2 }')
+  if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
+    blocking_reference split-vip "this node has $vip, and another machine answers on it too"
+  fi
+  refuse_blocking_references 'Allow VRRP (IP protocol 112) between the new addresses.'
+}
+
+# vip_connections ADDRESS
+# Prints "PEER:PORT" for each connection to this address of this host.
+vip_connections() {
+  connections src "$(url_host "$1")" | awk '{ print $4 }' | sort -u
+}
+
+# lasting_peers_of ADDRESS
+# Prints the clients that keep a connection for two seconds. A health check does not.
+lasting_peers_of() {
+  local before after
+
+  before=$(vip_connections "$1") || return 1
+  if [[ -n $before ]]; then
+    sleep 2
+    after=$(vip_connections "$1") || return 1
+    comm -12 <(printf '%s\n' "$before") <(printf '%s\n' "$after") | without_ports | sort -u
+  fi
+}
+
+# require_no_node_on_vip ADDRESS
+# Only the holder of the VIP sees its connections.
+require_no_node_on_vip() {
+  local vip=$1
+  local peers peer name
+
+  if ! manages_vip; then
+    return 0
+  fi
+  if ! peers=$(lasting_peers_of "$vip"); then
+    ss_has_failed
+    refuse 3
+    return 0
+  fi
+  for peer in $peers; do
+    name=$(node_with_address "$peer")
+    if [[ -n $name ]]; then
+      blocking_reference "vip-client:$name" "$name is still connected to $vip"
+    fi
+  done
+  refuse_blocking_references "Find the program on that node: ss -tnp dst $(url_host "$vip")."
+}
+
+# prepare_removal_of_vip ADDRESS
+# The kernel can send a reset only while it has the address. Without one, a client that is waiting
+# for data would notice nothing.
+prepare_removal_of_vip() {
+  local vip=$1
+  local address clients
+
+  if ! manages_vip || ! has_address "$vip"; then
+    return 0
+  fi
+  for address in "$OLD" "$NEW" "$OLD_API_ADDRESS" "$NEW_API_ADDRESS"; do
+    if [[ $address != "$vip" ]]; then
+      keep_secondary_address "$address"
+    fi
+  done
+  clients=$(vip_connections "$vip" | without_ports | sort -u | paste -sd ' ')
+  if [[ -n $clients ]]; then
+    note "WARNING: these clients still use $vip, and lose their connection: $clients [vip-clients]"
+    run ss -Kt state established src "$(url_host "$vip")"
+  fi
+}
+
+# wait_for_removal_of_vip ADDRESS
+wait_for_removal_of_vip() {
+  local vip=$1
+
+  if ! manages_vip; then
+    return 0
+  fi
+  wait_for 120 "this host no longer has $vip" vip_is_gone "$vip"
+  # A client may have connected again just before the address was removed.
+  if [[ $VERB != plan && -n $(vip_connections "$vip") ]]; then
+    run ss -Kt state established src "$(url_host "$vip")"
+  fi
+}
+
+vip_is_gone() {
+  if has_address "$1"; then
+    problem address-still-present "$1 is still on this host"
+    hint 'See the log of keepalived or kube-vip.'
+    return 1
+  fi
+}
+
+# keepalived or kube-vip can put a VIP on this host at any time.
+may_hold_vip() {
+  is_running keepalived kube-vip
+}

@@ -1,0 +1,157 @@
+# shellcheck shell=bash
+# Moves a VIP that kube-vip holds as a static pod. This has not been tested with kube-vip itself.
+#
+# kube-vip reads its address only when it starts. So the new VIP gets a second pod, with a lease and
+# ports of its own. That pod stays for good: kubelet would restart it if its manifest got another
+# name, and the new VIP would be gone meanwhile.
+
+# Reads the variables of the container into variable[], and the line of each value into line_of[].
+# shellcheck disable=SC2016 # This is awk.
+readonly AWK_READ_KUBE_VIP='
+  { line[NR] = $0; gsub(/["\047\r]/, "") }
+  $1 == "value:" && name != "" { variable[name] = $2; line_of[name] = NR }
+  { name = ($1 == "-" && $2 == "name:") ? $3 : "" }
+  $1 == "image:" || $2 == "image:" { image = $NF }
+  $1 == "name:" && !line_of["pod"] { variable["pod"] = $2; line_of["pod"] = NR }
+  function is_on(name) { return variable[name] ~ /^(1|[tT]|[tT]rue|TRUE)$/ }
+  function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
+'
+
+# set_kube_vip STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
+# NUMBER tells the second pod from the first. The prefix "-" keeps the old one.
+set_kube_vip() {
+  local stage=$1 file=$2 number=$3
+  local second
+
+  if ! has_config "$file"; then
+    return 0
+  fi
+  second=$(sed -E "s/(-[0-9]+)?([.][a-z]+)?\$/-$number\\2/" <<<"$file")
+  save_original "$file"
+
+  if [[ $stage == reviewed ]]; then
+    remove_manifest "$second"
+  else
+    write_manifest "$second" kube_vip_manifest second "${@:3}" "$(original_of "$file")"
+  fi
+
+  if [[ $stage != closed ]]; then
+    write_manifest "$file" cat "$(original_of "$file")"
+  elif kube_vip_has_services "$(original_of "$file")"; then
+    write_manifest "$file" kube_vip_manifest services "${@:3}" "$(original_of "$file")"
+  else
+    remove_manifest "$file"
+  fi
+}
+
+kube_vip_has_services() {
+  awk "$AWK_READ_KUBE_VIP"' END { exit !is_on("svc_enable") }' "$1"
+}
+
+# write_manifest FILE COMMAND...
+write_manifest() {
+  local file=$1
+  local staged
+
+  if cmp -s "$file" <("${@:2}"); then
+    return 0
+  fi
+  staged=$(staged_path "$file")
+  run_to_file "$staged" "${@:2}"
+  run sync "$staged"
+  record_own_manifest "$file" "$(checksum_of "$staged")"
+  run mv "$staged" "$file"
+}
+
+# remove_manifest FILE
+remove_manifest() {
+  if [[ -e $1 ]]; then
+    record_own_manifest "$1" ''
+    run rm "$1"
+  fi
+}
+
+# record_own_manifest FILE CHECKSUM
+# Later phases then accept this version. A missing file has an empty checksum.
+record_own_manifest() {
+  if is_changing; then
+    printf '%s %s\n' "$2" "$1" >>"$STATE/config-checksums"
+    run sync "$STATE/config-checksums"
+  fi
+}
+
+# kube_vip_manifest ROLE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE FILE
+# Prints the manifest of the "second" pod, or that of a first pod which keeps only its "services".
+kube_vip_manifest() {
+  awk -v role="$1" -v number="$2" -v prefix="$3" -v old_interface="$4" -v new_interface="$5" \
+    -v new_vip="$NEW_API_ADDRESS" "$AWK_READ_KUBE_VIP"'
+    function set(name, value,  first) {
+      if (line_of[name]) {
+        sub(/:.*/, ": \"" value "\"", line[line_of[name]])
+        return
+      }
+      # A new variable follows the address, with the same indentation.
+      first = line_of[address_variable()]
+      added = added substr(line[first - 1], 1, index(line[first - 1], ":")) " " name "\n"
+      added = added substr(line[first], 1, index(line[first], ":")) " \"" value "\"\n"
+    }
+    function numbered(name, default_value,  value) {
+      value = variable[name] != "" ? variable[name] : default_value
+      sub(/-[0-9]+$/, "", value)
+      return value "-" number
+    }
+    function next_port(address) {
+      match(address, /[0-9]+$/)
+      return substr(address, 1, RSTART - 1) (substr(address, RSTART) + 1)
+    }
+    function set_prefix(name,  value) {
+      value = variable[name]
+      if (prefix == "-" || value ~ (new_vip ~ /:/ ? "128" : "32")) return
+      if (sub(/[0-9]+/, prefix, value)) set(name, value)
+    }
+    function make_second_pod() {
+      set(address_variable(), new_vip)
+      set("pod", numbered("pod"))
+      set("vip_leasename", numbered("vip_leasename", "plndr-cp-lock"))
+      metrics = variable["prometheus_server"]
+      set("prometheus_server", next_port(metrics != "" ? metrics : ":2112"))
+      if (variable["health_check_port"] + 0) {
+        set("health_check_port", next_port(variable["health_check_port"]))
+      }
+      if (is_on("svc_enable")) set("svc_enable", "false")
+      if (variable["vip_interface"] == old_interface) set("vip_interface", new_interface)
+      set_prefix("vip_cidr")
+      set_prefix("vip_subnet")
+    }
+    END {
+      if (role == "second") {
+        make_second_pod()
+      } else {
+        set("cp_enable", "false")
+        set(address_variable(), "")
+      }
+      for (n = 1; n <= NR; n++) {
+        print line[n]
+        if (n == line_of[address_variable()]) printf "%s", added
+      }
+    }
+  ' "$6"
+}
+
+# kube_vip_obstacles FILE
+kube_vip_obstacles() {
+  awk_with_addresses "$AWK_READ_KUBE_VIP"'
+    END {
+      if (tolower(variable[address_variable()]) != old_vip) {
+        print "the variable \"address\" is not exactly " old_vip
+      }
+      if (is_on("bgp_enable")) print "two pods cannot share one BGP session"
+      if (image ~ /:v?0[.]([0-5][.]|6[.]0)/) print "kube-vip before 0.6.1 cannot use a second lease"
+      for (n = 1; n <= NR; n++) {
+        if (n != line_of[address_variable()] && moves(line[n])) {
+          print "line " n " has a further address that moves"
+        }
+      }
+    }
+  ' "$1"
+}

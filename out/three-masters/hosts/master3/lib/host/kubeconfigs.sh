@@ -1,0 +1,104 @@
+# shellcheck shell=bash
+# Reads and replaces the servers in kubeconfigs.
+
+# stage_servers DIRECTION FILE...
+# Replaces the server of each kubeconfig, if it is a member's or the API's own address.
+stage_servers() {
+  local direction=$1
+  local file server switched
+
+  for file in "${@:2}"; do
+    for server in $(kubeconfig_hosts "$file"); do
+      switched=$(switched_address "$direction" "$server")
+      if [[ $switched != "$server" ]]; then
+        stage_kubeconfigs "$server" "$switched" "$file"
+      fi
+    done
+  done
+}
+
+# stage_kubeconfigs FROM TO [FROM TO] FILE...
+# Replaces the address in "server:" lines. A file that names another server stays as it is.
+stage_kubeconfigs() {
+  local script=''
+  local file
+
+  while [[ $1 != /* ]]; do
+    script+=${script:+;}$(server_substitution "$1" "$2")
+    shift 2
+  done
+  for file in "$@"; do
+    stage_output "$file" sed -E "$script" "$file"
+  done
+}
+
+# server_substitution FROM TO
+server_substitution() {
+  local from to
+  # Matches the start of a line such as: - server: "https://
+  local before="^([ -]*server: *[\"']?https://)"
+  # Matches what ends the address, so that 192.0.2.1 is not found in 192.0.2.10.
+  local after="([:/\"']|\$)"
+
+  from=$(url_host "$1" | sed 's/[].[]/\\&/g')
+  to=$(url_host "$2")
+  printf 's#%s%s%s#\\1%s\\2#I\n' "$before" "$from" "$after" "$to"
+}
+
+# kubeconfig_hosts FILE...
+# Prints the host name or address of each server in these kubeconfigs. Missing files are skipped.
+kubeconfig_hosts() {
+  kubeconfig_servers "$@" | sed -E 's#^https://([^/]*).*#\1#; s/:[0-9]+$//; s/[][]//g' | sort -u
+}
+
+# kubeconfig_servers FILE...
+kubeconfig_servers() {
+  # Matches: server: "https://192.0.2.1:6443"
+  local server_line="^[ -]*server: *[\"']?(https://[^\"' ]*).*"
+
+  sed -nE "s#$server_line#\\1#p" "$@" 2>/dev/null || true
+}
+
+# Prints "NAME PORT" for each server in this node's kubeconfigs.
+kubeconfig_endpoints() {
+  # Matches "https://api.example.com:6443" and "https://[fd00::1]".
+  local url='^https://(\[[^]]+\]|[^/:]+)(:([0-9]+))?'
+  local server
+
+  for server in $(kubeconfig_servers "$KUBERNETES"/{kubelet,admin}.conf | sort -u); do
+    if [[ $server =~ $url ]]; then
+      printf '%s %s\n' "${BASH_REMATCH[1]}" "${BASH_REMATCH[3]:-443}" | tr -d '[]'
+    fi
+  done
+}
+
+# Prints each server that this host's kubeconfigs reach through a name or a load balancer.
+indirect_servers() {
+  local server
+
+  for server in $(kubeconfig_hosts "$KUBERNETES"/{admin,kubelet}.conf); do
+    if ! contains_word "$server" "${OLD_ADDRESS[@]}" "${NEW_ADDRESS[@]}"; then
+      printf '%s\n' "$server"
+    fi
+  done
+}
+
+# require_independent_kubeconfigs [ENDPOINT_ADDRESS]
+# A client of another member's old address would be cut off when that address is removed.
+require_independent_kubeconfigs() {
+  local address files
+
+  for address in $(moving_old_addresses); do
+    if contains_word "$address" "$OLD" "$@"; then
+      continue
+    fi
+    files=$(grep -lsF "https://$(url_host "$address"):" "$KUBERNETES"/*.conf) || true
+    if [[ -n $files ]]; then
+      problem foreign-kubeconfig "another member's old address $address is the server in:" \
+        "${files//$'\n'/ }"
+      hint 'Point that file to this host or to the load balancer. If all hosts connect to one' \
+        'member, set "endpoint: NAME" in the mapping and render again.'
+      refuse 4
+    fi
+  done
+}

@@ -1,0 +1,231 @@
+# shellcheck shell=bash
+# Checks that a node, or the whole cluster, works as well as it did before the change.
+#
+# A fault is one line of "ID TEXT". preflight saves the faults that it finds, and later phases
+# only warn about those.
+
+# save_baseline node|cluster
+# A later run of preflight must not excuse a fault that this change has caused.
+save_baseline() {
+  local scope=$1
+  local faults
+
+  if ! is_changing || { has_baseline "$scope" && [[ $completed_before != ' preflight ' ]]; }; then
+    return 0
+  fi
+  # A fault counts only if it shows twice.
+  faults=$(find_faults "$scope")
+  if [[ -n $faults ]]; then
+    sleep 2
+    faults=$(find_faults "$scope")
+  fi
+  if [[ $'\n'$faults == *$'\napi '* ]]; then
+    api_has_failed "the state of the $scope"
+    refuse 3
+  fi
+  printf '%s\n' "$faults" >"$STATE/$scope-faults"
+  warn_about_old_faults "$scope"
+}
+
+# has_baseline node|cluster
+has_baseline() {
+  [[ -e $STATE/$1-faults ]]
+}
+
+find_faults() {
+  case $1 in
+    node) node_faults ;;
+    cluster) cluster_faults ;;
+  esac
+}
+
+warn_about_old_faults() {
+  local id text
+
+  while read -r id text; do
+    if [[ -n $id ]]; then
+      note "WARNING: not checked, because it failed before the change: $text [$id]"
+    fi
+  done < <(uniq -f 1 "$STATE/$1-faults" 2>/dev/null)
+}
+
+wait_for_working_node() {
+  wait_for 120 'the Node is Ready, and reaches Services and other nodes' has_no_new_fault node
+}
+
+wait_for_working_cluster() {
+  wait_for 180 'Nodes, DaemonSets, the pod network and Services work' has_no_new_fault cluster
+  warn_about_old_faults cluster
+}
+
+# has_no_new_fault node|cluster
+has_no_new_fault() {
+  local scope=$1
+  local known id text
+  local new=''
+
+  known=" $(cut -d ' ' -f 1 "$STATE/$scope-faults" 2>/dev/null | paste -sd ' ') " || true
+  while read -r id text; do
+    if [[ -n $id && $known != *" $id "* && $new != *"$text" ]]; then
+      new+=${new:+; }$text
+    fi
+  done <<<"$(find_faults "$scope")"
+
+  if [[ -n $new ]]; then
+    problem "$scope-not-working" "$new"
+    hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned, and that the' \
+      "firewalls allow the plugin's traffic between the new addresses."
+    return 1
+  fi
+}
+
+# Up to Kubernetes 1.34, a restart of kubelet makes pods with a readiness probe NotReady for some
+# seconds. On a new kubeadm cluster, both pods of CoreDNS are on the first node.
+warn_about_services_on_one_node() {
+  local services
+
+  services=$(
+    api_table admin_api /apis/discovery.k8s.io/v1/endpointslices \
+      metadata.namespace metadata.labels.kubernetes.io/service-name endpoints.nodeName |
+      awk '
+        $3 != "-" {
+          service = $1 "/" $2
+          split($3, nodes, ",")
+          for (i in nodes) if (!seen[service, nodes[i]]++) count[service]++
+        }
+        END { for (service in count) if (count[service] == 1) print service }
+      ' | sort | awk 'NR <= 20 { print } NR == 21 { print "and more" }' | paste -sd ' '
+  ) || return 0
+  if [[ -n $services ]]; then
+    note 'WARNING: these Services have all their pods on one node, and may pause for some seconds' \
+      "when its kubelet restarts: $services [service-on-one-node]"
+  fi
+}
+
+# ---------------------------------------------------------------------------------------- one node
+
+node_faults() {
+  local ready
+
+  if ! ready=$(own_node status.conditions.Ready.status); then
+    echo 'api no API server answers this node'
+  elif [[ $ready != True ]]; then
+    echo "node-not-ready the Node $(node_name) is not Ready"
+  fi
+  if [[ -z $(api_connections_of kubelet) ]]; then
+    echo 'kubelet-not-connected kubelet has no connection to the API'
+  fi
+  if [[ -n $SERVICE_ADDRESS ]]; then
+    test_service default/kubernetes "$SERVICE_ADDRESS" 443
+  fi
+  flannel_peers | for_each_line test_tunnel
+  endpoint_chain_faults
+}
+
+# test_service NAME ADDRESS PORT
+test_service() {
+  if [[ $(port_state "$2" "$3") != open ]]; then
+    echo "service:$1 the Service $1 does not answer on $2"
+  fi
+}
+
+# ------------------------------------------------------------------------------- the whole cluster
+
+cluster_faults() {
+  node_object_faults || echo 'api the Nodes cannot be read'
+  daemonset_faults || echo 'api the DaemonSets cannot be read'
+  pod_network_faults || echo 'api the pods cannot be read'
+  service_faults || echo 'api the Services cannot be read'
+}
+
+node_object_faults() {
+  local nodes leases name ready
+
+  nodes=$(api_table admin_api /api/v1/nodes metadata.name status.conditions.Ready.status) || return
+  leases=$(api_table admin_api "$LEASES/kube-node-lease/leases" metadata.name spec.renewTime) ||
+    return
+  # A Node stays Ready for a while after its kubelet is cut off, but its Lease ages.
+  leases=" $(older_than 20 <<<"$leases" | cut -d ' ' -f 1 | paste -sd ' ') "
+
+  while read -r name ready; do
+    if ! is_left_out "$name" && [[ $ready != True || $leases == *" $name "* ]]; then
+      echo "node:$name the Node $name is not Ready, or does not renew its Lease"
+    fi
+  done <<<"$nodes"
+}
+
+# A lost node takes one pod from every DaemonSet. Each further pod is a fault of its own, so that
+# one in the baseline does not excuse all others.
+daemonset_faults() {
+  api_table admin_api /apis/apps/v1/daemonsets \
+    metadata.namespace metadata.name status.numberUnavailable |
+    awk -v lost="${#left_out_hosts[@]}" '
+      {
+        name = $1 "/" $2
+        for (pod = lost + 1; pod <= $3 + 0; pod++) {
+          print "daemonset:" name ":" pod, $3, "pods of", name, "are not available"
+        }
+      }
+    '
+}
+
+# Tries up to three pods of each node. A NetworkPolicy can block all of them: then the fault is in
+# the baseline, and that node is reported as not checked.
+pod_network_faults() {
+  api_table admin_api '/api/v1/pods?fieldSelector=status.phase%3DRunning' \
+    spec.nodeName spec.hostNetwork metadata.deletionTimestamp status.podIP |
+    awk '
+      $2 == "-" && $3 == "-" && $4 != "-" && ++count[$1] <= 3 { pods[$1] = pods[$1] " " $4 }
+      END { for (node in pods) print node pods[node] }
+    ' | for_each_line test_pods_of
+}
+
+# test_pods_of NODE ADDRESS...
+# Nothing listens on port 1, so the pod's kernel refuses the connection and no program sees it.
+test_pods_of() {
+  local node=$1
+  local address
+
+  for address in "${@:2}"; do
+    if is_left_out "$node" || answers "$address" 1; then
+      return 0
+    fi
+  done
+  echo "pods:$node no pod on $node answers $HOST"
+}
+
+# Other Services are left alone: a database may count a connection without a login as an attack.
+service_faults() {
+  api_table admin_api '/api/v1/namespaces/kube-system/services?labelSelector=k8s-app%3Dkube-dns' \
+    metadata.name spec.clusterIP |
+    awk '$2 != "None" { print "kube-system/" $1, $2, 53 }' | for_each_line test_service
+}
+
+# A node that the mapping does not list would keep using the old addresses, and be cut off.
+require_all_nodes_in_change() {
+  local nodes name addresses address
+  local unlisted=''
+
+  if ! nodes=$(api_table admin_api /api/v1/nodes metadata.name \
+    status.addresses.InternalIP.address); then
+    api_has_failed 'the Nodes'
+    refuse 3
+    return 0
+  fi
+  while read -r name addresses; do
+    # A member's name can differ from that of its Node.
+    for address in ${addresses//,/ }; do
+      if contains_word "$address" "${OLD_ADDRESS[@]}" "${NEW_ADDRESS[@]}"; then
+        continue 2
+      fi
+    done
+    if ! contains_word "$name" "${NODES[@]}"; then
+      unlisted+=" $name"
+    fi
+  done <<<"$nodes"
+
+  for name in $unlisted; do
+    blocking_reference "node:$name" "the Node $name is not in the mapping, so nothing switches it"
+  done
+  refuse_blocking_references 'Add these Nodes to the mapping, then collect and render again.'
+}

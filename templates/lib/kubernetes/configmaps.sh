@@ -1,0 +1,241 @@
+# shellcheck shell=bash
+# kubeadm's ConfigMaps. kube-proxy on every node connects to the server in its ConfigMap, and
+# "kubeadm join" and "kubeadm upgrade" read the other two.
+
+readonly -a KUBEADM_CONFIGMAPS=(
+  kube-system/kubeadm-config kube-public/cluster-info kube-system/kube-proxy
+)
+
+# What read_configmaps has found: the text of each ConfigMap, and whether kube-proxy is deployed.
+declare -A configmap_text=()
+has_kube_proxy=no
+kube_proxy_has_changed=no
+
+# update_configmaps NAMESPACE/NAME...
+# Replaces the old address of each member that is registered on its new one.
+update_configmaps() {
+  local name
+  local -a pairs=()
+
+  for name in "${active_members[@]}"; do
+    if [[ $ROLE == apiserver ]] || is_registered "$name" "${NEW_ADDRESS[$name]}"; then
+      pairs+=("${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}")
+    fi
+  done
+  rewrite_configmaps "$(configmap_script ${pairs[@]+"${pairs[@]}"})" "$@"
+}
+
+# revert_configmaps NAMESPACE/NAME...
+# Replaces the addresses in the current texts, so that later edits by others are kept.
+revert_configmaps() {
+  local name
+  local -a pairs=()
+
+  if [[ ! -d $STATE/configmaps ]]; then
+    return 0
+  fi
+  for name in "${active_members[@]}"; do
+    # kube-proxy must not be sent to an address that is gone. It never connects to external etcd.
+    if [[ $ROLE == member ]] && ! with_retries api_is_ready "${OLD_ADDRESS[$name]}"; then
+      hint "First add that address to $name again. After narrow, also run there:" \
+        'bash runbook.sh undo narrow'
+      refuse 3
+    fi
+    pairs+=("${NEW_ADDRESS[$name]}" "${OLD_ADDRESS[$name]}")
+  done
+  rewrite_configmaps "$(configmap_script "${pairs[@]}")" "$@"
+  run rm -r "$STATE/configmaps"
+}
+
+# switch_configmaps DIRECTION NAMESPACE/NAME...
+# In a move of the whole cluster, all new addresses answer before the first member moves. Each node
+# restarts its own kube-proxy when it switches. An undo comes after that, so it restarts them all.
+switch_configmaps() {
+  local direction=$1
+  local script
+
+  # shellcheck disable=SC2046 # One address per word.
+  script=$(configmap_script $(address_pairs "$direction"))
+  replace_in_configmaps "$script" "${@:2}"
+  # The directory exists if this host has changed a ConfigMap, now or in an earlier run.
+  if [[ $direction == old && -d $STATE/configmaps ]]; then
+    if [[ $has_kube_proxy == yes ]]; then
+      restart_kube_proxy_on_all_nodes
+    fi
+    run rm -r "$STATE/configmaps"
+  fi
+}
+
+require_configmaps_reverted() {
+  if [[ -d $STATE/configmaps ]]; then
+    problem later-phase-applied "kubeadm's ConfigMaps contain the new addresses"
+    hint 'First run: bash runbook.sh undo cluster'
+    refuse 3
+  fi
+}
+
+# require_readable_configmaps NAMESPACE/NAME...
+require_readable_configmaps() {
+  require 3 read_configmaps "$@"
+}
+
+# configmap_script [FROM TO]...
+# Prints a sed script that replaces whole addresses in the output of read_configmaps.
+configmap_script() {
+  # In these settings an address is a name that tokens, images or certificates carry.
+  local identities='imageRepository|service-account-|api-audiences|oidc-|-allowed-'
+  identities+='|initial-cluster-token|hostname-override'
+
+  printf '%s\n' '/^    "metadata"/,/^}/b'
+  # kubeadm's v1beta4 has "- name: FLAG" in one line and its value in the next.
+  printf '%s\n' "/$identities/ {" '/- name: /n' 'b' '}'
+  whole_address_script "$@"
+}
+
+# read_configmaps NAMESPACE/NAME...
+read_configmaps() {
+  local name json daemonset
+
+  for name in "$@"; do
+    if ! json=$(kubectl_get configmap "$name" --output=json); then
+      kubectl_has_failed configmap "$name"
+      return 1
+    fi
+    configmap_text[$name]=$(split_json_strings <<<"$json")
+  done
+  if ! daemonset=$(kubectl_get daemonset kube-system/kube-proxy --output=name); then
+    kubectl_has_failed daemonset kube-system/kube-proxy
+    return 1
+  fi
+  if [[ -n $daemonset ]]; then
+    has_kube_proxy=yes
+  fi
+}
+
+# In JSON, a whole file is one string. This gives each of its lines a line of its own, for sed and
+# diff. Byte 2 marks such a line break, and byte 3 replaces an escaped backslash.
+split_json_strings() {
+  sed 's/\\\\/\x03/g; s/\\n/\x02\n/g'
+}
+
+join_json_strings() {
+  sed -z 's/\x02\n/\\n/g; s/\x03/\\\\/g'
+}
+
+without_json_marks() {
+  sed 's/\x02$//; s/\x03/\\/g'
+}
+
+# rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
+rewrite_configmaps() {
+  local marker=$STATE/configmaps/kube-proxy.json.new
+
+  replace_in_configmaps "$@"
+  # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
+  if [[ $has_kube_proxy == yes && ($kube_proxy_has_changed == yes || -e $marker) ]]; then
+    run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
+    run rm "$marker"
+  fi
+}
+
+# replace_in_configmaps SED_SCRIPT NAMESPACE/NAME...
+replace_in_configmaps() {
+  local script=$1
+  local name old_text new_text
+
+  require_readable_configmaps "${@:2}"
+  for name in "${@:2}"; do
+    old_text=${configmap_text[$name]-}
+    new_text=$(sed -E -f <(printf '%s\n' "$script") <<<"$old_text")
+    if [[ $new_text != "$old_text" ]]; then
+      replace_configmap "$name" "$old_text" "$new_text"
+      if [[ $name == kube-system/kube-proxy ]]; then
+        kube_proxy_has_changed=yes
+      fi
+    fi
+  done
+}
+
+# replace_configmap NAMESPACE/NAME OLD_TEXT NEW_TEXT
+# The text has the resourceVersion that was read, so the API rejects it after a concurrent edit.
+replace_configmap() {
+  local name=$1 old_text=$2 new_text=$3
+  local file=$STATE/configmaps/${name#*/}.json
+  local line
+
+  heading "Change these lines in the ConfigMap $name"
+  while IFS= read -r line; do
+    note "$line"
+  done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]' | without_json_marks)
+
+  run install -d -m 0700 "$STATE/configmaps"
+  if is_changing; then
+    if [[ ! -e $file ]]; then
+      join_json_strings <<<"$old_text" >"$file"
+    fi
+    join_json_strings <<<"$new_text" >"$file.new"
+  fi
+  # With validation, kubectl would first download the schema of the whole API.
+  run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
+}
+
+# require_configmaps_without ADDRESS...
+# Checks the settings in kubeadm's ConfigMaps to which something connects. certSANs can stay.
+require_configmaps_without() {
+  local api name json status
+
+  if ! api=$(ready_api_address); then
+    problem not-checked 'kube-apiserver is not ready on this host, so nothing was checked'
+    refuse 3
+    return 0
+  fi
+  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
+    status=0
+    json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}") || status=$?
+    if ((status == NOT_FOUND)); then
+      continue
+    elif ((status != 0)); then
+      problem not-checked "the ConfigMap $name cannot be read$(request_error)"
+      refuse 3
+    elif has_server_setting_with "$json" "$@"; then
+      problem configmap-not-updated "the ConfigMap $name still contains $*"
+      hint "Run: kubectl -n ${name%/*} edit configmap ${name#*/}$(restart_advice "$name")"
+      refuse 3
+    fi
+  done
+}
+
+# has_server_setting_with JSON ADDRESS...
+has_server_setting_with() {
+  local json=$1
+  # Matches 'server: https://', and '- https://' in a list of etcd endpoints.
+  local url='(server:|-) +[\\"]*https://'
+  # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
+  local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
+
+  # Without an address, the pattern would match any server.
+  (($# > 1)) || return 1
+  grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
+}
+
+restart_advice() {
+  if [[ $1 == kube-system/kube-proxy ]]; then
+    printf '; kubectl -n kube-system rollout restart daemonset/kube-proxy'
+  fi
+}
+
+# kube-proxy is about to restart, and reads its server from the ConfigMap then.
+require_kube_proxy_configmap_updated() {
+  local json
+
+  # Some installers give kube-proxy a file instead. check-references finds a stale one.
+  if ! json=$(node_api GET /api/v1/namespaces/kube-system/configmaps/kube-proxy 2>/dev/null); then
+    return 0
+  fi
+  # shellcheck disable=SC2046 # One address per word.
+  if has_server_setting_with "$json" $(addresses_left new); then
+    problem configmap-not-updated 'the ConfigMap kube-system/kube-proxy still has the old server'
+    hint "Complete the earlier step on ${active_members[0]} that updates kubeadm's ConfigMaps."
+    refuse 3
+  fi
+}

@@ -1,0 +1,160 @@
+# shellcheck shell=bash
+# The files that a recovery repairs. The original of each is kept in STATE/config/ for the undo.
+
+# stage_former_servers KUBECONFIG...
+stage_former_servers() {
+  local former new
+
+  while read -r former new; do
+    stage_kubeconfigs "$former" "$new" "$@"
+  done < <(api_pairs)
+}
+
+# stage_former_kubelet_addresses FILE...
+stage_former_kubelet_addresses() {
+  local address
+
+  for address in $(former_addresses "$HOST"); do
+    stage_kubelet_files "$address" "$NEW" "$@"
+  done
+}
+
+install_staged_files_and_keep_originals() {
+  local file
+
+  for file in ${staged_files[@]+"${staged_files[@]}"}; do
+    save_original "$file"
+    if is_changing; then
+      printf '%s %s\n' "$(checksum_of "$(staged_path "$file")")" "$file" >>"$STATE/config-checksums"
+      sync "$STATE/config-checksums"
+    fi
+  done
+  install_staged_files
+}
+
+# ----------------------------------------------------------- /etc/hosts, load balancers and the VIP
+
+# repair_config_files VIP_PREFIX
+# None of these files needs a restart of kubelet. The prefix "-" keeps that of the old VIP.
+repair_config_files() {
+  local prefix=$1
+  local kind file
+
+  # cloud-init can put the original /etc/hosts back at a boot.
+  if [[ $(remembered config-files reviewed) == repaired ]]; then
+    if cmp -s /etc/hosts "$STATE/config/etc/hosts"; then
+      stage_config /etc/hosts repaired_hosts_file
+      install_staged_configs
+    fi
+    return 0
+  fi
+  finish_interrupted_overwrite
+  require_known_configs
+  stage_config /etc/hosts repaired_hosts_file
+  for kind in haproxy nginx keepalived kube-vip; do
+    while IFS= read -r file; do
+      stage_config "$file" repaired_config "$kind" "$prefix"
+    done < <(config_files "$kind")
+  done
+  install_and_load_config_files
+  remember config-files repaired
+}
+
+restore_config_files() {
+  local file
+
+  finish_interrupted_overwrite
+  remember config-files reviewed
+  while IFS= read -r file; do
+    stage_original "$file"
+  done < <(config_files hosts haproxy nginx keepalived kube-vip)
+  install_and_load_config_files
+}
+
+install_and_load_config_files() {
+  local kind
+
+  pending_reloads=$(remembered reloads '')
+  for kind in haproxy nginx keepalived; do
+    if [[ -n $(staged_files_of "$kind") ]]; then
+      pending_reloads+=" $kind "
+    fi
+  done
+  remember reloads "$pending_reloads"
+  install_staged_configs
+  for kind in haproxy nginx keepalived; do
+    start_failed_service "$kind"
+  done
+  reload_if_changed haproxy nginx keepalived
+}
+
+# start_failed_service KIND
+# A program that was to listen on a former address has not started at the boot.
+start_failed_service() {
+  local kind=$1
+
+  if [[ $VERB == undo || $pending_reloads != *" $kind "* || -n $(main_processes_of "$kind") ]]; then
+    return 0
+  fi
+  pending_reloads=${pending_reloads//" $kind "/}
+  if systemctl is-enabled -q "$kind" 2>/dev/null; then
+    run_and_ignore_failure systemctl reset-failed "$kind.service"
+    run systemctl restart "$kind.service"
+  fi
+  remember reloads "$pending_reloads"
+}
+
+# repaired_config KIND VIP_PREFIX FILE
+repaired_config() {
+  local kind=$1 prefix=$2 file=$3
+
+  # shellcheck disable=SC2016 # This is awk.
+  awk -v pairs="$(unnamed_pairs | paste -sd ' ')" -v kind="$kind" -v prefix="$prefix" \
+    -v vip="$NEW_API_ADDRESS" "$AWK_RENUMBER"'
+    {
+      text = renumber($0)
+      # A VIP without a subnet keeps its prefix length.
+      has_subnet = text ~ (vip "/[0-9]") && text !~ (vip (vip ~ /:/ ? "/128" : "/32"))
+      if (kind == "keepalived" && prefix != "-" && has_subnet) {
+        sub(vip "/[0-9]+", vip "/" prefix, text)
+      }
+      print text
+    }
+  ' "$file"
+}
+
+# -------------------------------------------------------------------------------------------- undo
+
+# Stages the original of every file that this recovery has written.
+stage_originals() {
+  local file
+
+  while IFS= read -r file; do
+    stage_original "$file"
+  done < <(cut -d ' ' -f 2- "$STATE/config-checksums" 2>/dev/null | awk '!seen[$0]++')
+}
+
+# stage_original FILE
+stage_original() {
+  local file=$1
+  local original=$STATE/config$file
+
+  if [[ ! -f $original ]] || cmp -s "$file" "$original"; then
+    return 0
+  fi
+  if ! is_own_version "$file" "$(checksum_of "$file")"; then
+    problem file-changed "$file has been edited since this recovery wrote it"
+    hint "Put the old addresses into it yourself. The original is $original. Then delete that" \
+      'copy, and run the same command again.'
+    refuse 4
+    return 0
+  fi
+  stage_output "$file" cat "$original"
+}
+
+# A later run of the recovery must save the files as they are then.
+retire_originals() {
+  if [[ -d $STATE/config ]]; then
+    run mv "$STATE/config" "$STATE/config.$(date +%s)"
+  fi
+}
