@@ -123,8 +123,7 @@ set_active_members() {
   left_out_hosts=("$@")
   for name in "$@"; do
     # NODES has the workers too, in a move of the whole cluster.
-    if [[ $name == "$HOST" ]] ||
-      ! contains_word "$name" "${MEMBERS[@]}" ${NODES[@]+"${NODES[@]}"}; then
+    if [[ $name == "$HOST" ]] || ! contains_word "$name" "${NODES[@]}"; then
       problem unknown-member "--without '$name': no other member has this name"
       hint "The members are: ${MEMBERS[*]}"
       fail 2

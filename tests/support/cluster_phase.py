@@ -9,9 +9,9 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcd_renumber.render.library import library_checksum
 from etcd_renumber.rehearsal.driver import KILL_SCRIPT
 from etcd_renumber.rehearsal.lab.process import CommandResult
+from etcd_renumber.render.library import library_checksum
 from harness import command_coverage
 from harness.scenario import Scenario
 from tests.support.api_server import ApiServer

@@ -218,7 +218,9 @@ class BootedWorker:
         )
 
     def completed(self) -> list[str]:
-        script = f"source /opt/workers/lib/core/progress.sh; completed_phases {self.change.state_directory}/journal.jsonl"
+        script = (
+            f"source /opt/workers/lib/core/progress.sh; completed_phases {self.change.state_directory}/journal.jsonl"
+        )
         return self.node.run_or_fail(["bash", "-c", script]).split()
 
     def undeclared_commands(self) -> list[str]:

@@ -52,7 +52,9 @@ PLACEHOLDERS = {
         r"\t--endpoints=[^\t]+\t--cacert={ca}\t--cert={cert}\t--key={key}"
     ),
     # The sed scripts that edit a kubeconfig's server, and that add kubelet's --node-ip or remove it again.
-    "SERVER_SCRIPT": r"s#\^\(\[ -\]\*server: [^#\t]*https://\){at_old_server_in_sed}\([^#\t]*#\\1{at_new_server}\\2#I",
+    "SERVER_SCRIPT": (
+        r"(?:s#\^\(\[ -\]\*server: [^#\t]*https://\){at_old_server_in_sed}\([^#\t]*#\\1{at_new_server}\\2#I;?)+"
+    ),
     "ADD_NODE_IP": r's#\^\(KUBELET_KUBEADM_ARGS="\[\^"\]\*\)"#\\1 --node-ip={new}"#',
     "REMOVE_NODE_IP": r's# --node-ip={old_in_sed}"#"#',
     "FLANNEL_ADDRESS": r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)",
@@ -77,7 +79,7 @@ PLACEHOLDERS = {
     "SERVICE": r"[^\t/]+\.service",
     "OBJECT": r"[a-z0-9.-]+",
     # For a recovery. The sed script replaces a former address in a kubeconfig or in kubelet's settings.
-    "FORMER_SCRIPT": (r"s#[^#\t]*{any_former_in_sed}[^#\t]*#(?:\\1{at_new_server}\\2#I|\\1\\4{new}\\6#gI)"),
+    "FORMER_SCRIPT": r"(?:s#[^#\t]*{any_former_in_sed}[^#\t]*#(?:\\1{at_new_server}\\2#I|\\1\\4{new}\\6#gI);?)+",
     "ENDPOINT_KIND": "haproxy|nginx|keepalived|kube-vip",
     "IPTABLES": "ip6?tables",
     "NAT_NAME": "etcd_renumber(?:_peers)?",

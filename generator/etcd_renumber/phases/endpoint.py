@@ -11,7 +11,6 @@ KUBE_VIP_MANIFEST = "/etc/kubernetes/manifests/FILE"
 STAGED_KUBE_VIP_MANIFEST = "/etc/kubernetes/manifests/.FILE.etcd-renumber"
 
 INSTALL_AND_RELOAD = (
-    Command("sync {state}/endpoint.note"),
     # A file that a static pod has mounted is overwritten in place.
     Command(f"cp {STAGED} DIR/FILE"),
     Command("sync DIR/FILE"),
@@ -29,7 +28,6 @@ def _change_to(stage: str) -> tuple[Command, ...]:
     return (
         *stage_config(*(["cat"] if stage == "reviewed" else editors)),
         *(Command(f"{editor} {ORIGINAL} >{STAGED_KUBE_VIP_MANIFEST}") for editor in (*manifests, "cat")),
-        Command("sync {state}/config-checksums"),
         Command(f"rm {KUBE_VIP_MANIFEST}"),
         *INSTALL_AND_RELOAD,
     )

@@ -10,7 +10,9 @@ from etcd_renumber.phases.shared_commands import (
     ADD_ROUTES,
     REMOVE_ROUTE,
     REWRITE_ADDRESS,
+    STAGE_HOST_ENTRIES,
     UNMASK_MANIFEST,
+    UNSTAGE_HOST_ENTRIES,
     stage_and_install,
 )
 
@@ -49,8 +51,8 @@ MOVE = Phase(
     hosts="moving members",
     description="Restarts {services} on {new}. On this host, the outage normally lasts less than 30 s.",
     rollback="`bash runbook.sh undo move`",
-    commands=(*STOP, *START, *OPTIONAL_COMMANDS, UNMASK_MANIFEST),
-    undo_commands=(*STOP, *START, *OPTIONAL_COMMANDS),
+    commands=(*STOP, *START, *OPTIONAL_COMMANDS, *STAGE_HOST_ENTRIES, UNMASK_MANIFEST),
+    undo_commands=(*STOP, *START, *OPTIONAL_COMMANDS, *UNSTAGE_HOST_ENTRIES),
     undo_swaps_addresses=True,
     when=lambda topology: not topology.one_address_at_a_time,
 )
@@ -62,13 +64,13 @@ LEAVE = replace(
     template="member/leave",
     description="Registers {new} and stops {services}. The outage lasts until the next two steps have run.",
     rollback="`bash runbook.sh undo leave`",
-    commands=(*STOP, *_optional(START), *OPTIONAL_COMMANDS),
+    commands=(*STOP, *_optional(START), *OPTIONAL_COMMANDS, *STAGE_HOST_ENTRIES),
     when=lambda topology: topology.one_address_at_a_time,
 )
 
 MOVE_AFTER_LEAVE = replace(
     MOVE,
     description="Starts {services} on {new}.",
-    commands=(*_optional(STOP), *START, *OPTIONAL_COMMANDS),
+    commands=(*_optional(STOP), *START, *OPTIONAL_COMMANDS, *STAGE_HOST_ENTRIES),
     when=LEAVE.when,
 )

@@ -75,8 +75,8 @@ WITHDRAW_API_SERVER = (
 
 MOVE = replace(
     move.MOVE,
-    commands=(*move.MOVE.commands, *WITHDRAW_API_SERVER, *STAGE_HOST_ENTRIES),
-    undo_commands=(*move.MOVE.undo_commands, *WITHDRAW_API_SERVER, *UNSTAGE_HOST_ENTRIES),
+    commands=(*move.MOVE.commands, *WITHDRAW_API_SERVER),
+    undo_commands=(*move.MOVE.undo_commands, *WITHDRAW_API_SERVER),
 )
 
 SWITCH_COMMANDS = (

@@ -37,7 +37,7 @@ REPAIR_FILES = (
     *KEEP_ORIGINAL,
     *stage_and_install(
         "sed -E FORMER_SCRIPT DIR/FILE",
-        f"repaired_hosts_file {ORIGINAL}",
+        "renumbered_hosts_file /etc/hosts new",
         f"repaired_config ENDPOINT_KIND VIP_PREFIX {ORIGINAL}",
     ),
     *LOAD_CONFIG_FILES,

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
-from etcd_renumber.phases.shared_commands import REWRITE_ADDRESS, stage_and_install
+from etcd_renumber.phases.shared_commands import (
+    REWRITE_ADDRESS,
+    STAGE_HOST_ENTRIES,
+    UNSTAGE_HOST_ENTRIES,
+    stage_and_install,
+)
 
 MANIFESTS = "/etc/kubernetes/manifests"
 STOP_STATIC_PODS = (
@@ -48,7 +53,7 @@ QUIESCE = Phase(
     ),
     rollback="`bash runbook.sh undo quiesce`",
     commands=STOP_STATIC_PODS,
-    undo_commands=(*stage_and_install(*REWRITE_ADDRESS), *START_STATIC_PODS),
+    undo_commands=(*stage_and_install(*REWRITE_ADDRESS), *UNSTAGE_HOST_ENTRIES, *START_STATIC_PODS),
     undo_swaps_addresses=True,
 )
 
@@ -70,6 +75,7 @@ RESTORE = Phase(
         Command("chown -R --reference={data} {aside}/part/member"),
         Command("mv -T {aside}/part/member {aside}/new-HEX"),
         *stage_and_install(*REWRITE_ADDRESS),
+        *STAGE_HOST_ENTRIES,
         Command("install -d -m 0700 {aside}/old-HEX"),
         Command("mv -T {data}/member {aside}/old-HEX"),
         Command("mv -T {aside}/new-HEX {data}/member", required=True),

@@ -33,8 +33,16 @@ def stage_config(*editors: str) -> tuple[Command, ...]:
     return (*SAVE_ORIGINAL, *stage_and_install(*(f"{editor} {ORIGINAL}" for editor in editors)))
 
 
-STAGE_HOST_ENTRIES = (*SAVE_ORIGINAL, *stage_and_install("replace_addresses new /etc/hosts"))
-UNSTAGE_HOST_ENTRIES = stage_and_install("replace_addresses old /etc/hosts", "cat {state}/config/etc/hosts")
+def _edit_hosts_file(direction: str) -> tuple[Command, ...]:
+    editor = f"renumbered_hosts_file /etc/hosts {direction}"
+    return stage_and_install(editor, editor + " {host}")
+
+
+STAGE_HOST_ENTRIES = (
+    *(Command(command.pattern.replace("{config}", "/etc/hosts")) for command in SAVE_ORIGINAL),
+    *_edit_hosts_file("new"),
+)
+UNSTAGE_HOST_ENTRIES = (*_edit_hosts_file("old"), *stage_and_install("cat {state}/config/etc/hosts"))
 
 DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system/pods/OBJECT")
 DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")

@@ -50,7 +50,7 @@ addresses_behind_name() {
   local listed
 
   # getent returns only the first entry of /etc/hosts.
-  listed=$(without_comments /etc/hosts | grep -wF "$name" | awk '{ print $1 }') || true
+  listed=$(addresses_in_hosts_file /etc/hosts "$name")
   if [[ -z $listed ]]; then
     resolve "$name"
   elif [[ $UPDATES_HOSTS_FILE == no || $listed != "$OLD" ]]; then
@@ -67,7 +67,7 @@ require_new_beside_old() {
   for name in "${active_members[@]}"; do
     old=${OLD_ADDRESS[$name]}
     new=${NEW_ADDRESS[$name]}
-    if mentions "$text" "$old" "$port" && ! mentions "$text" "$new" "$port"; then
+    if mentions_server "$text" "$old" "$port" && ! mentions_server "$text" "$new" "$port"; then
       problem endpoint-not-updated "$place leads to $old, but not to $new"
       hint "Add $new there, and reload the program that reads it."
       refuse 3
@@ -106,7 +106,7 @@ is_configured_here() {
       return 0
     fi
     while IFS= read -r file; do
-      if mentions "$(without_comments "$file")" "$address"; then
+      if mentions_server "$(without_comments "$file")" "$address"; then
         return 0
       fi
     done < <(balancer_files)

@@ -56,8 +56,6 @@ require_endpoint_not_past() {
 begin_endpoint_stage() {
   if [[ $VERB == apply && $(endpoint_stage) != "$1" ]]; then
     remember endpoint "$1"
-    # After a power failure, the undo must still know that it has work to do.
-    run sync "$STATE/endpoint.note"
   fi
 }
 

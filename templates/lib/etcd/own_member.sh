@@ -67,10 +67,14 @@ save_snapshot_on_first_of() {
 
 # Saves the member list for the change ticket.
 save_member_list() {
+  local list
+
   if ! is_changing || grep -qs '^member' "$STATE/before.txt"; then
     return 0
   fi
-  if ! print_member_list >"$STATE/before.txt"; then
+  if list=$(print_member_list); then
+    write_state_file "$STATE/before.txt" "$list"$'\n'
+  else
     note 'WARNING: the member list could not be saved for the change ticket. [not-checked]'
   fi
 }

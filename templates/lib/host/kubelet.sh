@@ -45,17 +45,21 @@ start_kubelet() {
 # stage_kubelet_files FROM TO FILE...
 # Replaces the address in --node-ip, --address, "address:" and "healthzBindAddress:". It covers
 # the given files, and any other file that kubelet's service reads, as with Kubespray or KubeKey.
+# FROM can be a list of addresses.
 stage_kubelet_files() {
   local from=$1 to=$2
-  local file
+  local script=''
+  local address file
   # Groups 1 to 3 match the name of the setting.
   local setting='(--(node-ip|address)[= ]|^(address|healthzBindAddress): *)'
   # Groups 4 and 5 match an opening quote, and earlier addresses as in --node-ip="fd00::1,FROM".
   local before="([\"']?([^ \"']*,)?)"
   # Group 6 matches what ends the address, so that 192.0.2.1 is not found in 192.0.2.10.
   local after="([ ,\"']|\$)"
-  local script="s#${setting}${before}${from//./\\.}${after}#\\1\\4${to}\\6#gI"
 
+  for address in $from; do
+    script+="${script:+;}s#${setting}${before}${address//./\\.}${after}#\\1\\4${to}\\6#gI"
+  done
   # If the service was edited, load it now, so that the edit is first tried while etcd still runs.
   if [[ $VERB != verify && $(systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
     run systemctl daemon-reload

@@ -27,7 +27,7 @@ reload_changed_services() {
   for service in "$@"; do
     mapfile -t files < <(unit_files_of "$service")
     if [[ $(systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
-      grep -qswF -e "$OLD" -e "$NEW" /dev/null ${files[@]+"${files[@]}"}; then
+      mentions "$(cat /dev/null ${files[@]+"${files[@]}"} 2>/dev/null)" "$OLD" "$NEW"; then
       run systemctl daemon-reload
       return 0
     fi

@@ -58,7 +58,7 @@ in_kubeconfigs() {
 in_hosts_file() {
   local address
 
-  if address=$(first_mentioned "$(without_comments /etc/hosts)" "$@"); then
+  if address=$(first_mentioned "$(addresses_in_hosts_file /etc/hosts)" "$@"); then
     blocking_reference hosts "/etc/hosts contains $address"
   fi
 }
@@ -79,17 +79,17 @@ in_connections() {
 
 # A load balancer skips a backend that is gone, so only a missing new backend is a fault.
 in_load_balancers() {
-  local file text name
+  local file text former new
 
   while IFS= read -r file; do
     text=$(without_comments "$file")
-    for name in "${active_members[@]}"; do
-      if contains_word "${OLD_ADDRESS[$name]}" "$@" && mentions "$text" "${OLD_ADDRESS[$name]}" \
-        "$API_PORT" && ! mentions "$text" "${NEW_ADDRESS[$name]}" "$API_PORT"; then
-        blocking_reference "balancer:$file" "$file lacks the backend ${NEW_ADDRESS[$name]}"
+    while read -r former new; do
+      if contains_word "$former" "$@" && mentions_server "$text" "$former" "$API_PORT" &&
+        ! mentions_server "$text" "$new" "$API_PORT"; then
+        blocking_reference "balancer:$file" "$file lacks the backend $new"
         break
       fi
-    done
+    done <<<"$(address_pairs new "${active_members[@]}")"
   done < <(balancer_files)
 }
 
@@ -140,9 +140,6 @@ in_network_configuration() {
     return 0
   fi
   while IFS= read -r file; do
-    if ! is_backup_file "$file" && mentions "$(without_comments "$file")" "$OLD"; then
-      blocking_reference "network:$file" "$file contains $OLD"
-    fi
-  done < <(grep -rslwF "$OLD" /etc/{netplan,network,NetworkManager,systemd/network} \
-    /etc/sysconfig/network*)
+    blocking_reference "network:$file" "$file contains $OLD"
+  done < <(network_files_with "$OLD")
 }

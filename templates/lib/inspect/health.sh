@@ -23,7 +23,7 @@ save_baseline() {
     api_has_failed "the state of the $scope"
     refuse 3
   fi
-  printf '%s\n' "$faults" >"$STATE/$scope-faults"
+  write_state_file "$STATE/$scope-faults" "$faults"$'\n'
   warn_about_old_faults "$scope"
 }
 

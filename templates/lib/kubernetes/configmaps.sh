@@ -15,21 +15,20 @@ kube_proxy_has_changed=no
 # Replaces the old address of each member that is registered on its new one.
 update_configmaps() {
   local name
-  local -a pairs=()
+  local pairs=''
 
   for name in "${active_members[@]}"; do
     if [[ $ROLE == apiserver ]] || is_registered "$name" "${NEW_ADDRESS[$name]}"; then
-      pairs+=("${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}")
+      pairs+=$(address_pairs new "$name")$'\n'
     fi
   done
-  rewrite_configmaps "$(configmap_script ${pairs[@]+"${pairs[@]}"})" "$@"
+  rewrite_configmaps "$pairs" "$@"
 }
 
 # revert_configmaps NAMESPACE/NAME...
 # Replaces the addresses in the current texts, so that later edits by others are kept.
 revert_configmaps() {
   local name
-  local -a pairs=()
 
   if [[ ! -d $STATE/configmaps ]]; then
     return 0
@@ -41,9 +40,8 @@ revert_configmaps() {
         'bash runbook.sh undo narrow'
       refuse 3
     fi
-    pairs+=("${NEW_ADDRESS[$name]}" "${OLD_ADDRESS[$name]}")
   done
-  rewrite_configmaps "$(configmap_script "${pairs[@]}")" "$@"
+  rewrite_configmaps "$(address_pairs old "${active_members[@]}")" "$@"
   run rm -r "$STATE/configmaps"
 }
 
@@ -52,11 +50,8 @@ revert_configmaps() {
 # restarts its own kube-proxy when it switches. An undo comes after that, so it restarts them all.
 switch_configmaps() {
   local direction=$1
-  local script
 
-  # shellcheck disable=SC2046 # One address per word.
-  script=$(configmap_script $(address_pairs "$direction"))
-  replace_in_configmaps "$script" "${@:2}"
+  replace_in_configmaps "$(address_pairs "$direction")" "${@:2}"
   # The directory exists if this host has changed a ConfigMap, now or in an earlier run.
   if [[ $direction == old && -d $STATE/configmaps ]]; then
     if [[ $has_kube_proxy == yes ]]; then
@@ -79,17 +74,20 @@ require_readable_configmaps() {
   require 3 read_configmaps "$@"
 }
 
-# configmap_script [FROM TO]...
-# Prints a sed script that replaces whole addresses in the output of read_configmaps.
-configmap_script() {
+# renumbered_configmap PAIRS
+# Reads a text of read_configmaps, and prints it with the addresses in its data replaced.
+renumbered_configmap() {
   # In these settings an address is a name that tokens, images or certificates carry.
   local identities='imageRepository|service-account-|api-audiences|oidc-|-allowed-'
   identities+='|initial-cluster-token|hostname-override'
 
-  printf '%s\n' '/^    "metadata"/,/^}/b'
-  # kubeadm's v1beta4 has "- name: FLAG" in one line and its value in the next.
-  printf '%s\n' "/$identities/ {" '/- name: /n' 'b' '}'
-  whole_address_script "$@"
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_addresses "$1" -v identities="$identities" '
+    /^    "metadata"/ { in_metadata = 1 }
+    { print (in_metadata || is_value || $0 ~ identities ? $0 : renumber($0)) }
+    # In v1beta4, kubeadm has "- name: FLAG" in one line and its value in the next.
+    { is_value = ($0 ~ identities && /- name: /) }
+  ' -
 }
 
 # read_configmaps NAMESPACE/NAME...
@@ -126,7 +124,7 @@ without_json_marks() {
   sed 's/\x02$//; s/\x03/\\/g'
 }
 
-# rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
+# rewrite_configmaps PAIRS NAMESPACE/NAME...
 rewrite_configmaps() {
   local marker=$STATE/configmaps/kube-proxy.json.new
 
@@ -138,15 +136,15 @@ rewrite_configmaps() {
   fi
 }
 
-# replace_in_configmaps SED_SCRIPT NAMESPACE/NAME...
+# replace_in_configmaps PAIRS NAMESPACE/NAME...
 replace_in_configmaps() {
-  local script=$1
+  local pairs=$1
   local name old_text new_text
 
   require_readable_configmaps "${@:2}"
   for name in "${@:2}"; do
     old_text=${configmap_text[$name]-}
-    new_text=$(sed -E -f <(printf '%s\n' "$script") <<<"$old_text")
+    new_text=$(renumbered_configmap "$pairs" <<<"$old_text")
     if [[ $new_text != "$old_text" ]]; then
       replace_configmap "$name" "$old_text" "$new_text"
       if [[ $name == kube-system/kube-proxy ]]; then
@@ -169,12 +167,10 @@ replace_configmap() {
   done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]' | without_json_marks)
 
   run install -d -m 0700 "$STATE/configmaps"
-  if is_changing; then
-    if [[ ! -e $file ]]; then
-      join_json_strings <<<"$old_text" >"$file"
-    fi
-    join_json_strings <<<"$new_text" >"$file.new"
+  if [[ ! -e $file ]]; then
+    write_state_file "$file" "$(join_json_strings <<<"$old_text")"$'\n'
   fi
+  write_state_file "$file.new" "$(join_json_strings <<<"$new_text")"$'\n'
   # With validation, kubectl would first download the schema of the whole API.
   run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
 }
@@ -213,9 +209,7 @@ has_server_setting_with() {
   # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
   local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
 
-  # Without an address, the pattern would match any server.
-  (($# > 1)) || return 1
-  grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
+  mentions "$(grep -oiE "($url|$plain)[^ \\\\]+" <<<"$json")" "${@:2}"
 }
 
 restart_advice() {

@@ -51,9 +51,7 @@ repair_tunnel_annotations() {
     if [[ $value == */* ]]; then
       new_value=$NEW_CIDR
     fi
-    if is_changing; then
-      printf '%s %s\n' "$name" "$value" >>"$STATE/annotations"
-    fi
+    append_to_state_file "$STATE/annotations" "$name $value"
     annotate_node "$name" "$new_value"
   done
 }

@@ -203,7 +203,7 @@ update_peer_url() {
 delete_former_api_server_leases() {
   local former key
 
-  for former in $(former_pairs "${MEMBERS[@]}" | cut -d ' ' -f 1); do
+  for former in $(former_addresses "${MEMBERS[@]}"); do
     key=/registry/masterleases/$former
     if [[ -n $(revision_of_key "$key") ]]; then
       try_etcdctl 5 "$(local_endpoint)" del "$key"

@@ -126,9 +126,7 @@ restart_networkd() {
     drop_ins+=("/run/systemd/network/$name.d/zz-etcd-renumber.conf")
   done < <(sed -n 's#^NETWORK_FILE=.*/##p' /run/systemd/netif/links/* | tr -d '"' | sort -u)
 
-  if is_changing; then
-    printf '[Network]\nKeepConfiguration=yes\n' >"$STATE/keep-configuration.conf"
-  fi
+  write_state_file "$STATE/keep-configuration.conf" $'[Network]\nKeepConfiguration=yes\n'
   for file in "${drop_ins[@]}"; do
     run install -D -m 0644 "$STATE/keep-configuration.conf" "$file"
   done

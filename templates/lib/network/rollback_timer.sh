@@ -46,12 +46,8 @@ record_rollback() {
   local file=$STATE/$1.rollback
   local commands=$2
 
-  if is_changing; then
-    commands+=$'\n'$(cat "$file" 2>/dev/null || true)
-    sed '/^$/d' <<<"$commands" | sort -u >"$file.part"
-    sync "$file.part"
-    mv "$file.part" "$file"
-  fi
+  commands+=$'\n'$(cat "$file" 2>/dev/null || true)
+  write_state_file "$file" "$(sed '/^$/d' <<<"$commands" | sort -u)"$'\n'
 }
 
 # recorded_routes PHASE

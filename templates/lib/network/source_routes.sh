@@ -136,7 +136,7 @@ remove_unneeded_routes_from() {
         continue
       fi
       put_route "${route[@]}"
-      printf '%s\n' "$destination" >>"$STATE/kept-routes"
+      append_to_state_file "$STATE/kept-routes" "$destination"
     fi
     note "KEPT: this route is still needed. Make it permanent: ip route add ${route[*]}"
   done < <(our_routes_from "$source")
@@ -147,7 +147,7 @@ route_is_needed() {
   local destination=$1 source=$2
 
   # shellcheck disable=SC2046 # One address per word.
-  if contains_word "$destination" local $(moving_old_addresses); then
+  if contains_word "$destination" local $(former_addresses); then
     return 1
   fi
   ! uses_source "$destination" "$source"

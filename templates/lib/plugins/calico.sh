@@ -81,7 +81,7 @@ require_switchable_calico() {
     api_has_failed 'the Nodes'
     refuse 3
   # Calico may use another network, which this change does not touch.
-  elif grep -qwFf <(addresses_left new) <(cut -d ' ' -f 3 <<<"$nodes"); then
+  elif mentions "$(cut -d ' ' -f 3 <<<"$nodes")" "$(addresses_left new)"; then
     calico_needs_node_method=yes
     require_calico_on_node_addresses "$nodes"
     require_changeable_calico_method
@@ -244,13 +244,8 @@ set_calico_tunnel_sources() {
 # Prints both addresses of each node that moves, as subnets of one address.
 moving_node_cidrs() {
   local prefix=$((FAMILY == 6 ? 128 : 32))
-  local name
 
-  for name in "${NODES[@]}"; do
-    if [[ ${OLD_ADDRESS[$name]} != "${NEW_ADDRESS[$name]}" ]]; then
-      printf '%s\n' "${OLD_ADDRESS[$name]}/$prefix" "${NEW_ADDRESS[$name]}/$prefix"
-    fi
-  done
+  address_pairs new "${NODES[@]}" | tr ' ' '\n' | sed "s#\$#/$prefix#"
 }
 
 # ---------------------------------------------------------------------------------------- one node

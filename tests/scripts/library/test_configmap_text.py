@@ -14,8 +14,8 @@ from tests.support.lib_call import call
 REWRITE = r"""
 kubectl() { cat "$STATE/../object.json"; }
 read_configmaps kube-public/cluster-info
-script=$(configmap_script 10.0.0.1 10.9.0.1 10.0.0.2 10.9.0.2 fd00:a::1 fd00:b::1)
-sed -E "$script" <<<"${configmap_text[kube-public/cluster-info]}" | join_json_strings
+pairs=$(printf '%s %s\n' 10.0.0.1 10.9.0.1 10.0.0.2 10.9.0.2 fd00:a::1 fd00:b::1)
+renumbered_configmap "$pairs" <<<"${configmap_text[kube-public/cluster-info]}" | join_json_strings
 """
 CASES = {
     "an address in a URL": ("a: https://10.0.0.1:6443/x\n", "a: https://10.9.0.1:6443/x\n"),

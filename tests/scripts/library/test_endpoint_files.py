@@ -269,9 +269,9 @@ def kube_vip_pods(tmp: Path, stage: str) -> dict[str, dict[str, str]]:
     code = f"""has_config() {{ :; }}
         set_kube_vip {stage} {manifest} {SETTINGS}
         for file in {manifest.parent}/*; do
-          cmp -s "$file" "$(original_of {manifest})" || is_own_manifest "$file"
+          cmp -s "$file" "$(original_of {manifest})" || is_own_version "$file"
         done
-        [[ -e {manifest} ]] || is_own_manifest {manifest}"""
+        [[ -e {manifest} ]] || is_own_version {manifest}"""
     result = call(tmp, VIP_MOVES + code)
     assert result.returncode == 0, result.stderr
     pods = [yaml.safe_load(path.read_text()) for path in manifest.parent.iterdir()]

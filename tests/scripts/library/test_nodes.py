@@ -60,24 +60,6 @@ def test_a_truncated_response_is_not_a_list(tmp_path: Path) -> None:
     assert output_of(tmp_path, code) == ["failed"]
 
 
-@pytest.mark.parametrize(
-    ("before", "after"),
-    [
-        ("server 192.168.100.10 192.168.100.10:6443", "server 192.168.110.10 192.168.110.10:6443"),
-        ("192.168.100.1 192.168.100.12 192.168.100.100", "192.168.110.1 192.168.100.12 192.168.100.100"),
-        (
-            "https://192.168.100.5/readyz ip-192.168.100.5.nip.io",
-            "https://192.168.110.5/readyz ip-192.168.100.5.nip.io",
-        ),
-    ],
-)
-def test_only_whole_addresses_that_move_are_replaced(tmp_path: Path, before: str, after: str) -> None:
-    (tmp_path / "before").write_text(before + "\n")
-    (tmp_path / "after").write_text(after + "\n")
-    code = f"replace_addresses new {tmp_path}/before\nreplace_addresses old {tmp_path}/after"
-    assert output_of(tmp_path, code) == [after, before]
-
-
 def test_an_old_address_that_stays_does_not_depart(tmp_path: Path) -> None:
     departing = output_of(tmp_path, "old_address_stays master2\ndeparting_addresses")
     assert departing == ["192.168.100.10", "192.168.100.1", "192.168.100.5"]

@@ -30,7 +30,10 @@ FILES = ("etcd.yaml", "peer.crt", "etcdctl", "data/member/snap/db", "data/member
 # Library code, and the names of the files that it renames. A directory stands for the files in it.
 WRITERS = {
     "staged file": ("stage_output $WORK/etcd.yaml echo new; install_staged_files", [".etcd.yaml.etcd-renumber"]),
-    "new manifest": ("write_manifest $WORK/kube-vip.yaml echo new", [".kube-vip.yaml.etcd-renumber"]),
+    "new manifest": (
+        "write_manifest $WORK/kube-vip.yaml echo new",
+        [".kube-vip.yaml.etcd-renumber", "config-checksums.part"],
+    ),
     "original of a configuration": ("save_original $WORK/etcd.yaml", ["etcd.yaml.part"]),
     "backup": (
         'reviewed_files() { echo "checksum $WORK/etcd.yaml"; }; CERTIFICATES=("$WORK/peer.crt")\n'
@@ -42,6 +45,15 @@ WRITERS = {
         [".etcdctl"],
     ),
     "copy of etcd's data": ("DATA_DIR=$WORK/data WAL_DIR=$WORK/data/member/wal; copy_etcd_data", ["0.wal", "db"]),
+    "note": ("remember switched new; forget switched", ["switched.note.part"] * 2),
+    "baseline": ("node_faults() { :; }; save_baseline node", ["node-faults.part"]),
+    "allowed reference": ("allowed_references=(hosts); blocking_reference hosts text", ["allowed-references.part"]),
+    "member list": ("print_member_list() { echo member; }; save_member_list", ["before.txt.part"]),
+    "ConfigMap": ("kubectl() { :; }; replace_configmap a/b old new", ["b.json.new.part", "b.json.part"]),
+    "former annotation": (
+        "own_node() { echo $OLD - -; }; node_api() { :; }; repair_tunnel_annotations",
+        ["annotations.part"],
+    ),
     "rollback commands": ("record_rollback gateway 'route replace default'", ["gateway.rollback.part"]),
 }
 
@@ -73,6 +85,13 @@ def test_each_file_is_synced_between_its_last_write_and_its_rename(tmp_path: Pat
 )
 def test_a_misplaced_sync_is_detected(tmp_path: Path, code: str) -> None:
     assert renames_of(tmp_path, code) == ["unsynced part"]
+
+
+def test_a_note_that_cannot_be_written_keeps_its_value_and_stops_the_phase(tmp_path: Path) -> None:
+    """Inside `if`, errexit would not stop it."""
+    result = call(tmp_path, "remember peer first; sync() { false; }; if remember peer second; then :; fi")
+    assert result.returncode == 1 and "[state-not-saved]" in result.stderr
+    assert (tmp_path / "state/peer.note").read_text() == "first\n"
 
 
 def test_every_copy_is_followed_by_a_sync_in_its_function() -> None:

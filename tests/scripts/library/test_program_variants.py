@@ -142,9 +142,7 @@ def test_an_address_list_must_be_updated_before_an_address_is_removed(
     location: str, category: str, tmp_path: Path
 ) -> None:
     values = "ROLE=member OLD=192.0.2.9 HERE=/nonexistent STEPS=(1:preflight)\nshopt -s nocasematch\n"
-    output = run_bash(
-        f"{LIBRARY}{values}report_matches '192[.]0[.]2[.]1' '{location}' 'server 192.0.2.1:6443'", tmp_path
-    )
+    output = run_bash(f"{LIBRARY}{values}report_matches 192.0.2.1 '{location}' 'server 192.0.2.1:6443'", tmp_path)
     assert output.startswith(f"now\t{category}")
 
 

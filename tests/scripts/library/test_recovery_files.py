@@ -42,7 +42,7 @@ def output_of(root: Path, code: str, text: str = "") -> str:
     ],
 )
 def test_a_line_of_the_hosts_file_follows_its_name(tmp_path: Path, before: str, after: str) -> None:
-    assert output_of(tmp_path, "repaired_hosts_file FILE", f"{before}\n") == f"{after}\n"
+    assert output_of(tmp_path, "renumbered_hosts_file FILE new", f"{before}\n") == f"{after}\n"
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_a_configuration_gets_the_new_addresses(tmp_path: Path, kind: str, befor
 
 
 def test_an_address_that_a_node_has_now_has_not_departed(tmp_path: Path) -> None:
-    assert set(output_of(tmp_path, "departed_addresses").split()) == {
+    assert set(output_of(tmp_path, "departing_addresses").split()) == {
         "192.168.100.11",
         "192.168.90.11",
         "192.168.100.21",

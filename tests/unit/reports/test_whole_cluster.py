@@ -192,7 +192,7 @@ COMMANDS = [
     ("master1", "move", "install -D -m 0600 /etc/hosts STATE/config/etc/hosts.part", True),
     ("master1", "move", "install -D -m 0600 /etc/shadow STATE/config/etc/shadow.part", False),
     ("master1", "move", "install -D -m 0600 /etc/haproxy/haproxy.cfg STATE/config/etc/hosts.part", False),
-    ("master1", "move", "replace_addresses new /etc/hosts >/etc/.hosts.etcd-renumber", True),
+    ("master1", "move", "renumbered_hosts_file /etc/hosts new >/etc/.hosts.etcd-renumber", True),
     ("worker1", "finish", "ss -Kt state established dst 192.168.100.5", True),
     ("worker1", "finish", "ss -Kt state established dst 192.168.110.5", False),
     ("worker1", "finish", "bash /root/workers/reconnect.sh off", False),
