@@ -29,7 +29,9 @@ admin_api() {{
   local path=${{2%%\\?*}}
   if [[ $1 == DELETE ]]; then
     kubectl delete pod "${{path##*/}}"
-    sed -i "s/uid-of-${{path##*/}}/&-new/" {root}/pods.json
+    sed -i "s/uid-of-${{path##*/}}/&-new/" {root}/pods*.json
+  elif [[ $2 =~ spec.nodeName%3D([a-z0-9]+) ]]; then
+    cat "{root}/pods-on-${{BASH_REMATCH[1]}}.json"
   else
     cat "{root}/${{path##*/}}.json"
   fi
@@ -79,6 +81,9 @@ class FakeCluster:
     def serve(self, resource: str, items: list[dict[str, Any]]) -> None:
         """Make the API return this list."""
         (self.root / f"{resource}.json").write_text(json.dumps({"items": items}, indent=2))
+        if resource == "pods":
+            for node in NODES:
+                self.serve(f"pods-on-{node.name}", [pod for pod in items if pod["spec"]["nodeName"] == node.name])
 
     def run(self, verb: str, phase: str, *, kill_after: int = 0) -> subprocess.CompletedProcess[str]:
         """Run a phase on master1, and check that `report` would allow its commands."""

@@ -8,6 +8,7 @@ from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import cluster, finish, host_network, move, preflight, prepare
 from etcd_renumber.phases.shared_commands import (
+    DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
     DELETE_OWN_POD,
     STAGE_HOST_ENTRIES,
@@ -88,7 +89,7 @@ SWITCH_COMMANDS = (
     annotate_node("FLANNEL_ADDRESS", '"{new}"'),
     annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
     Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
-    Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN"),
+    DELETE_ENDPOINT_CHAIN,
     DELETE_OWN_POD,
 )
 

@@ -9,6 +9,7 @@ from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import addons, cluster, prepare
 from etcd_renumber.phases.shared_commands import (
     ADD_ROUTES,
+    DELETE_ENDPOINT_CHAIN,
     REISSUE_CERTIFICATES,
     REMOVE_ROUTE,
     STAGED,
@@ -184,6 +185,7 @@ SWITCH = Phase(
         Command("ss -Kt state established dst {at_departing}"),
         annotate_node("FLANNEL_ADDRESS", '"{new}"'),
         annotate_node("CALICO_ADDRESS", '"{new_cidr}"'),
+        DELETE_ENDPOINT_CHAIN,
         Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT?gracePeriodSeconds=2"),
     ),
     undo_commands=(

@@ -45,6 +45,7 @@ STAGE_HOST_ENTRIES = (
 UNSTAGE_HOST_ENTRIES = (*_edit_hosts_file("old"), *stage_and_install("cat {state}/config/etc/hosts"))
 
 DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system/pods/OBJECT")
+DELETE_ENDPOINT_CHAIN = Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN")
 DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")
 
 

@@ -19,13 +19,21 @@ kubelet_is_listening() {
   fi
 }
 
+# restart_kubelet PURPOSE [SECONDS DESCRIPTION CHECK...]
+# With a check, it waits until that passes.
+restart_kubelet() {
+  heading "Restart kubelet $1. Pods keep running."
+  run systemctl restart kubelet
+  if (($# > 1)); then
+    wait_for_stable "${@:2}"
+  fi
+}
+
 # Only kubelet can start the static pods again, so a kubelet that cannot start must be found while
 # etcd still runs. If etcd is already down, there is nothing left to protect.
 test_kubelet_restart() {
   if is_running etcd; then
-    heading 'Restart kubelet, to prove that it can start'
-    run systemctl restart kubelet
-    wait_for_stable 30 'kubelet is running' kubelet_is_listening
+    restart_kubelet 'to prove that it can start' 30 'kubelet is running' kubelet_is_listening
   fi
 }
 
@@ -166,10 +174,4 @@ require_standard_static_pod_directory() {
     hint "Move the manifests to $MANIFESTS, and set staticPodPath accordingly."
     refuse 4
   fi
-}
-
-restart_kubelet_service() {
-  heading 'Restart kubelet. Pods keep running.'
-  reload_changed_services kubelet
-  run systemctl restart kubelet
 }

@@ -94,17 +94,24 @@ in_load_balancers() {
 }
 
 in_node_and_pods() {
-  local pod
+  local former pods pod address
 
-  if ! contains_word "$OLD" "$@"; then
+  former=$(find_addresses "$(former_addresses "$HOST")" "$*")
+  if [[ -z $former ]]; then
     return 0
   fi
-  if ! with_retries node_is_off "$OLD"; then
+  if ! with_retries node_is_off "$former"; then
     blocking_reference node "$problem_text"
   fi
-  for pod in $(pods_that_report "$OLD"); do
-    blocking_reference "pod:$pod" "the pod $pod reports $OLD"
-  done
+  if ! pods=$(with_retries pods_that_report "$former"); then
+    api_has_failed 'the pods of this node'
+    blocking_reference pods "$problem_text"
+  fi
+  while read -r pod address; do
+    if [[ -n $pod ]]; then
+      blocking_reference "pod:$pod" "the pod $pod reports $address"
+    fi
+  done <<<"$pods"
 }
 
 in_network_plugin() {
@@ -120,14 +127,11 @@ in_default_route() {
 }
 
 in_configmaps() {
-  local name json
+  local name
 
   for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    if ! json=$(admin_api GET \
-      "/api/v1/namespaces/${name%/*}/configmaps?fieldSelector=metadata.name%3D${name#*/}"); then
-      blocking_reference "configmap:$name" "the ConfigMap $name cannot be read"
-    elif has_server_setting_with "$json" "$@"; then
-      blocking_reference "configmap:$name" "the ConfigMap $name contains an old address"
+    if ! configmap_is_off admin_api "$name" "$@"; then
+      blocking_reference "configmap:$name" "$problem_text"
     fi
   done
 }

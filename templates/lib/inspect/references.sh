@@ -151,19 +151,18 @@ list_searchable_files() {
 # These three matter most, so they are read without kubectl, on every host.
 search_configmaps() {
   local addresses=$1
-  local api name json
+  local name json
 
-  if ! api=$(ready_api_address); then
+  if ! ready_api_address >/dev/null; then
     finding unchecked "kubeadm's ConfigMaps" 'kube-apiserver is not ready on this host'
     return
   fi
   for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")
-    case $? in
-      0) report_matches "$addresses" "ConfigMap $name" "$json" ;;
-      "$NOT_FOUND") ;;
-      *) finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)" ;;
-    esac
+    if json=$(configmap_json admin_api "$name"); then
+      report_matches "$addresses" "ConfigMap $name" "$json"
+    else
+      finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)"
+    fi
   done
 }
 

@@ -93,16 +93,19 @@ renumbered_configmap() {
 # read_configmaps NAMESPACE/NAME...
 read_configmaps() {
   local name json daemonset
+  local -a object
 
   for name in "$@"; do
-    if ! json=$(kubectl_get configmap "$name" --output=json); then
-      kubectl_has_failed configmap "$name"
+    object=(configmap "${name#*/}" --namespace="${name%/*}")
+    if ! json=$(kubectl_get json "${object[@]}" --ignore-not-found); then
+      kubectl_has_failed "${object[@]}"
       return 1
     fi
     configmap_text[$name]=$(split_json_strings <<<"$json")
   done
-  if ! daemonset=$(kubectl_get daemonset kube-system/kube-proxy --output=name); then
-    kubectl_has_failed daemonset kube-system/kube-proxy
+  object=(daemonset kube-proxy --namespace=kube-system)
+  if ! daemonset=$(kubectl_get name "${object[@]}" --ignore-not-found); then
+    kubectl_has_failed "${object[@]}"
     return 1
   fi
   if [[ -n $daemonset ]]; then
@@ -131,6 +134,7 @@ rewrite_configmaps() {
   replace_in_configmaps "$@"
   # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
   if [[ $has_kube_proxy == yes && ($kube_proxy_has_changed == yes || -e $marker) ]]; then
+    # Kubernetes does this restart. The plan does not list all nodes, so it cannot wait for each.
     run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
     run rm "$marker"
   fi
@@ -173,63 +177,4 @@ replace_configmap() {
   write_state_file "$file.new" "$(join_json_strings <<<"$new_text")"$'\n'
   # With validation, kubectl would first download the schema of the whole API.
   run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
-}
-
-# require_configmaps_without ADDRESS...
-# Checks the settings in kubeadm's ConfigMaps to which something connects. certSANs can stay.
-require_configmaps_without() {
-  local api name json status
-
-  if ! api=$(ready_api_address); then
-    problem not-checked 'kube-apiserver is not ready on this host, so nothing was checked'
-    refuse 3
-    return 0
-  fi
-  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    status=0
-    json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}") || status=$?
-    if ((status == NOT_FOUND)); then
-      continue
-    elif ((status != 0)); then
-      problem not-checked "the ConfigMap $name cannot be read$(request_error)"
-      refuse 3
-    elif has_server_setting_with "$json" "$@"; then
-      problem configmap-not-updated "the ConfigMap $name still contains $*"
-      hint "Run: kubectl -n ${name%/*} edit configmap ${name#*/}$(restart_advice "$name")"
-      refuse 3
-    fi
-  done
-}
-
-# has_server_setting_with JSON ADDRESS...
-has_server_setting_with() {
-  local json=$1
-  # Matches 'server: https://', and '- https://' in a list of etcd endpoints.
-  local url='(server:|-) +[\\"]*https://'
-  # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
-  local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
-
-  mentions "$(grep -oiE "($url|$plain)[^ \\\\]+" <<<"$json")" "${@:2}"
-}
-
-restart_advice() {
-  if [[ $1 == kube-system/kube-proxy ]]; then
-    printf '; kubectl -n kube-system rollout restart daemonset/kube-proxy'
-  fi
-}
-
-# kube-proxy is about to restart, and reads its server from the ConfigMap then.
-require_kube_proxy_configmap_updated() {
-  local json
-
-  # Some installers give kube-proxy a file instead. check-references finds a stale one.
-  if ! json=$(node_api GET /api/v1/namespaces/kube-system/configmaps/kube-proxy 2>/dev/null); then
-    return 0
-  fi
-  # shellcheck disable=SC2046 # One address per word.
-  if has_server_setting_with "$json" $(addresses_left new); then
-    problem configmap-not-updated 'the ConfigMap kube-system/kube-proxy still has the old server'
-    hint "Complete the earlier step on ${active_members[0]} that updates kubeadm's ConfigMaps."
-    refuse 3
-  fi
 }

@@ -199,16 +199,9 @@ update_peer_url() {
   read_own_member_list && is_registered "$name" "$address"
 }
 
-# The Service "kubernetes" would lead to the former addresses until these keys expire.
 delete_former_api_server_leases() {
-  local former key
-
-  for former in $(former_addresses "${MEMBERS[@]}"); do
-    key=/registry/masterleases/$former
-    if [[ -n $(revision_of_key "$key") ]]; then
-      try_etcdctl 5 "$(local_endpoint)" del "$key"
-    fi
-  done
+  # shellcheck disable=SC2046 # One address per word.
+  delete_api_server_leases $(former_addresses "${MEMBERS[@]}")
 }
 
 # The restarted controllers would wait 15 s for the Leases of their predecessors to expire. This is

@@ -120,7 +120,7 @@ def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
     result = lib_call.call(
         tmp_path,
         f"""own_node() {{ echo {published}; }}
-        own_pods() {{ echo kube-system calico-node-x7k2p 1; }}
+        pods_on_node() {{ echo kube-system calico-node-x7k2p 1 true; }}
         node_api() {{ :; }}
         ip() {{ echo '2: eth0    inet 192.168.110.10/23 scope global eth0'; }}
         switch_calico 192.168.100.10 192.168.110.10""",

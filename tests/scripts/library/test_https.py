@@ -36,7 +36,7 @@ def collect_members(tmp: Path, port: int, certificate: Path, key: Path, ca: Path
 @pytest.mark.parametrize("trusted", ["intermediate", "root"])
 def test_every_client_works_under_an_intermediate_ca(tmp_path: Path, pki: Pki, trusted: str) -> None:
     ca, certificate = (pki.root, pki.chain) if trusted == "root" else (pki.intermediate, pki.leaf)
-    code = "members_at 127.0.0.1; api_get 127.0.0.1 /; kubelet_api_get 127.0.0.1 /; node_api GET /"
+    code = "members_at 127.0.0.1; api_get 127.0.0.1 /; ROLE=worker; api_get 127.0.0.1 /; node_api GET /"
     with server(pki, ca) as port:
         result = call(tmp_path, port, certificate, pki.key, ca, code)
         collected = collect_members(tmp_path, port, certificate, pki.key, ca)

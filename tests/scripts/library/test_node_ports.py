@@ -44,8 +44,8 @@ def cluster_with(root: Path, change: Change, text: str) -> FakeCluster:
 
 def kube_proxy_pod(node: str, ready: str = "True") -> dict[str, object]:
     return {
-        "metadata": {"name": f"kube-proxy-{node}", "uid": f"uid-of-kube-proxy-{node}"},
-        "spec": {"nodeName": node},
+        "metadata": {"name": f"kube-proxy-{node}", "namespace": "kube-system", "uid": f"uid-of-kube-proxy-{node}"},
+        "spec": {"nodeName": node, "hostNetwork": True},
         "status": {"conditions": [{"type": "Ready", "status": ready}]},
     }
 

@@ -95,7 +95,7 @@ require_place_for_node_ip_flag $OLD
 switch_flannel $OLD $NEW
 switch_calico $OLD $NEW
 restart_network_plugin
-refresh_host_network_pods $OLD
+refresh_node_address $OLD
 wait_for_network_plugin $OLD
 require_no_listener_on_departing $OLD
 echo "$commands_run commands"

@@ -93,7 +93,7 @@ def test_only_a_host_network_daemonset_counts_as_the_plugin(tmp_path: Path) -> N
 
 
 def test_a_server_is_not_stale_if_no_address_has_departed(tmp_path: Path) -> None:
-    assert output_of(tmp_path, "has_server_setting_with 'server: https://k8s-api:6443' || echo no") == "no\n"
+    assert output_of(tmp_path, "mentions 'server: https://k8s-api:6443' || echo no") == "no\n"
 
 
 def test_a_vip_that_was_a_workers_address_stays(tmp_path: Path) -> None:
@@ -101,11 +101,14 @@ def test_a_vip_that_was_a_workers_address_stays(tmp_path: Path) -> None:
     assert output_of(tmp_path, code, "192.168.100.21/24\n") == "192.168.100.21/24\n"
 
 
-@pytest.mark.parametrize(("pods", "answer"), [("new Running", "yes"), ("new Pending", "no"), ("old Running", "no")])
+@pytest.mark.parametrize(
+    ("pods", "answer"), [("new true Running", "yes"), ("new true Pending", "no"), ("old true Running", "no")]
+)
 def test_a_restarted_pod_need_not_be_ready(tmp_path: Path, pods: str, answer: str) -> None:
-    fakes = f"own_pods() {{ echo {pods}; }}; node_name() {{ echo master1; }}; deleted_pods=' old '"
+    fakes = f"pods_on_node() {{ echo {pods} False; }}; node_name() {{ echo master1; }}; deleted_pods=' old '"
     assert (
-        output_of(tmp_path, f"{fakes}; new_pod_is_running k8s-app=calico-node && echo yes || echo no") == f"{answer}\n"
+        output_of(tmp_path, f"{fakes}; has_new_pod node_api master1 a=b running && echo yes || echo no")
+        == f"{answer}\n"
     )
 
 

@@ -71,7 +71,7 @@ def test_a_failed_query_of_connections_is_not_an_empty_result(tmp_path: Path, ch
     assert result.returncode == 3 and "[not-checked]" in result.stderr
 
 
-NETWORK = """api_get() {{ echo '{{"metadata":{{"annotations":{{{annotation}}}}}}}'; }}
+NETWORK = """own_node() {{ echo {annotation}; }}
 compgen() {{ :; }}
 tunnel_sources() {{ :; }}
 confirmed={confirmed}
@@ -81,11 +81,11 @@ require_network_plugin_has_left 192.168.100.10"""
 @pytest.mark.parametrize(
     ("annotation", "confirmed", "code"),
     [
-        ('"flannel.alpha.coreos.com/public-ip":"192.168.100.10"', "yes", "plugin-not-restarted"),
-        ('"projectcalico.org/IPv4Address":"192.168.100.10/24"', "no", "plugin-not-restarted"),
-        ('"flannel.alpha.coreos.com/public-ip":"192.168.100.100"', "no", ""),
-        ("", "no", "confirmation-required"),
-        ("", "yes", ""),
+        ("192.168.100.10 -", "yes", "plugin-not-restarted"),
+        ("- 192.168.100.10/24", "no", "plugin-not-restarted"),
+        ("192.168.100.100 -", "no", ""),
+        ("- -", "no", "confirmation-required"),
+        ("- -", "yes", ""),
     ],
 )
 def test_a_network_plugin_is_checked_or_needs_confirmation(
@@ -106,14 +106,13 @@ def test_a_network_plugin_is_checked_or_needs_confirmation(
     ],
 )
 def test_a_configmap_that_connects_to_the_old_address_stops_the_step(tmp_path: Path, text: str, status: int) -> None:
-    code = f"""ready_api_address() {{ echo 192.168.110.10; }}
-api_get() {{ echo '{{"data":{{"key":"{text}"}}}}'; }}
+    code = f"""admin_api() {{ echo '{{"data":{{"key":"{text}"}}}}'; }}
 require_configmaps_without 192.168.100.10"""
     assert call(tmp_path, code).returncode == status
 
 
 def test_a_configmap_that_cannot_be_read_stops_the_step(tmp_path: Path) -> None:
-    code = "ready_api_address() { echo x; }; api_get() { return 1; }; require_configmaps_without 192.168.100.10"
+    code = "admin_api() { return 1; }; require_configmaps_without 192.168.100.10"
     result = call(tmp_path, code)
     assert result.returncode == 3 and "[not-checked]" in result.stderr
 
