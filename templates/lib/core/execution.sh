@@ -37,6 +37,7 @@ execute() {
   local status=0
   shift
 
+  require_successful_queries
   line=$(quote_words "$@")
   if [[ $output_file != /dev/stdout ]]; then
     line+=" >$(quote_words "$output_file")"
@@ -157,6 +158,7 @@ wait_for_passes() {
 
   while true; do
     if "${@:4}"; then
+      require_successful_queries
       passes=$((passes + 1))
       if ((passes == needed)); then
         note "ok: $description"

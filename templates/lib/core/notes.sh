@@ -39,6 +39,7 @@ write_state_file() {
   local file=$1 text=$2
   local error
 
+  require_successful_queries
   if is_changing && ! error=$(write_and_sync "$file" "$text" 2>&1); then
     problem state-not-saved "$file cannot be written: $error"
     hint 'Check the free space of that file system, then run the same command again.'

@@ -31,10 +31,14 @@ is_balancer_file() {
 # that port count as backends.
 require_endpoint_leads_to_new_addresses() {
   local port=${1-}
-  local server file
+  local server addresses file
 
   for server in $(indirect_servers); do
-    require_new_beside_old "$server" "$(addresses_behind_name "$server")" ''
+    if ! addresses=$(addresses_behind_name "$server"); then
+      resolve_has_failed "$server"
+      refuse_unless_confirmed
+    fi
+    require_new_beside_old "$server" "$addresses" ''
   done
   while IFS= read -r file; do
     # The runbook itself rewrites the reviewed manifests.

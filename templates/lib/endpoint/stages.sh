@@ -172,7 +172,7 @@ close_backend_connections() {
   left=" $(addresses_left "$direction" | paste -sd ' ') "
   # The third field is this host's end. A client's connection has a listening port there.
   backends=$(
-    connections_with_processes |
+    query connections_with_processes |
       awk -v listening=" $(listening_ports | paste -sd ' ') " '
         /"(haproxy|nginx)"/ {
           sub(/.*:/, "", $3)

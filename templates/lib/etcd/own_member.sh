@@ -32,7 +32,7 @@ require_service_reads_reviewed_files() {
 files_ignored_by_service() {
   local file known
 
-  known=$(systemctl show "$SYSTEMD_SERVICE" -p FragmentPath -p EnvironmentFiles)
+  known=$(query systemctl show "$SYSTEMD_SERVICE" -p FragmentPath -p EnvironmentFiles)
   while read -r _ file; do
     # /lib is a link to /usr/lib on most hosts, and systemd may report either path.
     if [[ $file != "$MANIFESTS"/* && $known != *"${file#/usr}"* ]]; then
@@ -117,7 +117,7 @@ etcd_is_configured_for() {
 }
 
 has_wildcard_peer_listener() {
-  has_wildcard "$(listeners_on "$PEER_PORT")"
+  has_wildcard "$(query listeners_on "$PEER_PORT")"
 }
 
 # Prints the arguments and the environment of the running etcd, on one line.

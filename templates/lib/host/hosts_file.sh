@@ -78,7 +78,7 @@ require_one_hosts_entry() {
 addresses_in_hosts_file() {
   local file=$1 name=${2-}
 
-  if [[ -e $file ]]; then
+  if [[ -r $file ]]; then
     without_comments "$file" | tr -d '\r' | awk -v name="${name,,}" '
       { for (i = 2; i <= NF; i++) if (name == "" || tolower($i) == name) { print $1; next } }
     '

@@ -80,6 +80,14 @@ kubeconfig_endpoints() {
   done
 }
 
+has_kubeconfig_endpoint() {
+  if [[ -z $(kubeconfig_endpoints) ]]; then
+    problem not-checked "no server can be read from $KUBERNETES/kubelet.conf or admin.conf"
+    hint 'Check that they exist, and have a line such as: server: https://HOST:PORT'
+    return 1
+  fi
+}
+
 # Prints each server that this host's kubeconfigs reach through a name or a load balancer.
 indirect_servers() {
   local server

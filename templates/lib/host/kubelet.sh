@@ -69,7 +69,7 @@ stage_kubelet_files() {
     script+="${script:+;}s#${setting}${before}${address//./\\.}${after}#\\1\\4${to}\\6#gI"
   done
   # If the service was edited, load it now, so that the edit is first tried while etcd still runs.
-  if [[ $VERB != verify && $(systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
+  if [[ $VERB != verify && $(query systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
     run systemctl daemon-reload
   fi
   for file in "${@:3}" $(kubelet_files); do

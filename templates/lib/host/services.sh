@@ -11,10 +11,16 @@ services_of_this_host() {
   fi
 }
 
+# unit_is_active UNIT
+# "systemctl is-active" would not tell a failed query from a unit that is stopped.
+unit_is_active() {
+  contains_word "$(query systemctl show "$1" -p ActiveState)" ActiveState={active,reloading}
+}
+
 # unit_files_of SERVICE
 # Prints the service's unit file and its drop-ins.
 unit_files_of() {
-  systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
+  query systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
 }
 
 # reload_changed_services SERVICE...
@@ -26,7 +32,7 @@ reload_changed_services() {
 
   for service in "$@"; do
     mapfile -t files < <(unit_files_of "$service")
-    if [[ $(systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
+    if [[ $(query systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
       mentions "$(cat /dev/null ${files[@]+"${files[@]}"} 2>/dev/null)" "$OLD" "$NEW"; then
       run systemctl daemon-reload
       return 0

@@ -20,6 +20,7 @@ require_no_blocking_reference() {
   for check in "$@"; do
     "$check" "${departing[@]}"
   done
+  require_successful_queries
   if [[ -z $blocking_references ]]; then
     note 'ok: nothing that the cluster depends on uses an old address on this node'
   fi
@@ -44,11 +45,13 @@ require_pods_with_node_address_confirmed() {
 # ------------------------------------------------------------------------------------------ checks
 
 in_kubeconfigs() {
-  local file server address
+  local file server addresses address
 
   for file in "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler,kubelet}.conf; do
     for server in $(kubeconfig_hosts "$file"); do
-      if address=$(first_mentioned "$(resolve "$server")" "$@"); then
+      if ! addresses=$(resolve "$server"); then
+        blocking_reference "kubeconfig:${file##*/}" "the server in $file cannot be resolved"
+      elif address=$(first_mentioned "$addresses" "$@"); then
         blocking_reference "kubeconfig:${file##*/}" "the server in $file leads to $address"
       fi
     done

@@ -73,12 +73,13 @@ find_references() {
 report_matches() {
   local addresses=$1 place=$2 text=$3
   local bare_ports=0
-  local address category
+  local found address category
 
   if [[ $place == *haproxy* ]]; then
     bare_ports=1
   fi
-  for address in $(find_addresses "$text" "$addresses" -v embedded=1 -v bare_ports="$bare_ports"); do
+  found=$(find_addresses "$text" "$addresses" -v embedded=1 -v bare_ports="$bare_ports")
+  for address in $found; do
     if ! is_handled_by_runbook "${place%:*}" "$address" "$text"; then
       category=$(category_of "${place%:*}" "$text")
     elif [[ $MOVES_CLUSTER == yes ]]; then
@@ -123,8 +124,12 @@ search_files() {
   while IFS= read -r -d '' file && IFS= read -r match; do
     report_matches "$addresses" "$file:${match%%:*}" "${match#*:}"
   done < <(
-    sort -zu "$directory/files" | nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>/dev/null
+    sort -zu "$directory/files" |
+      nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>"$directory/errors"
   )
+  if [[ -s $directory/errors ]]; then
+    finding unchecked 'Files' "$(head -n 1 "$directory/errors")"
+  fi
   rm -rf "$directory"
 }
 

@@ -256,7 +256,7 @@ show_dependent_services() {
 
   for service in $(services_of_this_host); do
     dependents=$(
-      systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
+      query systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
         tr '= ' '\n' | awk '/[.]service$/ && $0 != "kubelet.service"' | sort -u | paste -sd ' '
     )
     if [[ -n $dependents ]]; then

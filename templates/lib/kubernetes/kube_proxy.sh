@@ -40,7 +40,9 @@ require_node_ports_have_left() {
   local tables addresses
 
   if ! tables=$(kube_proxy_tables); then
-    note "WARNING: NodePorts were not checked, because $tables [not-checked]"
+    problem not-checked "NodePorts were not checked, because $tables"
+    hint "If kube-proxy is not in nftables mode, or a NodePort answers on $NEW, add --confirm."
+    refuse_unless_confirmed
     return 0
   fi
   # The set does not exist in the other modes, or if NodePorts are served on all addresses.

@@ -2,6 +2,7 @@
 # The Leases that kubelets and controllers renew while they are connected to the API.
 
 # Lines of "LEASE TIME". Each of these Leases must be renewed before Kubernetes counts as working.
+# If they could not be read, it is "unknown", and the next times that can be read take its place.
 lease_baseline=''
 
 # leases_are_renewed ADDRESS
@@ -10,12 +11,17 @@ leases_are_renewed() {
   local address=$1
   local renewals lease time
 
-  renewals=$(lease_renewals "$address")
+  if ! renewals=$(lease_renewals "$address"); then
+    problem not-checked "the Leases cannot be read from the API server on $address$(request_error)"
+    return 1
+  fi
   if [[ $renewals != *kube-node-lease/* ]]; then
     problem lease-not-renewed "the Lease of Node $(node_name) cannot be read$(request_error)"
     return 1
   fi
-  if [[ -z $lease_baseline ]]; then
+  if [[ $lease_baseline == unknown ]]; then
+    lease_baseline=$renewals
+  elif [[ -z $lease_baseline ]]; then
     lease_baseline=$(older_than 15 <<<"$renewals")
   fi
 
@@ -33,17 +39,18 @@ leases_are_renewed() {
 lease_renewals() {
   local address=$1
 
-  lease_renewal "$address" kube-system/leases/kube-controller-manager
-  lease_renewal "$address" kube-system/leases/kube-scheduler
+  lease_renewal "$address" kube-system/leases/kube-controller-manager || return
+  lease_renewal "$address" kube-system/leases/kube-scheduler || return
   lease_renewal "$address" "kube-node-lease/leases/$(node_name)"
 }
 
 # lease_renewal ADDRESS LEASE
+# Prints nothing if there is no such Lease, as without leader election. It fails for other errors.
 lease_renewal() {
   local address=$1 lease=$2
   local time
 
-  time=$(api_get "$address" "$LEASES/$lease" | renew_time) || true
+  time=$(api_get "$address" "$LEASES/$lease" | renew_time) || (($? == NOT_FOUND)) || return 1
   if [[ -n $time ]]; then
     printf '%s %s\n' "$lease" "$time"
   fi
@@ -64,14 +71,14 @@ older_than() {
 }
 
 # note_node_lease ADDRESS
-# Called while kubelet is stopped or just starting: the next renewal proves that it is back.
+# Called while kubelet is stopped: the next renewal proves that it is back.
 note_node_lease() {
-  lease_baseline+=${lease_baseline:+$'\n'}
-  lease_baseline+=$(lease_renewal "$1" "kube-node-lease/leases/$(node_name)")
+  lease_baseline=$(lease_renewal "$1" "kube-node-lease/leases/$(node_name)") ||
+    lease_baseline=unknown
 }
 
 note_all_leases() {
-  lease_baseline=$(lease_renewals "$1")
+  lease_baseline=$(lease_renewals "$1") || lease_baseline=unknown
 }
 
 # Prints "NODE TIME" for the Lease of every Node, or fails if the Leases cannot be read.

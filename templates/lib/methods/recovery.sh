@@ -98,7 +98,7 @@ close_dead_connections() {
   local address
 
   for address in $(former_addresses "$HOST"); do
-    if [[ $VERB != verify && -n $(connections src "$(url_host "$address")") ]]; then
+    if [[ $VERB != verify && -n $(query connections src "$(url_host "$address")") ]]; then
       run ss -Kt state established src "$(url_host "$address")"
     fi
   done
@@ -182,7 +182,12 @@ require_working_cluster() {
   local reported=''
 
   until has_no_new_fault cluster; do
-    if ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
+    if [[ $problem_code == not-checked ]]; then
+      if ! is_changing || (($(uptime_seconds) >= deadline)); then
+        refuse 3
+        return 0
+      fi
+    elif ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
       hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned. If these' \
         'faults are older than the address change, run the same command with --confirm.'
       refuse_unless_confirmed

@@ -98,12 +98,12 @@ restore_peer_redirects() {
 # redirect_peer FROM TO
 redirect_peer() {
   local from=$1 to=$2
-  local -a path
+  local -a next_hop
 
   heading "Redirect connections to $from, port $PEER_PORT, to $to"
   # The kernel chooses a route and a source address before it applies NAT.
-  if ! uses_source "$from" "$NEW" && read -ra path < <(path_to "$to" "$NEW"); then
-    put_route "$from" "${path[@]}" src "$NEW"
+  if ! uses_source "$from" "$NEW" && read -ra next_hop < <(path_to "$to" "$NEW"); then
+    put_route "$from" "${next_hop[@]}" src "$NEW"
   fi
   add_port_redirect "$PEER_REDIRECTS" "$PEER_PORT" "$from" "$to"
 }
@@ -116,7 +116,7 @@ remove_peer_redirects() {
   # These connections would go on through NAT, and hang if the kernel forgot them.
   for name in "${MEMBERS[@]}"; do
     from=$(remembered "redirect-$name" '')
-    if [[ -n $from && -n $(connections dst "$(url_host "$from"):$PEER_PORT") ]]; then
+    if [[ -n $from && -n $(query connections dst "$(url_host "$from"):$PEER_PORT") ]]; then
       run ss -Kt state established dst "$(url_host "$from"):$PEER_PORT"
     fi
   done

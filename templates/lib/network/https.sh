@@ -116,16 +116,9 @@ use_openssl_configuration() {
 
 # ------------------------------------------------------------------------------------------ errors
 
-# The file is deleted at once and stays open, so that even a run that is killed leaves nothing.
 # A job that runs beside others and reports its errors must call this again.
 open_request_log() {
-  local file descriptor
-
-  if file=$(mktemp 2>/dev/null); then
-    exec {descriptor}<>"$file"
-    rm -f "$file"
-    request_log=/proc/self/fd/$descriptor
-  fi
+  open_scratch_file request_log
 }
 
 # Prints " (REASON)" for the end of a message if the latest request has failed, or else nothing.

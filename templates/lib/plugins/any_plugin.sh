@@ -73,7 +73,7 @@ require_network_plugin_has_left() {
 
 # Prints the source address of each VXLAN or IP-in-IP device.
 tunnel_sources() {
-  ip -d -o link show | sed -nE 's/.* local ([0-9a-f.:]+) .*/\1/p'
+  query ip -d -o link show | sed -nE 's/.* local ([0-9a-f.:]+) .*/\1/p'
 }
 
 plugin_restart_command() {

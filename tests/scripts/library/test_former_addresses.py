@@ -35,6 +35,23 @@ def test_a_file_with_both_addresses_is_repaired(tmp_path: Path, line: str, funct
     assert file.read_text() == line.format(NEW) * 2
 
 
+POD_ON_EARLIER_ADDRESS = f"""pod_address={EARLIER}
+own_node() {{ echo {NEW}; }}
+own_pods() {{ echo shop exporter Running $pod_address; }}
+"""
+
+
+def test_a_pod_on_the_earlier_address_blocks(tmp_path: Path) -> None:
+    result = call(tmp_path, DECLARATIONS + POD_ON_EARLIER_ADDRESS + "require_no_blocking_reference in_node_and_pods")
+    assert result.returncode == 3 and "(ID pod:shop/exporter)" in result.stderr
+
+
+def test_a_pod_on_the_earlier_address_is_refreshed(tmp_path: Path) -> None:
+    code = f"journal_command() {{ pod_address={NEW}; }}; refresh_former_node_addresses"
+    result = call(tmp_path, DECLARATIONS + POD_ON_EARLIER_ADDRESS + code)
+    assert result.returncode == 0 and "# systemctl restart kubelet" in result.stdout
+
+
 def test_a_backend_on_the_earlier_address_blocks(tmp_path: Path) -> None:
     file = tmp_path / "haproxy.cfg"
     file.write_text(f"server master1 {EARLIER}:6443\n")

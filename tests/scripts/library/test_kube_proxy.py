@@ -52,6 +52,16 @@ def test_only_the_unused_empty_chain_is_deleted(tmp_path: Path) -> None:
     assert any(matches(allowed, {}, command) for allowed in SWITCH.commands if "nft" in allowed.pattern)
 
 
+def test_a_recovery_deletes_the_chain_before_the_pod_and_leaves_a_workload_alone(tmp_path: Path) -> None:
+    code = """own_pods() { echo true DaemonSet kube-proxy - - -; }
+pods_on_node() { echo kube-system kube-proxy-a 1 true; echo shop same-label 2 -; }
+node_api() { :; }
+wait_for() { :; }
+recover_kube_proxy"""
+    chain, pod = (line for line in output_of(tmp_path, code) if line.startswith("    # "))
+    assert chain.endswith(UNUSED) and "/kube-system/pods/kube-proxy-a?" in pod
+
+
 def test_an_empty_chain_in_use_is_a_fault(tmp_path: Path) -> None:
     faults = output_of(tmp_path, "endpoint_chain_faults")
     assert [fault.split()[0] for fault in faults] == [f"chain:{IN_USE}"]

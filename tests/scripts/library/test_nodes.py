@@ -87,6 +87,15 @@ def test_only_a_fault_that_preflight_did_not_find_is_an_error(tmp_path: Path) ->
     assert output_of(tmp_path, f"{both_faults}save_baseline node\n{check}")[-1] == "node-not-working"
 
 
+def test_a_momentary_fault_beside_a_lasting_one_is_not_in_the_baseline(tmp_path: Path) -> None:
+    code = """second=''
+sleep() { second='node-not-ready for a moment'; }
+node_faults() { echo 'tunnel:a no answer'; echo "$second"; }
+save_baseline node"""
+    output_of(tmp_path, code)
+    assert (tmp_path / "state/node-faults").read_text() == "tunnel:a no answer\n"
+
+
 def test_a_worker_that_stays_skips_the_steps_for_a_new_address(tmp_path: Path) -> None:
     """All workers share one runbook. Without an API here, any of these steps would fail."""
     steps = """

@@ -40,3 +40,4 @@ done
 
 use_openssl_configuration /etc/etcd-renumber/openssl.cnf
 open_request_log
+open_scratch_file failed_queries

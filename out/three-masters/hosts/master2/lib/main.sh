@@ -38,6 +38,7 @@ main() {
     check) run_check "${words[1]-}" ;;
     *) run_phase "${words[@]:1}" ;;
   esac
+  queries_have_succeeded || show_warning
 }
 
 # run_check [addresses|ticket]
@@ -123,8 +124,7 @@ set_active_members() {
   left_out_hosts=("$@")
   for name in "$@"; do
     # NODES has the workers too, in a move of the whole cluster.
-    if [[ $name == "$HOST" ]] ||
-      ! contains_word "$name" "${MEMBERS[@]}" ${NODES[@]+"${NODES[@]}"}; then
+    if [[ $name == "$HOST" ]] || ! contains_word "$name" "${NODES[@]}"; then
       problem unknown-member "--without '$name': no other member has this name"
       hint "The members are: ${MEMBERS[*]}"
       fail 2
@@ -211,6 +211,7 @@ takes_over_phase() {
 }
 
 finish_phase() {
+  require_successful_queries
   if is_changing; then
     note "$VERB $PHASE on $HOST: done, $commands_run commands run"
   elif [[ $VERB == verify ]] && ((failed_checks > 0)); then
@@ -245,6 +246,10 @@ on_signal() {
 on_exit() {
   local status=${exit_status:-1}
 
+  # A failed query may be the real cause of the exit.
+  if ! queries_have_succeeded; then
+    print_error "$problem_text [$problem_code]"
+  fi
   if [[ $status != 0 && -n $outage ]]; then
     print_error "WARNING: $outage Run the same command again, or undo it."
   fi

@@ -26,12 +26,21 @@ begin_journal() {
   fi
   completed_before=$(completed_phases "$STATE/journal.jsonl")
   append_to_journal begin '' '' 0
+  sync_journal
 }
 
 # end_journal STATUS
 end_journal() {
   journal_interrupted_command
   append_to_journal end '' "$phase_result" "$1"
+  sync_journal
+}
+
+# After a power failure, a phase whose undo had begun must not count as complete.
+sync_journal() {
+  if [[ $journal_is_open == yes ]]; then
+    sync "$STATE/journal.jsonl" 2>/dev/null || true
+  fi
 }
 
 # journal_pending_command LINE

@@ -2,11 +2,8 @@
 # Values that a run keeps for later runs of the same change.
 
 # remember NAME VALUE
-# Keeps a word for later runs of this change, in the state directory.
 remember() {
-  if is_changing; then
-    printf '%s\n' "$2" >"$STATE/$1.note"
-  fi
+  write_state_file "$STATE/$1.note" "$2"$'\n'
 }
 
 # remembered NAME DEFAULT
@@ -21,7 +18,41 @@ is_remembered() {
 
 # forget NAME
 forget() {
-  if is_changing; then
-    true >"$STATE/$1.note"
+  write_state_file "$STATE/$1.note" ''
+}
+
+# append_to_state_file FILE LINE
+append_to_state_file() {
+  local file=$1 line=$2
+  local text=''
+
+  if [[ -s $file ]]; then
+    text=$(<"$file")$'\n'
   fi
+  write_state_file "$file" "$text$line"$'\n'
+}
+
+# write_state_file FILE TEXT
+# A note often records how to undo the change that follows, so it must reach the disk first.
+# plan and verify write nothing.
+write_state_file() {
+  local file=$1 text=$2
+  local error
+
+  require_successful_queries
+  if is_changing && ! error=$(write_and_sync "$file" "$text" 2>&1); then
+    problem state-not-saved "$file cannot be written: $error"
+    hint 'Check the free space of that file system, then run the same command again.'
+    fail 1
+  fi
+}
+
+# write_and_sync FILE TEXT
+write_and_sync() {
+  local file=$1 text=$2
+
+  printf '%s' "$text" >"$file.part" || return
+  sync "$file.part" || return
+  mv "$file.part" "$file" || return
+  sync "${file%/*}"
 }

@@ -34,9 +34,7 @@ blocking_reference() {
   if contains_word "$id" ${allowed_references[@]+"${allowed_references[@]}"}; then
     note "WARNING: allowed by the operator: $text [$id]"
     phase_result=confirmed
-    if is_changing; then
-      printf '%s\n' "$id" >>"$STATE/allowed-references"
-    fi
+    append_to_state_file "$STATE/allowed-references" "$id"
   elif grep -qsFx -- "$id" "$STATE/allowed-references"; then
     note "WARNING: allowed by the operator earlier: $text [$id]"
   else

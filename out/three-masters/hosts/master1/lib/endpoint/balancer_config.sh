@@ -1,11 +1,10 @@
 # shellcheck shell=bash
 # Rewrites the configuration of HAProxy and nginx. stages.sh explains the stages.
 
-# awk_with_addresses [-v NAME=VALUE]... PROGRAM FILE
-awk_with_addresses() {
-  awk -v pairs="$(address_pairs new | paste -sd ' ')" \
-    -v old_vip="$OLD_API_ADDRESS" -v new_vip="$NEW_API_ADDRESS" \
-    "${@:1:$#-2}" "$AWK_RENUMBER${*:$#-1:1}" "${@:$#}"
+# awk_with_moves [-v NAME=VALUE]... PROGRAM FILE
+awk_with_moves() {
+  awk_with_addresses "$(address_pairs new)" \
+    -v old_vip="$OLD_API_ADDRESS" -v new_vip="$NEW_API_ADDRESS" "$@"
 }
 
 # stage_balancer STAGE KIND FILE
@@ -26,7 +25,8 @@ balancer_config() {
   local stage=$1 kind=$2 file=$3
 
   # shellcheck disable=SC2016 # This is awk.
-  awk_with_addresses -v stage="$stage" -v kind="$kind" -v api_port="$API_PORT" '
+  awk_with_moves -v stage="$stage" -v kind="$kind" -v api_port="$API_PORT" '
+    BEGIN { bare_ports = (kind == "haproxy") }
     # "bind 127.0.0.1:8443,192.0.2.5:8443" gets a second line only for the address that moves.
     function second_bind(  count, item, i, list, start) {
       count = split($2, item, ",")
@@ -64,7 +64,8 @@ balancer_obstacles() {
   local kind=$1 file=$2
 
   # shellcheck disable=SC2016 # This is awk.
-  awk_with_addresses -v kind="$kind" '
+  awk_with_moves -v kind="$kind" '
+    BEGIN { bare_ports = (kind == "haproxy") }
     { sub(/#.*/, "") }
     !moves($0) { next }
     $1 ~ /^(pre)?setenv$/ { print "line " NR " puts an address into a variable" }

@@ -56,7 +56,7 @@ stage_keepalived() {
 
 # keepalived_config STAGE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE FILE
 keepalived_config() {
-  awk_with_addresses -v stage="$1" -v router_id="$2" -v prefix="$3" -v old_interface="$4" \
+  awk_with_moves -v stage="$1" -v router_id="$2" -v prefix="$3" -v old_interface="$4" \
     -v new_interface="$5" -v old="$OLD" -v new="$NEW" "$AWK_READ_KEEPALIVED"'
     # Replaces the word after a keyword, and keeps the spaces and the comment.
     function with_value(text, keyword, word) {
@@ -119,7 +119,7 @@ keepalived_config() {
 # keepalived_obstacles FILE
 # Prints why the file cannot be rewritten. It never quotes the file.
 keepalived_obstacles() {
-  awk_with_addresses "$AWK_READ_KEEPALIVED"'
+  awk_with_moves "$AWK_READ_KEEPALIVED"'
     END {
       for (n = 1; n <= NR && !is_script; n++) {
         b = block[n]
@@ -150,7 +150,7 @@ vip_instance_keywords() {
   local file
 
   while IFS= read -r file; do
-    awk_with_addresses "$AWK_READ_KEEPALIVED"'
+    awk_with_moves "$AWK_READ_KEEPALIVED"'
       END { for (n = 1; n <= NR; n++) if (has_vip[block[n]]) print key[n] }
     ' "$(original_of "$file")"
   done < <(config_files keepalived)

@@ -31,10 +31,14 @@ is_balancer_file() {
 # that port count as backends.
 require_endpoint_leads_to_new_addresses() {
   local port=${1-}
-  local server file
+  local server addresses file
 
   for server in $(indirect_servers); do
-    require_new_beside_old "$server" "$(addresses_behind_name "$server")" ''
+    if ! addresses=$(addresses_behind_name "$server"); then
+      resolve_has_failed "$server"
+      refuse_unless_confirmed
+    fi
+    require_new_beside_old "$server" "$addresses" ''
   done
   while IFS= read -r file; do
     # The runbook itself rewrites the reviewed manifests.
@@ -50,7 +54,7 @@ addresses_behind_name() {
   local listed
 
   # getent returns only the first entry of /etc/hosts.
-  listed=$(without_comments /etc/hosts | grep -wF "$name" | awk '{ print $1 }') || true
+  listed=$(addresses_in_hosts_file /etc/hosts "$name")
   if [[ -z $listed ]]; then
     resolve "$name"
   elif [[ $UPDATES_HOSTS_FILE == no || $listed != "$OLD" ]]; then
@@ -67,7 +71,7 @@ require_new_beside_old() {
   for name in "${active_members[@]}"; do
     old=${OLD_ADDRESS[$name]}
     new=${NEW_ADDRESS[$name]}
-    if mentions "$text" "$old" "$port" && ! mentions "$text" "$new" "$port"; then
+    if mentions_server "$text" "$old" "$port" && ! mentions_server "$text" "$new" "$port"; then
       problem endpoint-not-updated "$place leads to $old, but not to $new"
       hint "Add $new there, and reload the program that reads it."
       refuse 3
@@ -106,7 +110,7 @@ is_configured_here() {
       return 0
     fi
     while IFS= read -r file; do
-      if mentions "$(without_comments "$file")" "$address"; then
+      if mentions_server "$(without_comments "$file")" "$address"; then
         return 0
       fi
     done < <(balancer_files)

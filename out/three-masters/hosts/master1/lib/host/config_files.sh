@@ -44,7 +44,7 @@ require_known_configs() {
       continue
     fi
     if ! is_reviewed_version "$file" "$checksum" "$(original_of "$file")" &&
-      ! is_own_version "$file" "$(checksum_of "$file")"; then
+      ! is_own_version "$file"; then
       problem file-changed "$file is neither the reviewed version nor one that this change wrote"
       hint 'Find out who changed it. Before the first step, collect and render again.' \
         "Later, put back the version that this change wrote last: $STATE/config$file.written"
@@ -53,9 +53,15 @@ require_known_configs() {
   done <"$HERE/config-files.txt"
 }
 
-# is_own_version FILE CHECKSUM
+# record_own_version FILE CHECKSUM
+# Later phases then accept this version. A missing file has an empty checksum.
+record_own_version() {
+  append_to_state_file "$STATE/config-checksums" "$2 $1"
+}
+
+# is_own_version FILE
 is_own_version() {
-  grep -qsFx "$2 $1" "$STATE/config-checksums"
+  grep -qsFx "$(checksum_of "$1") $1" "$STATE/config-checksums"
 }
 
 # original_of FILE
@@ -83,8 +89,8 @@ stage_config() {
   # Recorded before the installation, so that a run that is killed then knows its own version.
   if is_changing; then
     "${@:2}" "$(original_of "$file")" >"$written"
-    printf '%s %s\n' "$(checksum_of "$written")" "$file" >>"$STATE/config-checksums"
-    sync "$STATE/config-checksums"
+    sync "$written"
+    record_own_version "$file" "$(checksum_of "$written")"
   fi
 }
 
@@ -99,9 +105,4 @@ save_original() {
   run install -D -m 0600 "$file" "$copy.part"
   run sync "$copy.part"
   run mv "$copy.part" "$copy"
-}
-
-# is_own_manifest FILE
-is_own_manifest() {
-  is_own_version "$1" "$(checksum_of "$1")"
 }

@@ -68,7 +68,7 @@ checksum_of() {
 }
 
 without_comments() {
-  tr -d '\0' <"$1" | sed 's/#.*//'
+  query sed 's/#.*//' "$1" | tr -d '\0'
 }
 
 # kubelet runs a backup inside its own directory, so that is no harmless copy.

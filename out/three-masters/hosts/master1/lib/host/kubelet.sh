@@ -19,13 +19,21 @@ kubelet_is_listening() {
   fi
 }
 
+# restart_kubelet PURPOSE [SECONDS DESCRIPTION CHECK...]
+# With a check, it waits until that passes.
+restart_kubelet() {
+  heading "Restart kubelet $1. Pods keep running."
+  run systemctl restart kubelet
+  if (($# > 1)); then
+    wait_for_stable "${@:2}"
+  fi
+}
+
 # Only kubelet can start the static pods again, so a kubelet that cannot start must be found while
 # etcd still runs. If etcd is already down, there is nothing left to protect.
 test_kubelet_restart() {
   if is_running etcd; then
-    heading 'Restart kubelet, to prove that it can start'
-    run systemctl restart kubelet
-    wait_for_stable 30 'kubelet is running' kubelet_is_listening
+    restart_kubelet 'to prove that it can start' 30 'kubelet is running' kubelet_is_listening
   fi
 }
 
@@ -45,19 +53,23 @@ start_kubelet() {
 # stage_kubelet_files FROM TO FILE...
 # Replaces the address in --node-ip, --address, "address:" and "healthzBindAddress:". It covers
 # the given files, and any other file that kubelet's service reads, as with Kubespray or KubeKey.
+# FROM can be a list of addresses.
 stage_kubelet_files() {
   local from=$1 to=$2
-  local file
+  local script=''
+  local address file
   # Groups 1 to 3 match the name of the setting.
   local setting='(--(node-ip|address)[= ]|^(address|healthzBindAddress): *)'
   # Groups 4 and 5 match an opening quote, and earlier addresses as in --node-ip="fd00::1,FROM".
   local before="([\"']?([^ \"']*,)?)"
   # Group 6 matches what ends the address, so that 192.0.2.1 is not found in 192.0.2.10.
   local after="([ ,\"']|\$)"
-  local script="s#${setting}${before}${from//./\\.}${after}#\\1\\4${to}\\6#gI"
 
+  for address in $from; do
+    script+="${script:+;}s#${setting}${before}${address//./\\.}${after}#\\1\\4${to}\\6#gI"
+  done
   # If the service was edited, load it now, so that the edit is first tried while etcd still runs.
-  if [[ $VERB != verify && $(systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
+  if [[ $VERB != verify && $(query systemctl show kubelet -p NeedDaemonReload) == *=yes ]]; then
     run systemctl daemon-reload
   fi
   for file in "${@:3}" $(kubelet_files); do
@@ -162,10 +174,4 @@ require_standard_static_pod_directory() {
     hint "Move the manifests to $MANIFESTS, and set staticPodPath accordingly."
     refuse 4
   fi
-}
-
-restart_kubelet_service() {
-  heading 'Restart kubelet. Pods keep running.'
-  reload_changed_services kubelet
-  run systemctl restart kubelet
 }

@@ -8,8 +8,15 @@ pids_of() {
   local name
 
   for name in "$@"; do
-    pgrep -x --ns 1 --nslist net "$name" || true
+    query find_processes "$name" || true
   done | paste -sd ' '
+}
+
+# find_processes NAME
+find_processes() {
+  local no_match=1
+
+  pgrep -x --ns 1 --nslist net "$1" || (($? == no_match))
 }
 
 is_running() {

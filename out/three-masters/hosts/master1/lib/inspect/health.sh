@@ -4,27 +4,41 @@
 # A fault is one line of "ID TEXT". preflight saves the faults that it finds, and later phases
 # only warn about those.
 
+# What read_faults has found.
+current_faults=''
+
 # save_baseline node|cluster
 # A later run of preflight must not excuse a fault that this change has caused.
 save_baseline() {
   local scope=$1
-  local faults
+  local first_ids lasting=''
 
   if ! is_changing || { has_baseline "$scope" && [[ $completed_before != ' preflight ' ]]; }; then
     return 0
   fi
+  require 3 read_faults "$scope"
   # A fault counts only if it shows twice.
-  faults=$(find_faults "$scope")
-  if [[ -n $faults ]]; then
+  if [[ -n $current_faults ]]; then
+    first_ids=$(cut -d ' ' -f 1 <<<"$current_faults")
     sleep 2
-    faults=$(find_faults "$scope")
+    require 3 read_faults "$scope"
+    lasting=$(
+      awk 'NR == FNR { seen[$1] = 1; next } $1 in seen' <(echo "$first_ids") - <<<"$current_faults"
+    )
   fi
-  if [[ $'\n'$faults == *$'\napi '* ]]; then
-    api_has_failed "the state of the $scope"
-    refuse 3
-  fi
-  printf '%s\n' "$faults" >"$STATE/$scope-faults"
+  write_state_file "$STATE/$scope-faults" "$lasting"$'\n'
   warn_about_old_faults "$scope"
+}
+
+# read_faults node|cluster
+# Fails if the API cannot be read. Neither the baseline nor the operator can excuse that.
+read_faults() {
+  local scope=$1
+
+  if ! current_faults=$(find_faults "$scope"); then
+    api_has_failed "the state of the $scope"
+    return 1
+  fi
 }
 
 # has_baseline node|cluster
@@ -64,12 +78,13 @@ has_no_new_fault() {
   local known id text
   local new=''
 
+  read_faults "$scope" || return 1
   known=" $(cut -d ' ' -f 1 "$STATE/$scope-faults" 2>/dev/null | paste -sd ' ') " || true
   while read -r id text; do
     if [[ -n $id && $known != *" $id "* && $new != *"$text" ]]; then
       new+=${new:+; }$text
     fi
-  done <<<"$(find_faults "$scope")"
+  done <<<"$current_faults"
 
   if [[ -n $new ]]; then
     problem "$scope-not-working" "$new"
@@ -95,7 +110,7 @@ warn_about_services_on_one_node() {
         }
         END { for (service in count) if (count[service] == 1) print service }
       ' | sort | awk 'NR <= 20 { print } NR == 21 { print "and more" }' | paste -sd ' '
-  ) || return 0
+  ) || note 'WARNING: the Services with all their pods on one node are unknown. [not-checked]'
   if [[ -n $services ]]; then
     note 'WARNING: these Services have all their pods on one node, and may pause for some seconds' \
       "when its kubelet restarts: $services [service-on-one-node]"
@@ -107,12 +122,11 @@ warn_about_services_on_one_node() {
 node_faults() {
   local ready
 
-  if ! ready=$(own_node status.conditions.Ready.status); then
-    echo 'api no API server answers this node'
-  elif [[ $ready != True ]]; then
+  ready=$(own_node status.conditions.Ready.status) || return
+  if [[ $ready != True ]]; then
     echo "node-not-ready the Node $(node_name) is not Ready"
   fi
-  if [[ -z $(api_connections_of kubelet) ]]; then
+  if [[ -z $(query api_connections_of kubelet) ]]; then
     echo 'kubelet-not-connected kubelet has no connection to the API'
   fi
   if [[ -n $SERVICE_ADDRESS ]]; then
@@ -132,10 +146,7 @@ test_service() {
 # ------------------------------------------------------------------------------- the whole cluster
 
 cluster_faults() {
-  node_object_faults || echo 'api the Nodes cannot be read'
-  daemonset_faults || echo 'api the DaemonSets cannot be read'
-  pod_network_faults || echo 'api the pods cannot be read'
-  service_faults || echo 'api the Services cannot be read'
+  node_object_faults && daemonset_faults && pod_network_faults && service_faults
 }
 
 node_object_faults() {

@@ -42,24 +42,22 @@ finding() {
 # find_references [ADDRESS...]
 # This runs in a subshell. A search that fails is reported, and the next one follows.
 find_references() {
-  local pattern
-  local -a addresses=("$@")
+  local addresses=$*
 
   set +o errexit
   shopt -s nocasematch
   if (($# == 0)); then
-    mapfile -t addresses < <(moving_old_addresses)
+    addresses=$(addresses_left new)
   fi
-  pattern=$(address_pattern "${addresses[@]}")
   # These networks contain an old address but not the new one, for example 192.168.100.0/24.
   if [[ -s $HERE/old-networks.txt ]]; then
-    pattern+="|$(paste -sd '|' "$HERE/old-networks.txt")"
+    addresses+=" $(<"$HERE/old-networks.txt")"
   fi
 
-  search_files "$pattern"
+  search_files "$addresses"
   if [[ $ROLE != worker && -n $API_PORT ]]; then
-    search_configmaps "$pattern"
-    search_objects_once "$pattern" "$#"
+    search_configmaps "$addresses"
+    search_objects_once "$addresses" "$#"
   fi
   if [[ $ROLE == member && $OLD != "$NEW" ]]; then
     # With "host_network: auto", the runbook moves the routes itself.
@@ -70,21 +68,18 @@ find_references() {
   fi
 }
 
-# report_matches PATTERN PLACE TEXT
+# report_matches ADDRESSES PLACE TEXT
+# This list stops nothing, so it also has names such as 192.0.2.1.nip.io, which no phase rewrites.
 report_matches() {
-  local pattern=$1 place=$2 text=$3
-  local rest=$text
-  # These keep 192.0.2.1 from being found in 192.0.2.10 or in the version 1.192.0.2.1.
-  local before='(^|[^0-9.]|[^0-9][.])' after='[.]?([^0-9.]|$)'
-  local address category
+  local addresses=$1 place=$2 text=$3
+  local bare_ports=0
+  local found address category
 
-  if [[ $FAMILY == 6 ]]; then
-    before='(^|[^0-9a-f:]|[^0-9a-f]:)'
-    after=':?([^0-9a-f:]|$)'
+  if [[ $place == *haproxy* ]]; then
+    bare_ports=1
   fi
-  while [[ $rest =~ $before($pattern)$after ]]; do
-    address=${BASH_REMATCH[2]}
-    rest=${rest#*"$address"}
+  found=$(find_addresses "$text" "$addresses" -v embedded=1 -v bare_ports="$bare_ports")
+  for address in $found; do
     if ! is_handled_by_runbook "${place%:*}" "$address" "$text"; then
       category=$(category_of "${place%:*}" "$text")
     elif [[ $MOVES_CLUSTER == yes ]]; then
@@ -99,11 +94,18 @@ report_matches() {
   done
 }
 
+# line_filter ADDRESSES
+# Prints a pattern with which grep quickly selects the lines for report_matches.
+line_filter() {
+  # shellcheck disable=SC2086 # One address per word.
+  address_pattern $1
+}
+
 # ---------------------------------------------------------------------------------------- searches
 
-# search_files PATTERN
+# search_files ADDRESSES
 search_files() {
-  local pattern=$1
+  local addresses=$1
   local directory file match
 
   if ! directory=$(mktemp -d); then
@@ -111,7 +113,7 @@ search_files() {
     return
   fi
   # With thousands of nodes, the pattern is too long for a command line.
-  printf '%s\n' "$pattern" >"$directory/pattern"
+  line_filter "$addresses" >"$directory/pattern"
   list_searchable_files >"$directory/files"
   # find also fails for a directory that does not exist. Status 124 comes from timeout.
   if (($? == 124)); then
@@ -120,10 +122,14 @@ search_files() {
 
   # grep prints "FILE", a null byte, and "LINE_NUMBER:TEXT".
   while IFS= read -r -d '' file && IFS= read -r match; do
-    report_matches "$pattern" "$file:${match%%:*}" "${match#*:}"
+    report_matches "$addresses" "$file:${match%%:*}" "${match#*:}"
   done < <(
-    sort -zu "$directory/files" | nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>/dev/null
+    sort -zu "$directory/files" |
+      nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>"$directory/errors"
   )
+  if [[ -s $directory/errors ]]; then
+    finding unchecked 'Files' "$(head -n 1 "$directory/errors")"
+  fi
   rm -rf "$directory"
 }
 
@@ -146,45 +152,44 @@ list_searchable_files() {
     ! -name '.*_history' ! -name known_hosts -print0 2>/dev/null
 }
 
-# search_configmaps PATTERN
+# search_configmaps ADDRESSES
 # These three matter most, so they are read without kubectl, on every host.
 search_configmaps() {
-  local pattern=$1
-  local api name json
+  local addresses=$1
+  local name json
 
-  if ! api=$(ready_api_address); then
+  if ! ready_api_address >/dev/null; then
     finding unchecked "kubeadm's ConfigMaps" 'kube-apiserver is not ready on this host'
     return
   fi
   for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}")
-    case $? in
-      0) report_matches "$pattern" "ConfigMap $name" "$json" ;;
-      "$NOT_FOUND") ;;
-      *) finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)" ;;
-    esac
+    if json=$(configmap_json admin_api "$name"); then
+      report_matches "$addresses" "ConfigMap $name" "$json"
+    else
+      finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)"
+    fi
   done
 }
 
-# search_objects_once PATTERN ADDRESS_COUNT
+# search_objects_once ADDRESSES ADDRESS_COUNT
 # The search for all old addresses loads the API, so only one host runs it.
 search_objects_once() {
-  local pattern=$1 address_count=$2
+  local addresses=$1 address_count=$2
   local searcher=${active_members[0]}
 
   if [[ $ROLE == apiserver ]]; then
     searcher=${API_SERVERS[0]}
   fi
   if [[ $HOST == "$searcher" ]] || ((address_count > 0)); then
-    search_objects "$pattern"
+    search_objects "$addresses"
   else
     finding later 'Policies, webhooks and other API objects' "these are listed on $searcher"
   fi
 }
 
-# search_objects PATTERN
+# search_objects ADDRESSES
 search_objects() {
-  local pattern=$1
+  local addresses=$1
   local directory place text cause
 
   if ! directory=$(mktemp -d); then
@@ -202,10 +207,10 @@ search_objects() {
   while IFS=$'\t' read -r place text; do
     # The API servers maintain the Service and the Endpoints named "kubernetes" themselves.
     if [[ $place != *' default/kubernetes' ]]; then
-      report_matches "$pattern" "${place/ \// }" "$text"
+      report_matches "$addresses" "${place/ \// }" "$text"
     fi
   done < <(
-    grep -E $'^[A-Za-z0-9]+ [^ ]+\t' "$directory/objects" | grep -iE -f <(printf '%s\n' "$pattern")
+    grep -E $'^[A-Za-z0-9]+ [^ ]+\t' "$directory/objects" | grep -iE -f <(line_filter "$addresses")
   )
   rm -rf "$directory"
 }
@@ -311,7 +316,7 @@ is_edited_in_cluster_move() {
 new_version_lacks() {
   local new_version=$HERE/manifests/${1##*/}
 
-  [[ -f $new_version ]] && ! grep -qwF "$2" "$new_version"
+  [[ -f $new_version ]] && [[ -z $(find_addresses "$(<"$new_version")" "$2" -v embedded=1) ]]
 }
 
 is_rewritten_by_move() {

@@ -238,8 +238,7 @@ show_address_warnings() {
       "that is removed. Better add --node-ip=$OLD to /var/lib/kubelet/kubeadm-flags.env now"
     show_warning
   fi
-  if ! has_own_phase add-address &&
-    ! grep -rqswF "$NEW" /etc/{netplan,network,NetworkManager,sysconfig,systemd/network}; then
+  if ! has_own_phase add-address && [[ -z $(network_files_with "$NEW") ]]; then
     problem address-not-persistent "$NEW is not yet in this host's network configuration." \
       'Unless DHCP assigns it, it would be lost at the next boot'
     show_warning
@@ -257,7 +256,7 @@ show_dependent_services() {
 
   for service in $(services_of_this_host); do
     dependents=$(
-      systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
+      query systemctl show "$service" -p RequiredBy -p BoundBy -p ConsistsOf |
         tr '= ' '\n' | awk '/[.]service$/ && $0 != "kubelet.service"' | sort -u | paste -sd ' '
     )
     if [[ -n $dependents ]]; then

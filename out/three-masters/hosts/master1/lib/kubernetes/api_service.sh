@@ -34,12 +34,12 @@ withdraw_from_kubernetes_service() {
 wait_for_renewal_of() {
   local key=$1
   local deadline=$(($(uptime_seconds) + 12))
-  local first
+  local first latest
 
   first=$(revision_of_key "$key") || return 1
   while [[ -n $first ]] && (($(uptime_seconds) < deadline)); do
     sleep 0.4
-    if [[ $(revision_of_key "$key") != "$first" ]]; then
+    if latest=$(revision_of_key "$key") && [[ $latest != "$first" ]]; then
       return 0
     fi
   done
@@ -61,17 +61,17 @@ other_kubernetes_endpoints() {
   done | paste -sd ,
 }
 
-# remove_api_endpoints ADDRESS...
-# In a snapshot, these keys have lost their lease. Pods would be sent to the old addresses forever.
-remove_api_endpoints() {
-  local address key found
+# delete_api_server_leases ADDRESS...
+# The Service leads to these addresses until their keys expire. In a snapshot, they never do.
+delete_api_server_leases() {
+  local address key revision
 
   for address in "$@"; do
     key=/registry/masterleases/$address
-    if ! found=$(query_etcd "$(local_endpoint)" get --keys-only "$key" 2>&1); then
-      problem not-checked "etcdctl cannot read $key: ${found##*$'\n'}"
+    if ! revision=$(with_retries revision_of_key "$key"); then
+      problem not-checked "etcdctl cannot read $key$(request_error)"
       refuse 1
-    elif [[ $found == *"$key"* ]]; then
+    elif [[ -n $revision ]]; then
       run_etcdctl 10 "$(local_endpoint)" del "$key"
     fi
   done

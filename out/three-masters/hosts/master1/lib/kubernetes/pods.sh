@@ -4,69 +4,79 @@
 # The UIDs of the pods that this run has deleted.
 deleted_pods=' '
 
-# delete_own_pods LABEL_SELECTOR [GRACE_SECONDS]
-# Their DaemonSet creates them again.
-delete_own_pods() {
-  local selector=$1 query=${2:+?gracePeriodSeconds=$2}
-  local pods namespace name uid
+# restart_own_pod LABEL [GRACE_SECONDS]
+restart_own_pod() {
+  restart_pod node_api "$(node_name)" "$@"
+}
 
-  if ! pods=$(own_pods "$selector" metadata.namespace metadata.name metadata.uid); then
-    api_has_failed 'the pods of this node'
+# wait_for_own_pod LABEL ready|running
+wait_for_own_pod() {
+  wait_for_new_pod node_api "$(node_name)" "$@"
+}
+
+# restart_pod API_FUNCTION NODE LABEL [GRACE_SECONDS]
+# Deletes the node's pod of kube-proxy or of the network plugin. Its DaemonSet creates it again.
+# Both use the host's network, so a workload with the same label is left alone.
+restart_pod() {
+  local api=$1 node=$2 label=$3 options=${4:+?gracePeriodSeconds=$4}
+  local pods namespace name uid host_network
+
+  if ! pods=$(pods_on_node "$api" "$node" "$label" metadata.{namespace,name,uid} \
+    spec.hostNetwork); then
+    api_has_failed "the pods of $node"
     refuse 5
     return 0
   fi
-  heading "Restart this node's pod with the label $selector"
-  while read -r namespace name uid; do
-    if [[ -n $name ]]; then
-      run node_api DELETE "/api/v1/namespaces/$namespace/pods/$name$query"
+  heading "Restart the pod with the label $label on $node"
+  while read -r namespace name uid host_network; do
+    if [[ $host_network == true ]]; then
+      run "$api" DELETE "/api/v1/namespaces/$namespace/pods/$name$options"
       deleted_pods+="$uid "
     fi
   done <<<"$pods"
 }
 
-# wait_for_own_pods LABEL_SELECTOR
-wait_for_own_pods() {
-  local selector=$1
+# wait_for_new_pod API_FUNCTION NODE LABEL ready|running
+wait_for_new_pod() {
+  local node=$2 label=$3 state=$4
 
-  wait_for 180 "the new pod with the label $selector is ready" own_pod_is_ready "$selector"
+  wait_for 180 "the new pod with the label $label is $state on $node" has_new_pod "$@"
 }
 
-own_pod_is_ready() {
-  local selector=$1
-  local pods
+# has_new_pod API_FUNCTION NODE LABEL ready|running
+has_new_pod() {
+  local api=$1 node=$2 label=$3 state=$4
+  local pods uid host_network phase ready
 
-  if ! pods=$(own_pods "$selector" metadata.uid status.conditions.Ready.status); then
-    api_has_failed 'the pods of this node'
+  if ! pods=$(pods_on_node "$api" "$node" "$label" metadata.uid spec.hostNetwork status.phase \
+    status.conditions.Ready.status); then
+    api_has_failed "the pods of $node"
     return 1
   fi
-  if lists_new_pod True "$deleted_pods" <<<"$pods"; then
-    return 0
-  fi
-  problem pod-not-ready "no new pod with the label $selector is ready on this node"
-  hint "See why: kubectl describe pod -A -l $selector --field-selector spec.nodeName=$(node_name)"
-  return 1
-}
-
-# lists_new_pod STATE FORMER_UIDS
-# Reads lines of "UID STATE". Succeeds if a pod other than the former ones has this state.
-lists_new_pod() {
-  local wanted=$1 former=$2
-  local uid state
-
-  while read -r uid state; do
-    if [[ $state == "$wanted" && " $former " != *" $uid "* ]]; then
+  while read -r uid host_network phase ready; do
+    if [[ $host_network != true || $deleted_pods == *" $uid "* ]]; then
+      continue
+    elif [[ $ready == True || $state:$phase == running:Running ]]; then
       return 0
     fi
-  done
+  done <<<"$pods"
+
+  problem pod-not-ready "no new pod with the label $label is $state on $node"
+  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$node"
+  if [[ $node != "$(node_name)" ]]; then
+    problem_hint+=". If that node is permanently lost, add: --without $node"
+  fi
   return 1
 }
 
-# The API may be unreachable until kubelet has switched. Then there is nothing to compare with.
 note_ready_pods() {
-  ready_pods=" $(
-    own_pods '' metadata.uid status.conditions.Ready.status |
-      awk '$2 == "True" { printf "%s ", $1 }'
-  )" || true
+  local pods
+
+  if ! pods=$(with_retries own_pods '' metadata.uid status.conditions.Ready.status); then
+    api_has_failed 'the pods of this node'
+    refuse 5
+  fi
+  ready_pods=" $(awk '$2 == "True" { printf "%s ", $1 }' <<<"$pods")"
 }
 
 # Up to Kubernetes 1.34, a restart of kubelet makes pods with a readiness probe NotReady for some
@@ -111,8 +121,8 @@ is_rolled_out() {
   local lost=${#left_out_hosts[@]}
   local values strategy generation observed desired updated available
 
-  if ! values=$(kubectl_value "$fields" daemonset "$name" --namespace="$namespace"); then
-    cannot_read daemonset "$name" --namespace="$namespace"
+  if ! values=$(kubectl_get "jsonpath=$fields" daemonset "$name" --namespace="$namespace"); then
+    kubectl_has_failed daemonset "$name" --namespace="$namespace"
     return 1
   fi
   IFS=, read -r strategy generation observed desired updated available <<<"$values"

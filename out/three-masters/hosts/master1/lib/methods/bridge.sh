@@ -18,7 +18,7 @@ switch_reconnect_on_unless_healthy() {
 forget_old_neighbours() {
   local address
 
-  for address in $(moving_old_addresses); do
+  for address in $(former_addresses); do
     ip neigh flush to "$address" || true
   done
 }

@@ -3,20 +3,17 @@
 
 # stage_former_servers KUBECONFIG...
 stage_former_servers() {
-  local former new
-
-  while read -r former new; do
-    stage_kubeconfigs "$former" "$new" "$@"
-  done < <(api_pairs)
+  stage_servers_from "$(api_pairs new)" "$@"
 }
 
 # stage_former_kubelet_addresses FILE...
 stage_former_kubelet_addresses() {
-  local address
+  local former
 
-  for address in $(former_addresses "$HOST"); do
-    stage_kubelet_files "$address" "$NEW" "$@"
-  done
+  former=$(former_addresses "$HOST")
+  if [[ -n $former ]]; then
+    stage_kubelet_files "$former" "$NEW" "$@"
+  fi
 }
 
 install_staged_files_and_keep_originals() {
@@ -24,10 +21,7 @@ install_staged_files_and_keep_originals() {
 
   for file in ${staged_files[@]+"${staged_files[@]}"}; do
     save_original "$file"
-    if is_changing; then
-      printf '%s %s\n' "$(checksum_of "$(staged_path "$file")")" "$file" >>"$STATE/config-checksums"
-      sync "$STATE/config-checksums"
-    fi
+    record_own_version "$file" "$(checksum_of "$(staged_path "$file")")"
   done
   install_staged_files
 }
@@ -40,17 +34,13 @@ repair_config_files() {
   local prefix=$1
   local kind file
 
-  # cloud-init can put the original /etc/hosts back at a boot.
   if [[ $(remembered config-files reviewed) == repaired ]]; then
-    if cmp -s /etc/hosts "$STATE/config/etc/hosts"; then
-      stage_config /etc/hosts repaired_hosts_file
-      install_staged_configs
-    fi
+    repair_hosts_file
     return 0
   fi
   finish_interrupted_overwrite
   require_known_configs
-  stage_config /etc/hosts repaired_hosts_file
+  repair_hosts_file
   for kind in haproxy nginx keepalived kube-vip; do
     while IFS= read -r file; do
       stage_config "$file" repaired_config "$kind" "$prefix"
@@ -58,6 +48,31 @@ repair_config_files() {
   done
   install_and_load_config_files
   remember config-files repaired
+}
+
+repair_hosts_file() {
+  local checksum
+
+  if ! has_config /etc/hosts; then
+    return 0
+  fi
+  if ! hosts_file_is_repaired; then
+    stage_hosts_file new
+    # The undo may put the original back only if that loses nobody's edit.
+    checksum=$(renumbered_hosts_file "$(original_of /etc/hosts)" new | checksum_of -)
+    record_own_version /etc/hosts "$checksum"
+    install_staged_configs
+  fi
+  remember hosts-file-repaired yes
+}
+
+# If one node has the former address of another, a second edit would replace an address again.
+hosts_file_is_repaired() {
+  # cloud-init can put the original back at a boot.
+  if cmp -s /etc/hosts "$(original_of /etc/hosts)"; then
+    return 1
+  fi
+  is_remembered hosts-file-repaired || is_own_version /etc/hosts
 }
 
 restore_config_files() {
@@ -69,6 +84,7 @@ restore_config_files() {
     stage_original "$file"
   done < <(config_files hosts haproxy nginx keepalived kube-vip)
   install_and_load_config_files
+  forget hosts-file-repaired
 }
 
 install_and_load_config_files() {
@@ -109,8 +125,9 @@ repaired_config() {
   local kind=$1 prefix=$2 file=$3
 
   # shellcheck disable=SC2016 # This is awk.
-  awk -v pairs="$(unnamed_pairs | paste -sd ' ')" -v kind="$kind" -v prefix="$prefix" \
-    -v vip="$NEW_API_ADDRESS" "$AWK_RENUMBER"'
+  awk_with_addresses "$(unnamed_pairs new)" -v kind="$kind" -v prefix="$prefix" \
+    -v vip="$NEW_API_ADDRESS" '
+    BEGIN { bare_ports = (kind == "haproxy") }
     {
       text = renumber($0)
       # A VIP without a subnet keeps its prefix length.
@@ -142,7 +159,7 @@ stage_original() {
   if [[ ! -f $original ]] || cmp -s "$file" "$original"; then
     return 0
   fi
-  if ! is_own_version "$file" "$(checksum_of "$file")"; then
+  if ! is_own_version "$file"; then
     problem file-changed "$file has been edited since this recovery wrote it"
     hint "Put the old addresses into it yourself. The original is $original. Then delete that" \
       'copy, and run the same command again.'

@@ -182,6 +182,10 @@ require_api_closed() {
     for address in "$NEW" $(addresses_of_other_members); do
       if api_is_ready "$address"; then
         evidence="kube-apiserver answers on $address"
+      elif api_rejects_this_host "$address"; then
+        problem not-checked "a server listens on $address, port $API_PORT$(request_error)"
+        hint 'If reopen has run on no host, add --confirm. Otherwise an undo would lose writes.'
+        refuse_unless_confirmed
       fi
     done
   fi
@@ -191,6 +195,17 @@ require_api_closed() {
       'If restore has not run on this host, it needs no undo: continue with "undo quiesce".'
     refuse 4
   fi
+}
+
+# api_rejects_this_host ADDRESS
+# If admin.conf has expired, an API server that works for all other clients looks stopped.
+api_rejects_this_host() {
+  local address=$1
+  local status=0
+
+  [[ $(port_state "$address" "$API_PORT") == open ]] || return 1
+  api_get "$address" /readyz - >/dev/null || status=$?
+  ((status == REJECTED))
 }
 
 # With external etcd, only the journal shows this. A reopen that was refused does not count.

@@ -14,21 +14,6 @@
 
 # shellcheck disable=SC2016 # These are awk programs.
 readonly NETWORK_EDITOR='
-  function mark_of(word) {
-    if (tolower(word) ~ "^(" old_pattern ")$") return "<OLD>"
-    if (tolower(word) ~ "^(" new_pattern ")$") return "<NEW>"
-    if (old_gateway != "-" && tolower(word) ~ "^(" gateway_pattern ")$") return "<GATEWAY>"
-    return word
-  }
-
-  function with_marks(text,    done) {
-    while (match(text, old ~ /:/ ? "[0-9A-Za-z_.:-]+" : "[0-9A-Za-z_.-]+")) {
-      done = done substr(text, 1, RSTART - 1) mark_of(substr(text, RSTART, RLENGTH))
-      text = substr(text, RSTART + RLENGTH)
-    }
-    return done text
-  }
-
   function edit_address(text) {
     found["address"] = 1
     if (drops_old) sub(/<OLD>(\/[0-9]+)?/, new_cidr, text)
@@ -68,7 +53,7 @@ readonly NETWORK_EDITOR='
     match($0, /^[ \t]*[#;].*|[ \t]+#.*|[ \t\r]*$/)
     end_of_code = RSTART ? RSTART - 1 : length($0)
     comment[NR] = substr($0, end_of_code + 1)
-    code[NR] = with_marks(substr($0, 1, end_of_code))
+    code[NR] = renumber(substr($0, 1, end_of_code))
     if (code[NR] ~ /<NEW>\/[0-9]|IPADDR[0-9]*=.?<NEW>/) found["new-address"] = 1
   }
 
@@ -277,8 +262,7 @@ readonly IFUPDOWN_FORMAT='
 # Prints the edited file. If it is not understood, this prints "line NUMBER" and fails.
 edit_network_file() {
   local kind=$1 file=$2
-  local format
-
+  local format marks
   case $kind:$file in
     netplan:*) format=$NETPLAN_FORMAT ;;
     networkd:*) format=$NETWORKD_FORMAT ;;
@@ -286,8 +270,8 @@ edit_network_file() {
     networkmanager:*/sysconfig/*) format=$IFCFG_FORMAT ;;
     networkmanager:*) format=$KEYFILE_FORMAT ;;
   esac
-  awk -v old="$OLD" -v old_cidr="$OLD_CIDR" -v old_pattern="$(address_pattern "$OLD")" \
-    -v new="$NEW" -v new_cidr="$NEW_CIDR" -v new_pattern="$(address_pattern "$NEW")" \
-    -v old_gateway="$OLD_GATEWAY" -v gateway_pattern="$(address_pattern "$OLD_GATEWAY")" \
+  printf -v marks '%s\n' "$OLD_GATEWAY <GATEWAY>" "$NEW <NEW>" "$OLD <OLD>"
+  awk_with_addresses "$marks" -v zones=1 -v old="$OLD" -v old_cidr="$OLD_CIDR" \
+    -v new="$NEW" -v new_cidr="$NEW_CIDR" -v old_gateway="$OLD_GATEWAY" \
     "${@:3}" "$NETWORK_EDITOR$format" "$file"
 }

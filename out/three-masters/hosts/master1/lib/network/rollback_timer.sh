@@ -31,7 +31,7 @@ arm_rollback_timer() {
     record_rollback "$phase" "$commands"
     run cp "$STATE/$phase.rollback" "$armed"
   fi
-  if ! systemctl is-active --quiet "$name.timer"; then
+  if ! unit_is_active "$name.timer"; then
     # The lock keeps the timer from acting in the middle of a phase, unless that phase hangs.
     script="flock -w 60 9; mv $armed $armed.fired && xargs -rL 1 ip -$FAMILY <$armed.fired"
     run systemd-run --quiet --unit="$name" --on-active="$ROLLBACK_SECONDS" \
@@ -46,12 +46,8 @@ record_rollback() {
   local file=$STATE/$1.rollback
   local commands=$2
 
-  if is_changing; then
-    commands+=$'\n'$(cat "$file" 2>/dev/null || true)
-    sed '/^$/d' <<<"$commands" | sort -u >"$file.part"
-    sync "$file.part"
-    mv "$file.part" "$file"
-  fi
+  commands+=$'\n'$(cat "$file" 2>/dev/null || true)
+  write_state_file "$file" "$(sed '/^$/d' <<<"$commands" | sort -u)"$'\n'
 }
 
 # recorded_routes PHASE
@@ -102,7 +98,7 @@ stop_rollback_timer() {
   done
   # The service is active if the timer has just fired, and waits for the lock of this run.
   for unit in "$name.timer" "$name.service"; do
-    if systemctl is-active --quiet "$unit"; then
+    if unit_is_active "$unit"; then
       run systemctl stop "$unit"
     fi
   done

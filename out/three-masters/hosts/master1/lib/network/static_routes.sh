@@ -6,7 +6,7 @@ all_routes() {
   # Matches the states that ip prints but does not accept, such as " linkdown".
   local state=' (linkdown|dead|offload|trap|rt_offload|rt_trap)\b'
 
-  ip "-$FAMILY" -o route show table all | sed -E "s/$state//g; s/ +/ /g; s/ \$//"
+  query ip "-$FAMILY" -o route show table all | sed -E "s/$state//g; s/ +/ /g; s/ \$//"
 }
 
 # is_static_route ROUTE
@@ -70,12 +70,12 @@ restore_routes() {
 
 # has_default_route_via GATEWAY
 has_default_route_via() {
-  [[ $(ip "-$FAMILY" -o route show default) == *"default via $1 dev $OLD_INTERFACE "* ]]
+  [[ $(query ip "-$FAMILY" -o route show default) == *"default via $1 dev $OLD_INTERFACE "* ]]
 }
 
 # Prints the gateway of the first default route on the node's interface, or nothing.
 current_gateway() {
-  ip "-$FAMILY" -o route show default dev "$NEW_INTERFACE" |
+  query ip "-$FAMILY" -o route show default dev "$NEW_INTERFACE" |
     awk '$2 == "via" && $3 != "inet6" && !printed++ { print $3 }'
 }
 
@@ -86,11 +86,11 @@ pin_source_address() {
   local address=$1
   local cidr primary route
 
-  if [[ $(ip -o address show to "$address") != *' secondary '* ]]; then
+  if [[ $(query ip -o address show to "$address") != *' secondary '* ]]; then
     return 0
   fi
-  cidr=$(ip -o address show to "$address" | awk 'NR == 1 { print $4 }')
-  primary=$(ip -o address show dev "$NEW_INTERFACE" to "$cidr" primary | awk '{ print $4 }')
+  cidr=$(query ip -o address show to "$address" | awk 'NR == 1 { print $4 }')
+  primary=$(query ip -o address show dev "$NEW_INTERFACE" to "$cidr" primary | awk '{ print $4 }')
   primary=${primary%%/*}
 
   while IFS= read -r route; do
@@ -108,7 +108,7 @@ pin_source_address() {
 
 # pin_subnet_route SUBNET SOURCE
 pin_subnet_route() {
-  if [[ $(ip -o route show "$1" proto static) != *" src $2 "* ]]; then
+  if [[ $(query ip -o route show "$1" proto static) != *" src $2 "* ]]; then
     run ip route prepend "$1" dev "$NEW_INTERFACE" proto static src "$2"
   fi
 }
@@ -143,7 +143,7 @@ find_stranded_routes() {
     fi
   done < <(all_routes)
 
-  if mentions "$(ip "-$FAMILY" rule show)" "$OLD"; then
+  if mentions "$(query ip "-$FAMILY" rule show)" "$OLD"; then
     blocking_reference routing-rule "a rule in 'ip rule' contains $OLD"
   fi
 }
@@ -161,10 +161,12 @@ find_routes_of_daemons_from_old_address() {
 }
 
 warn_about_name_servers() {
+  # Matches an address of the cluster's IP version without a zone, such as 192.0.2.1 or fd00::1.
+  local -a usable=([4]='^[0-9.]+$' [6]='^[0-9a-fA-F:]+$')
   local server
-
   while read -r server; do
-    if [[ $server == "$OLD" ]] || leaves_link "$server" 2>/dev/null; then
+    [[ $server =~ ${usable[FAMILY]} ]] || continue
+    if [[ $server == "$OLD" ]] || leaves_link "$server"; then
       note "WARNING: the name server $server is in the old subnet. This change does not replace" \
         'it. Make sure that it stays reachable, or configure another one. [old-name-server]'
     fi
@@ -188,7 +190,7 @@ require_default_route_without_old_address() {
 default_route_needs_old_address() {
   local all dependent
 
-  all=$(ip "-$FAMILY" -o route show default | wc -l)
+  all=$(query ip "-$FAMILY" -o route show default | wc -l)
   dependent=$(routes_that_need_old_address | grep -c '^default') || true
   ((all > 0 && all == dependent))
 }
@@ -205,5 +207,5 @@ routes_that_need_old_address() {
     elif [[ $route =~ $gateway ]] && is_only_in_old_subnet "${BASH_REMATCH[1]}"; then
       printf '%s\n' "$route"
     fi
-  done < <(ip "-$FAMILY" -o route show | grep -vE " proto (kernel|$OUR_ROUTES)")
+  done < <(query ip "-$FAMILY" -o route show | grep -vE " proto (kernel|$OUR_ROUTES)")
 }

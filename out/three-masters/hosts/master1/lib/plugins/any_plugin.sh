@@ -1,9 +1,12 @@
 # shellcheck shell=bash
 # Restarts the network plugin of one node, and checks which address it uses.
 
+# What network_plugin_is_off has found on the Node. It stays empty for an unknown plugin.
+plugin_addresses=''
+
 restart_network_plugin() {
   if ! this_node_stays; then
-    delete_own_pods "$PLUGIN_SELECTOR"
+    restart_own_pod "$PLUGIN_SELECTOR"
   fi
 }
 
@@ -14,7 +17,7 @@ restart_network_plugin_if_on() {
 
   if ! this_node_stays && ! network_plugin_is_off "$address"; then
     restart_network_plugin
-    wait_for_own_pods "$PLUGIN_SELECTOR"
+    wait_for_own_pod "$PLUGIN_SELECTOR" ready
   fi
   wait_for_network_plugin "$address"
 }
@@ -26,18 +29,18 @@ wait_for_network_plugin() {
   fi
 }
 
-# network_plugin_is_off ADDRESS
+# network_plugin_is_off ADDRESS...
 # flannel and Calico publish their address on the Node. Others are judged by their tunnel devices.
 network_plugin_is_off() {
-  local address=$1
-  local published
+  local published address
 
   if ! published=$(own_node "metadata.annotations.$(flannel_annotation public-ip)" \
-    "metadata.annotations.projectcalico.org/IPv${FAMILY}Address"); then
+    "metadata.annotations.$(calico_address_annotation)"); then
     api_has_failed "the Node $(node_name)"
     return 1
   fi
-  if mentions "$published $(tunnel_sources)" "$address"; then
+  read -r plugin_addresses <<<"${published//-/}"
+  if address=$(first_mentioned "$plugin_addresses $(tunnel_sources)" "$@"); then
     problem plugin-not-restarted "the network plugin still uses $address"
     hint "See the log of its pod on this node. The pod has the label $PLUGIN_SELECTOR."
     return 1
@@ -45,45 +48,32 @@ network_plugin_is_off() {
 }
 
 # require_network_plugin_has_left ADDRESS
-# flannel and Calico publish their tunnel address in an annotation of the Node. They keep it until
-# their pod restarts. Until then, no other node can reach the pods of this host.
+# A plugin keeps its address until its pod restarts. Until then, no other node can reach the pods
+# of this host.
 require_network_plugin_has_left() {
   local address=$1
-  # Matches: "flannel.alpha.coreos.com/public-ip":"192.0.2.1"
-  local annotation='"(flannel[.a-z]*/public-ip(v6)?|projectcalico[.]org/IPv[46]Address)":"[^"]*"'
-  local node published
 
   if ! compgen -G '/etc/cni/net.d/*' >/dev/null; then
     note 'ok: this host has no network plugin in /etc/cni/net.d'
-    return 0
-  fi
-  if ! node=$(api_get "$NEW" "/api/v1/nodes/$(node_name)"); then
-    problem not-checked \
-      "the Node $(node_name) cannot be read from the API server on $NEW$(request_error)"
+  elif ! network_plugin_is_off "$address"; then
+    if [[ $problem_code == plugin-not-restarted ]]; then
+      hint 'Pods on this host cannot be reached from other nodes. Restart its pod on this node,' \
+        "and give the new pod some seconds to start. For flannel: $(plugin_restart_command)"
+    fi
     refuse 3
-    return 0
-  fi
-  published=$(grep -oE "$annotation" <<<"$node" | paste -sd ' ') || true
-
-  if mentions "$published $(tunnel_sources)" "$address"; then
-    problem plugin-not-restarted "the network plugin still uses $address." \
-      'Pods on this host cannot be reached from other nodes'
-    hint 'Restart its pod on this node, and give the new pod some seconds to start.' \
-      "For flannel: $(plugin_restart_command)"
-    refuse 3
-  elif [[ -z $published ]]; then
+  elif [[ -z $plugin_addresses ]]; then
     problem unknown-plugin 'the network plugin is neither flannel nor Calico, and cannot be checked'
     hint 'Restart its pod on this node, and test that a pod here can be reached from another' \
       'node. Then run the same command with --confirm.'
     refuse_unless_confirmed
   else
-    note "ok: the network plugin has published $published"
+    note "ok: the network plugin has published $plugin_addresses"
   fi
 }
 
 # Prints the source address of each VXLAN or IP-in-IP device.
 tunnel_sources() {
-  ip -d -o link show | sed -nE 's/.* local ([0-9a-f.:]+) .*/\1/p'
+  query ip -d -o link show | sed -nE 's/.* local ([0-9a-f.:]+) .*/\1/p'
 }
 
 plugin_restart_command() {

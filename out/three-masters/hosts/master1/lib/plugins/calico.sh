@@ -20,8 +20,9 @@ require_readable_calico() {
 read_calico() {
   local -a daemonsets=(daemonsets --all-namespaces --field-selector=metadata.name=calico-node)
 
-  if ! calico_namespace=$(kubectl_value '{.items[*].metadata.namespace}' "${daemonsets[@]}"); then
-    cannot_read "${daemonsets[@]}"
+  if ! calico_namespace=$(kubectl_get 'jsonpath={.items[*].metadata.namespace}' \
+    "${daemonsets[@]}"); then
+    kubectl_has_failed "${daemonsets[@]}"
     return 1
   elif [[ -z $calico_namespace || $calico_namespace == *' '* ]]; then
     problem calico-not-found "expected one DaemonSet calico-node, found: ${calico_namespace:-none}"
@@ -31,12 +32,12 @@ read_calico() {
   read_calico_variables || return 1
   # The first group works even while Calico's own API server is down.
   for calico_group in crd.projectcalico.org projectcalico.org; do
-    if calico_version=$(kubectl_value '{.spec.calicoVersion}' \
+    if calico_version=$(kubectl_get 'jsonpath={.spec.calicoVersion}' \
       "clusterinformations.$calico_group" default); then
       return 0
     fi
   done
-  cannot_read clusterinformations.crd.projectcalico.org default
+  kubectl_has_failed clusterinformations.crd.projectcalico.org default
   problem_hint+='. Calico with its data in etcd is not supported.'
   return 1
 }
@@ -47,9 +48,9 @@ read_calico_variables() {
 
   ip="${variables}[?(@.name==\"$(calico_ip_variable)\")]"
   method="${variables}[?(@.name==\"$(calico_ip_variable)_AUTODETECTION_METHOD\")]"
-  if ! values=$(kubectl_value "{$ip.value};{$method.valueFrom};{$method.value}" \
+  if ! values=$(kubectl_get "jsonpath={$ip.value};{$method.valueFrom};{$method.value}" \
     daemonset calico-node --namespace="$calico_namespace"); then
-    cannot_read daemonset calico-node --namespace="$calico_namespace"
+    kubectl_has_failed daemonset calico-node --namespace="$calico_namespace"
     return 1
   fi
   IFS=';' read -r calico_ip calico_method_source calico_method <<<"$values"
@@ -81,7 +82,7 @@ require_switchable_calico() {
     api_has_failed 'the Nodes'
     refuse 3
   # Calico may use another network, which this change does not touch.
-  elif grep -qwFf <(addresses_left new) <(cut -d ' ' -f 3 <<<"$nodes"); then
+  elif mentions "$(cut -d ' ' -f 3 <<<"$nodes")" "$(addresses_left new)"; then
     calico_needs_node_method=yes
     require_calico_on_node_addresses "$nodes"
     require_changeable_calico_method
@@ -160,9 +161,9 @@ save_calico_method() {
     return 0
   fi
   if [[ $installer == operator ]] &&
-    ! setting=$(kubectl_value "{.spec.calicoNetwork.nodeAddressAutodetectionV$FAMILY}" \
+    ! setting=$(kubectl_get "jsonpath={.spec.calicoNetwork.nodeAddressAutodetectionV$FAMILY}" \
       installations.operator.tigera.io default); then
-    cannot_read installations.operator.tigera.io default
+    kubectl_has_failed installations.operator.tigera.io default
     refuse 3
   fi
   remember calico-installation "$setting"
@@ -214,9 +215,9 @@ set_calico_tunnel_sources() {
   local felix=felixconfigurations.$calico_group
   local values version current wanted list
 
-  if ! values=$(kubectl_value '{.metadata.resourceVersion} {.spec.externalNodesList[*]}' \
+  if ! values=$(kubectl_get 'jsonpath={.metadata.resourceVersion} {.spec.externalNodesList[*]}' \
     "$felix" default); then
-    cannot_read "$felix" default
+    kubectl_has_failed "$felix" default
     refuse 1
     return 0
   fi
@@ -244,13 +245,8 @@ set_calico_tunnel_sources() {
 # Prints both addresses of each node that moves, as subnets of one address.
 moving_node_cidrs() {
   local prefix=$((FAMILY == 6 ? 128 : 32))
-  local name
 
-  for name in "${NODES[@]}"; do
-    if [[ ${OLD_ADDRESS[$name]} != "${NEW_ADDRESS[$name]}" ]]; then
-      printf '%s\n' "${OLD_ADDRESS[$name]}/$prefix" "${NEW_ADDRESS[$name]}/$prefix"
-    fi
-  done
+  address_pairs new "${NODES[@]}" | tr ' ' '\n' | sed "s#\$#/$prefix#"
 }
 
 # ---------------------------------------------------------------------------------------- one node
@@ -273,7 +269,7 @@ switch_calico() {
   # Calico may use another network, which this change does not touch.
   if [[ ${published%/*} == "$from" ]]; then
     heading "Make Calico use $to"
-    cidr=$(ip -o address show to "$to" | awk 'NR == 1 { print $4 }')
+    cidr=$(query ip -o address show to "$to" | awk 'NR == 1 { print $4 }')
     annotate_node "$(calico_address_annotation)" "${cidr:-$to}"
   fi
   restart_network_plugin

@@ -14,6 +14,12 @@ contains_word() {
   return 1
 }
 
+# without_lines [LINE...]
+# Copies standard input, except for these lines.
+without_lines() {
+  grep -vxF -f <(printf '%s\n' "$@") || (($? == 1))
+}
+
 # quote_words WORD...
 # Prints the words as one would type them.
 quote_words() {

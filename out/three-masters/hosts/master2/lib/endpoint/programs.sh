@@ -236,16 +236,16 @@ check_on_host() {
 check_in_container() {
   local pid=$1
   local index inside word
-  local -a sources=() files=() checker
+  local -a source_files=() files=() checker
   shift
 
   while [[ $1 != -- ]]; do
-    sources+=("$1")
+    source_files+=("$1")
     files+=("$2")
     shift 2
   done
   shift
-  for index in "${!sources[@]}"; do
+  for index in "${!source_files[@]}"; do
     inside=$(path_for_process "$pid" "${files[index]}")
     checker=()
     for word in "$@"; do
@@ -254,8 +254,8 @@ check_in_container() {
       fi
       checker+=("$word")
     done
-    timeout -k 1 30 nsenter --target "$pid" --mount --pid "${checker[@]}" <"${sources[index]}" ||
-      return
+    timeout -k 1 30 nsenter --target "$pid" --mount --pid "${checker[@]}" \
+      <"${source_files[index]}" || return
   done
 }
 

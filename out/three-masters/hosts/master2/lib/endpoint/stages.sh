@@ -56,8 +56,6 @@ require_endpoint_not_past() {
 begin_endpoint_stage() {
   if [[ $VERB == apply && $(endpoint_stage) != "$1" ]]; then
     remember endpoint "$1"
-    # After a power failure, the undo must still know that it has work to do.
-    run sync "$STATE/endpoint.note"
   fi
 }
 
@@ -174,7 +172,7 @@ close_backend_connections() {
   left=" $(addresses_left "$direction" | paste -sd ' ') "
   # The third field is this host's end. A client's connection has a listening port there.
   backends=$(
-    connections_with_processes |
+    query connections_with_processes |
       awk -v listening=" $(listening_ports | paste -sd ' ') " '
         /"(haproxy|nginx)"/ {
           sub(/.*:/, "", $3)

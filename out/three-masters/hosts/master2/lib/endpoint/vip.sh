@@ -35,7 +35,7 @@ require_single_holder_of() {
   local vip=$1
   local interface
 
-  interface=$(ip -o address show to "$vip" | awk 'NR == 1 { print $2 }')
+  interface=$(query ip -o address show to "$vip" | awk 'NR == 1 { print $2 }')
   if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
     blocking_reference split-vip "this node has $vip, and another machine answers on it too"
   fi
@@ -99,7 +99,7 @@ prepare_removal_of_vip() {
       keep_secondary_address "$address"
     fi
   done
-  clients=$(vip_connections "$vip" | without_ports | sort -u | paste -sd ' ')
+  clients=$(query vip_connections "$vip" | without_ports | sort -u | paste -sd ' ')
   if [[ -n $clients ]]; then
     note "WARNING: these clients still use $vip, and lose their connection: $clients [vip-clients]"
     run ss -Kt state established src "$(url_host "$vip")"
@@ -115,7 +115,7 @@ wait_for_removal_of_vip() {
   fi
   wait_for 120 "this host no longer has $vip" vip_is_gone "$vip"
   # A client may have connected again just before the address was removed.
-  if [[ $VERB != plan && -n $(vip_connections "$vip") ]]; then
+  if [[ $VERB != plan && -n $(query vip_connections "$vip") ]]; then
     run ss -Kt state established src "$(url_host "$vip")"
   fi
 }

@@ -40,7 +40,9 @@ field_value() {
   sed -nE "s/^\"$1\" : ([0-9]+)\$/\\1/p"
 }
 
+# revision_of_key KEY
+# Prints nothing if there is no such key. It fails if etcd cannot be queried.
 revision_of_key() {
-  query_etcd "$(local_endpoint)" get --keys-only "$1" -w fields 2>/dev/null |
+  query_etcd "$(local_endpoint)" get --keys-only "$1" -w fields 2>"$request_log" |
     field_value ModRevision
 }

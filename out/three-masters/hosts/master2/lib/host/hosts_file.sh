@@ -1,88 +1,91 @@
 # shellcheck shell=bash
-# /etc/hosts.
+# /etc/hosts. It is edited in its current version, because people and programs write to it too.
 
-# stage_host_entries DIRECTION
-stage_host_entries() {
+# stage_hosts_file DIRECTION [NODE]
+# With a node, only the address of that node is replaced.
+stage_hosts_file() {
   local direction=$1
   local original=$STATE/config/etc/hosts
 
   if [[ $direction == new ]]; then
     save_original /etc/hosts
-    stage_output /etc/hosts replace_addresses new /etc/hosts
+    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$@"
   elif [[ ! -f $original ]] || cmp -s /etc/hosts "$original"; then
     return 0
-  elif cmp -s /etc/hosts <(replace_addresses new "$original"); then
+  elif cmp -s /etc/hosts <(renumbered_hosts_file "$original" new "${@:2}"); then
     stage_output /etc/hosts cat "$original"
   else
     # Somebody has edited the file in the meantime, and that edit must stay.
-    stage_output /etc/hosts replace_addresses old /etc/hosts
+    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$@"
   fi
 }
 
-# stage_hosts_file FROM TO
-stage_hosts_file() {
-  local from=$1 to=$2
-  # Matches the address only at the start of a line: "192.0.2.1 master1".
-  local own_entry="^([[:space:]]*)${from//./\\.}([[:space:]])"
+# renumbered_hosts_file FILE DIRECTION [NODE]
+# Prints the file with the address of each entry replaced. An entry that has a node's name and one
+# of its addresses follows that node, even if another node has had the address too.
+renumbered_hosts_file() {
+  local file=$1 direction=$2 node=${3-}
+  local pairs
 
-  stage_output /etc/hosts sed -E "s#$own_entry#\\1$to\\2#I" /etc/hosts
+  if [[ -n $node ]]; then
+    pairs=$(address_pairs "$direction" "$node")
+  else
+    pairs=$(unnamed_pairs "$direction")
+  fi
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_addresses "$pairs" -v line_ends="$(wc -l <"$file")" \
+    -v rows=<(hosts_file_rows "${@:2}") '
+    BEGIN {
+      while ((getline < rows) > 0) address_for[tolower($1), canonical($2)] = $3
+    }
+    function new_address(  i, key) {
+      for (i = 2; i <= NF && $i !~ /^#/; i++) {
+        key = tolower($i) SUBSEP canonical($1)
+        if (key in address_for) return address_for[key]
+      }
+      return renumber($1)
+    }
+    NF > 1 && $1 ~ /^[0-9A-Fa-f.:]+$/ { sub(/[^ \t]+/, new_address()) }
+    { printf "%s%s", $0, (NR <= line_ends ? "\n" : "") }
+  ' "$file"
 }
 
-# repaired_hosts_file FILE
-# A line with the name of a node gets the address of that node.
-repaired_hosts_file() {
-  local file=$1
-  local name address rows
+# hosts_file_rows DIRECTION [NODE]
+# Prints the table of moves, after rows that keep each entry which already has its new address.
+hosts_file_rows() {
+  local name
 
-  rows=$(
-    for name in "${NODES[@]}"; do
-      for address in $(former_addresses "$name") "${NEW_ADDRESS[$name]}"; do
-        printf '%s %s %s ' "${name,,}" "$address" "${NEW_ADDRESS[$name]}"
-      done
-    done
-  )
-  # shellcheck disable=SC2016 # This is awk.
-  awk -v pairs="$(unnamed_pairs | paste -sd ' ')" -v rows="$rows" "$AWK_RENUMBER"'
-    BEGIN {
-      count = split(rows, row, " ")
-      for (i = 1; i < count; i += 3) new_for_node[row[i], row[i + 1]] = row[i + 2]
-    }
-    {
-      for (i = 2; i <= NF && $i !~ /^#/; i++) {
-        if ((tolower($i), $1) in new_for_node) {
-          sub(/[^ \t]+/, new_for_node[tolower($i), $1])
-          print
-          next
-        }
-      }
-      print renumber($0)
-    }
-  ' "$file"
+  for name in "${NODES[@]}"; do
+    printf '%s %s %s\n' "$name" "${NEW_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}"
+  done
+  list_moves "$@"
 }
 
 # With entries for both addresses, the host name could resolve to either after the change.
 require_one_hosts_entry() {
-  if has_hosts_entry "$OLD" && has_hosts_entry "$NEW"; then
+  local listed
+
+  listed=$(addresses_in_hosts_file /etc/hosts)
+  if mentions "$listed" "$OLD" && mentions "$listed" "$NEW"; then
     problem duplicate-hosts-entry "/etc/hosts has entries for both $OLD and $NEW"
     hint 'Remove one of them.'
     refuse 4
   fi
 }
 
-has_hosts_entry() {
-  awk -v address="$1" '$1 == address { found = 1 } END { exit !found }' /etc/hosts
-}
-
-# addresses_in_hosts_file FILE NAME
+# addresses_in_hosts_file FILE [NAME]
+# Prints the address of each entry, or of those with this name.
 addresses_in_hosts_file() {
-  local file=$1 name=$2
+  local file=$1 name=${2-}
 
   if [[ -r $file ]]; then
-    without_comments "$file" |
-      awk -v name="$name" '{ for (i = 2; i <= NF; i++) if ($i == name) print $1 }'
+    without_comments "$file" | tr -d '\r' | awk -v name="${name,,}" '
+      { for (i = 2; i <= NF; i++) if (name == "" || tolower($i) == name) { print $1; next } }
+    '
   fi
 }
 
+# hosts_file_is_rewritten_for NAME
 hosts_file_is_rewritten_for() {
-  [[ $UPDATES_HOSTS_FILE == yes ]] && grep -qwF -- "$1" <(without_comments /etc/hosts)
+  [[ $UPDATES_HOSTS_FILE == yes && -n $(addresses_in_hosts_file /etc/hosts "$1") ]]
 }

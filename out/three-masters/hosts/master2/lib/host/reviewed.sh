@@ -30,7 +30,7 @@ version_of() {
     echo new
   elif is_reviewed_version "$file" "$reviewed" "$original"; then
     echo old
-  elif is_own_manifest "$file"; then
+  elif is_own_version "$file"; then
     echo new
   else
     echo unknown
@@ -72,7 +72,7 @@ has_no_unreviewed_manifest() {
   local file
 
   for file in "$MANIFESTS"/*; do
-    if [[ -e $file ]] && ! is_reviewed_file "$file" && ! is_own_manifest "$file"; then
+    if [[ -e $file ]] && ! is_reviewed_file "$file" && ! is_own_version "$file"; then
       problem unreviewed-manifest "$file was not reviewed, and kubelet runs every file there"
       return 1
     fi

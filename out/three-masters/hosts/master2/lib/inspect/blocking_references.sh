@@ -20,6 +20,7 @@ require_no_blocking_reference() {
   for check in "$@"; do
     "$check" "${departing[@]}"
   done
+  require_successful_queries
   if [[ -z $blocking_references ]]; then
     note 'ok: nothing that the cluster depends on uses an old address on this node'
   fi
@@ -44,11 +45,13 @@ require_pods_with_node_address_confirmed() {
 # ------------------------------------------------------------------------------------------ checks
 
 in_kubeconfigs() {
-  local file server address
+  local file server addresses address
 
   for file in "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler,kubelet}.conf; do
     for server in $(kubeconfig_hosts "$file"); do
-      if address=$(first_mentioned "$(resolve "$server")" "$@"); then
+      if ! addresses=$(resolve "$server"); then
+        blocking_reference "kubeconfig:${file##*/}" "the server in $file cannot be resolved"
+      elif address=$(first_mentioned "$addresses" "$@"); then
         blocking_reference "kubeconfig:${file##*/}" "the server in $file leads to $address"
       fi
     done
@@ -58,7 +61,7 @@ in_kubeconfigs() {
 in_hosts_file() {
   local address
 
-  if address=$(first_mentioned "$(without_comments /etc/hosts)" "$@"); then
+  if address=$(first_mentioned "$(addresses_in_hosts_file /etc/hosts)" "$@"); then
     blocking_reference hosts "/etc/hosts contains $address"
   fi
 }
@@ -79,32 +82,39 @@ in_connections() {
 
 # A load balancer skips a backend that is gone, so only a missing new backend is a fault.
 in_load_balancers() {
-  local file text name
+  local file text former new
 
   while IFS= read -r file; do
     text=$(without_comments "$file")
-    for name in "${active_members[@]}"; do
-      if contains_word "${OLD_ADDRESS[$name]}" "$@" && mentions "$text" "${OLD_ADDRESS[$name]}" \
-        "$API_PORT" && ! mentions "$text" "${NEW_ADDRESS[$name]}" "$API_PORT"; then
-        blocking_reference "balancer:$file" "$file lacks the backend ${NEW_ADDRESS[$name]}"
+    while read -r former new; do
+      if contains_word "$former" "$@" && mentions_server "$text" "$former" "$API_PORT" &&
+        ! mentions_server "$text" "$new" "$API_PORT"; then
+        blocking_reference "balancer:$file" "$file lacks the backend $new"
         break
       fi
-    done
+    done <<<"$(address_pairs new "${active_members[@]}")"
   done < <(balancer_files)
 }
 
 in_node_and_pods() {
-  local pod
+  local former pods pod address
 
-  if ! contains_word "$OLD" "$@"; then
+  former=$(find_addresses "$(former_addresses "$HOST")" "$*")
+  if [[ -z $former ]]; then
     return 0
   fi
-  if ! with_retries node_is_off "$OLD"; then
+  if ! with_retries node_is_off "$former"; then
     blocking_reference node "$problem_text"
   fi
-  for pod in $(pods_that_report "$OLD"); do
-    blocking_reference "pod:$pod" "the pod $pod reports $OLD"
-  done
+  if ! pods=$(with_retries pods_that_report "$former"); then
+    api_has_failed 'the pods of this node'
+    blocking_reference pods "$problem_text"
+  fi
+  while read -r pod address; do
+    if [[ -n $pod ]]; then
+      blocking_reference "pod:$pod" "the pod $pod reports $address"
+    fi
+  done <<<"$pods"
 }
 
 in_network_plugin() {
@@ -120,14 +130,11 @@ in_default_route() {
 }
 
 in_configmaps() {
-  local name json
+  local name
 
   for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    if ! json=$(admin_api GET \
-      "/api/v1/namespaces/${name%/*}/configmaps?fieldSelector=metadata.name%3D${name#*/}"); then
-      blocking_reference "configmap:$name" "the ConfigMap $name cannot be read"
-    elif has_server_setting_with "$json" "$@"; then
-      blocking_reference "configmap:$name" "the ConfigMap $name contains an old address"
+    if ! configmap_is_off admin_api "$name" "$@"; then
+      blocking_reference "configmap:$name" "$problem_text"
     fi
   done
 }
@@ -140,9 +147,6 @@ in_network_configuration() {
     return 0
   fi
   while IFS= read -r file; do
-    if ! is_backup_file "$file" && mentions "$(without_comments "$file")" "$OLD"; then
-      blocking_reference "network:$file" "$file contains $OLD"
-    fi
-  done < <(grep -rslwF "$OLD" /etc/{netplan,network,NetworkManager,systemd/network} \
-    /etc/sysconfig/network*)
+    blocking_reference "network:$file" "$file contains $OLD"
+  done < <(network_files_with "$OLD")
 }

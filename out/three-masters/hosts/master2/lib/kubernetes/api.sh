@@ -7,8 +7,13 @@
 readonly LEASES=/apis/coordination.k8s.io/v1/namespaces
 
 # node_api METHOD PATH [JSON]
+# For this host's own Node and pods. If only the members move, they need nothing but admin.conf.
 node_api() {
-  any_api_server kubelet_credential "$@"
+  if [[ $MOVES_CLUSTER == yes ]]; then
+    any_api_server kubelet_credential "$@"
+  else
+    admin_api "$@"
+  fi
 }
 
 # admin_api METHOD PATH [JSON]
@@ -17,32 +22,46 @@ admin_api() {
   any_api_server admin_credential "$@"
 }
 
+# api_get ADDRESS PATH [EXPECTED_IP]
+# Queries one particular API server.
+api_get() {
+  local address=$1 path=$2 expected_ip=${3:-$1}
+  local credential=admin_credential
+
+  if [[ $ROLE == worker ]]; then
+    credential=kubelet_credential
+  fi
+  api_request "$credential" "$expected_ip" "$address" "$API_PORT" GET "$path"
+}
+
 # any_api_server CREDENTIAL_FUNCTION METHOD PATH [JSON]
-# Prints the body of a successful response. Otherwise it prints the errors to stderr and fails.
+# Prints the body of the response to a GET. If no server accepts the request, it prints the errors
+# to stderr and fails with the status of the last attempt.
 any_api_server() {
   local credential=$1 method=$2 path=$3
-  local errors=''
-  local address response
+  local errors='' status=1
+  local address body
 
   for address in $(api_server_addresses); do
-    response=$(api_exchange "$credential" "$address" "$address" "$API_PORT" "${@:2}")
-    case $method:${response%%$'\r\n'*} in
-      GET:*' 200 '*)
-        printf '%s\n' "${response#*$'\r\n\r\n'}"
+    status=0
+    body=$(api_request "$credential" "$address" "$address" "$API_PORT" "${@:2}") || status=$?
+    case $method:$status in
+      GET:0)
+        printf '%s\n' "$body"
         return 0
         ;;
       # What is already gone need not be deleted.
-      *:*' 20'[0-2]' '* | DELETE:*' 404 '*) return 0 ;;
+      *:0 | "DELETE:$NOT_FOUND") return 0 ;;
     esac
     errors+=$(request_error)
-    # The other API servers would refuse this request too.
-    if [[ $response == HTTP/1.?' 4'* ]]; then
+    # The other API servers would give the same response.
+    if ((status == NOT_FOUND || status == FORBIDDEN)); then
       break
     fi
   done
   record_request_error "$method $path has failed$errors"
   printf '%s\n' "$method $path has failed$errors" >&2
-  return 1
+  return "$status"
 }
 
 # Prints the addresses of the API servers. Those that this node should be using come first.
@@ -54,7 +73,10 @@ api_server_addresses() {
     on_old+=("${OLD_ADDRESS[$name]}")
     on_new+=("${NEW_ADDRESS[$name]}")
   done
-  if [[ $RECOVERS == yes ]]; then
+  # If only the members move, this host has no record of which addresses the others have now.
+  if [[ $MOVES_CLUSTER == no ]]; then
+    own_addresses | tac
+  elif [[ $RECOVERS == yes ]]; then
     printf '%s\n' "${on_new[@]}"
   elif [[ $VERB == undo || $(remembered switched old) == old ]]; then
     printf '%s\n' "${on_old[@]}" "${on_new[@]}"
@@ -63,17 +85,18 @@ api_server_addresses() {
   fi | awk '!seen[$0]++'
 }
 
-# api_exchange CREDENTIAL_FUNCTION NAME ADDRESS PORT METHOD PATH [JSON]
-# Prints the whole response, or nothing if there is none. The certificate must be valid for NAME.
-api_exchange() {
+# api_request CREDENTIAL_FUNCTION NAME ADDRESS PORT METHOD PATH [JSON]
+# Every request to the API goes through this function. The server's certificate must be valid for
+# NAME. See response_body for the result.
+api_request() {
   local credential=$1 name=$2 address=$3 port=$4 method=$5 path=$6 json=${7-}
   local format='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
   format+='Content-Length: %d\r\n\r\n%s'
   local seconds=5
-  local request response
+  local request response body
 
-  # A list of all nodes or pods can be long.
-  if [[ $credential == admin_credential ]]; then
+  # A list of all nodes or pods can be long, and a write can wait for webhooks.
+  if [[ $credential == admin_credential && ($path == *'?'* || $method != GET) ]]; then
     seconds=30
   fi
   # shellcheck disable=SC2059 # The format is the constant above.
@@ -81,12 +104,14 @@ api_exchange() {
   response=$(
     tls_exchange "$seconds" "$name" "$address" "$port" \
       <("$credential" client-certificate) <("$credential" client-key) "$API_CA" "$request"
-  ) || return 0
+  ) || return
+  body=$(response_body "$address" "$port" "$response") || return
 
-  if [[ $response != HTTP/1.?' 2'* ]]; then
-    record_request_error "$(url_host "$address"):$port: $(describe_response "$response")"
+  if [[ -z $body || ($body == '{'* && $body != *'}') ]]; then
+    record_request_error "$(url_host "$address"):$port: the response is incomplete"
+    return 1
   fi
-  printf '%s\n' "$response"
+  printf '%s\n' "$body"
 }
 
 # api_table API_FUNCTION PATH FIELD...
@@ -150,16 +175,29 @@ json_table() {
 
 # own_node FIELD...
 own_node() {
-  api_table node_api "/api/v1/nodes?fieldSelector=metadata.name%3D$(node_name)" "$@"
+  local path row
+
+  path="/api/v1/nodes?fieldSelector=metadata.name%3D$(node_name)"
+  row=$(api_table node_api "$path" "$@") || return 1
+  if [[ -z $row ]]; then
+    record_request_error 'there is no such Node'
+    return 1
+  fi
+  printf '%s\n' "$row"
 }
 
 # own_pods LABEL_SELECTOR FIELD...
-# With an empty selector, it lists all pods of this node.
 own_pods() {
-  local selector=${1//=/%3D}
+  pods_on_node node_api "$(node_name)" "$@"
+}
 
-  api_table node_api \
-    "/api/v1/pods?labelSelector=$selector&fieldSelector=spec.nodeName%3D$(node_name)" "${@:2}"
+# pods_on_node API_FUNCTION NODE LABEL_SELECTOR FIELD...
+# With an empty selector, it lists all pods of the node.
+pods_on_node() {
+  local api=$1 node=$2 selector=${3//=/%3D}
+
+  api_table "$api" "/api/v1/pods?labelSelector=$selector&fieldSelector=spec.nodeName%3D$node" \
+    "${@:4}"
 }
 
 api_has_failed() {
@@ -174,19 +212,6 @@ annotate_node() {
 
   run node_api PATCH "/api/v1/nodes/$(node_name)" \
     "{\"metadata\":{\"annotations\":{\"$name\":${value:-null}}}}"
-}
-
-# api_get ADDRESS PATH [EXPECTED_IP]
-# Queries the API server as the administrator of admin.conf. See https_get for the result.
-api_get() {
-  https_get "$1" "$API_PORT" "$2" \
-    <(admin_credential client-certificate) <(admin_credential client-key) "$API_CA" "${3-}"
-}
-
-# kubelet_api_get ADDRESS PATH
-kubelet_api_get() {
-  https_get "$1" "$API_PORT" "$2" \
-    <(kubelet_credential client-certificate) <(kubelet_credential client-key) "$API_CA"
 }
 
 api_is_ready() {
@@ -217,7 +242,7 @@ ready_api_address() {
 api_answers_at() {
   local name=$1 address=$2 port=$3
 
-  if [[ $(api_exchange kubelet_credential "$@" GET /readyz) != *$'\r\n\r\nok' ]]; then
+  if [[ $(api_request kubelet_credential "$@" GET /readyz) != ok ]]; then
     problem api-not-ready "the API does not answer on $address, port $port," \
       "with a certificate for $name$(request_error)"
     hint 'Check that the earlier steps are complete on all nodes, and the firewalls.' \

@@ -15,21 +15,20 @@ kube_proxy_has_changed=no
 # Replaces the old address of each member that is registered on its new one.
 update_configmaps() {
   local name
-  local -a pairs=()
+  local pairs=''
 
   for name in "${active_members[@]}"; do
     if [[ $ROLE == apiserver ]] || is_registered "$name" "${NEW_ADDRESS[$name]}"; then
-      pairs+=("${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}")
+      pairs+=$(address_pairs new "$name")$'\n'
     fi
   done
-  rewrite_configmaps "$(configmap_script ${pairs[@]+"${pairs[@]}"})" "$@"
+  rewrite_configmaps "$pairs" "$@"
 }
 
 # revert_configmaps NAMESPACE/NAME...
 # Replaces the addresses in the current texts, so that later edits by others are kept.
 revert_configmaps() {
   local name
-  local -a pairs=()
 
   if [[ ! -d $STATE/configmaps ]]; then
     return 0
@@ -41,9 +40,8 @@ revert_configmaps() {
         'bash runbook.sh undo narrow'
       refuse 3
     fi
-    pairs+=("${NEW_ADDRESS[$name]}" "${OLD_ADDRESS[$name]}")
   done
-  rewrite_configmaps "$(configmap_script "${pairs[@]}")" "$@"
+  rewrite_configmaps "$(address_pairs old "${active_members[@]}")" "$@"
   run rm -r "$STATE/configmaps"
 }
 
@@ -52,11 +50,8 @@ revert_configmaps() {
 # restarts its own kube-proxy when it switches. An undo comes after that, so it restarts them all.
 switch_configmaps() {
   local direction=$1
-  local script
 
-  # shellcheck disable=SC2046 # One address per word.
-  script=$(configmap_script $(address_pairs "$direction"))
-  replace_in_configmaps "$script" "${@:2}"
+  replace_in_configmaps "$(address_pairs "$direction")" "${@:2}"
   # The directory exists if this host has changed a ConfigMap, now or in an earlier run.
   if [[ $direction == old && -d $STATE/configmaps ]]; then
     if [[ $has_kube_proxy == yes ]]; then
@@ -79,32 +74,38 @@ require_readable_configmaps() {
   require 3 read_configmaps "$@"
 }
 
-# configmap_script [FROM TO]...
-# Prints a sed script that replaces whole addresses in the output of read_configmaps.
-configmap_script() {
+# renumbered_configmap PAIRS
+# Reads a text of read_configmaps, and prints it with the addresses in its data replaced.
+renumbered_configmap() {
   # In these settings an address is a name that tokens, images or certificates carry.
   local identities='imageRepository|service-account-|api-audiences|oidc-|-allowed-'
   identities+='|initial-cluster-token|hostname-override'
 
-  printf '%s\n' '/^    "metadata"/,/^}/b'
-  # kubeadm's v1beta4 has "- name: FLAG" in one line and its value in the next.
-  printf '%s\n' "/$identities/ {" '/- name: /n' 'b' '}'
-  whole_address_script "$@"
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_addresses "$1" -v identities="$identities" '
+    /^    "metadata"/ { in_metadata = 1 }
+    { print (in_metadata || is_value || $0 ~ identities ? $0 : renumber($0)) }
+    # In v1beta4, kubeadm has "- name: FLAG" in one line and its value in the next.
+    { is_value = ($0 ~ identities && /- name: /) }
+  ' -
 }
 
 # read_configmaps NAMESPACE/NAME...
 read_configmaps() {
   local name json daemonset
+  local -a object
 
   for name in "$@"; do
-    if ! json=$(kubectl_get configmap "$name" --output=json); then
-      kubectl_has_failed configmap "$name"
+    object=(configmap "${name#*/}" --namespace="${name%/*}")
+    if ! json=$(kubectl_get json "${object[@]}" --ignore-not-found); then
+      kubectl_has_failed "${object[@]}"
       return 1
     fi
     configmap_text[$name]=$(split_json_strings <<<"$json")
   done
-  if ! daemonset=$(kubectl_get daemonset kube-system/kube-proxy --output=name); then
-    kubectl_has_failed daemonset kube-system/kube-proxy
+  object=(daemonset kube-proxy --namespace=kube-system)
+  if ! daemonset=$(kubectl_get name "${object[@]}" --ignore-not-found); then
+    kubectl_has_failed "${object[@]}"
     return 1
   fi
   if [[ -n $daemonset ]]; then
@@ -126,27 +127,28 @@ without_json_marks() {
   sed 's/\x02$//; s/\x03/\\/g'
 }
 
-# rewrite_configmaps SED_SCRIPT NAMESPACE/NAME...
+# rewrite_configmaps PAIRS NAMESPACE/NAME...
 rewrite_configmaps() {
   local marker=$STATE/configmaps/kube-proxy.json.new
 
   replace_in_configmaps "$@"
   # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
   if [[ $has_kube_proxy == yes && ($kube_proxy_has_changed == yes || -e $marker) ]]; then
+    # Kubernetes does this restart. The plan does not list all nodes, so it cannot wait for each.
     run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
     run rm "$marker"
   fi
 }
 
-# replace_in_configmaps SED_SCRIPT NAMESPACE/NAME...
+# replace_in_configmaps PAIRS NAMESPACE/NAME...
 replace_in_configmaps() {
-  local script=$1
+  local pairs=$1
   local name old_text new_text
 
   require_readable_configmaps "${@:2}"
   for name in "${@:2}"; do
     old_text=${configmap_text[$name]-}
-    new_text=$(sed -E -f <(printf '%s\n' "$script") <<<"$old_text")
+    new_text=$(renumbered_configmap "$pairs" <<<"$old_text")
     if [[ $new_text != "$old_text" ]]; then
       replace_configmap "$name" "$old_text" "$new_text"
       if [[ $name == kube-system/kube-proxy ]]; then
@@ -169,73 +171,10 @@ replace_configmap() {
   done < <(diff <(echo "$old_text") <(echo "$new_text") | grep '^[<>]' | without_json_marks)
 
   run install -d -m 0700 "$STATE/configmaps"
-  if is_changing; then
-    if [[ ! -e $file ]]; then
-      join_json_strings <<<"$old_text" >"$file"
-    fi
-    join_json_strings <<<"$new_text" >"$file.new"
+  if [[ ! -e $file ]]; then
+    write_state_file "$file" "$(join_json_strings <<<"$old_text")"$'\n'
   fi
+  write_state_file "$file.new" "$(join_json_strings <<<"$new_text")"$'\n'
   # With validation, kubectl would first download the schema of the whole API.
   run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
-}
-
-# require_configmaps_without ADDRESS...
-# Checks the settings in kubeadm's ConfigMaps to which something connects. certSANs can stay.
-require_configmaps_without() {
-  local api name json status
-
-  if ! api=$(ready_api_address); then
-    problem not-checked 'kube-apiserver is not ready on this host, so nothing was checked'
-    refuse 3
-    return 0
-  fi
-  for name in "${KUBEADM_CONFIGMAPS[@]}"; do
-    status=0
-    json=$(api_get "$api" "/api/v1/namespaces/${name%/*}/configmaps/${name#*/}") || status=$?
-    if ((status == NOT_FOUND)); then
-      continue
-    elif ((status != 0)); then
-      problem not-checked "the ConfigMap $name cannot be read$(request_error)"
-      refuse 3
-    elif has_server_setting_with "$json" "$@"; then
-      problem configmap-not-updated "the ConfigMap $name still contains $*"
-      hint "Run: kubectl -n ${name%/*} edit configmap ${name#*/}$(restart_advice "$name")"
-      refuse 3
-    fi
-  done
-}
-
-# has_server_setting_with JSON ADDRESS...
-has_server_setting_with() {
-  local json=$1
-  # Matches 'server: https://', and '- https://' in a list of etcd endpoints.
-  local url='(server:|-) +[\\"]*https://'
-  # Matches 'advertiseAddress: ' and 'controlPlaneEndpoint: "'.
-  local plain="(advertiseAddress|controlPlaneEndpoint): +[\\\\\"']*"
-
-  # Without an address, the pattern would match any server.
-  (($# > 1)) || return 1
-  grep -qiE -f <(echo "($url|$plain)\\[?($(address_pattern "${@:2}"))([^0-9a-f.]|\$)") <<<"$json"
-}
-
-restart_advice() {
-  if [[ $1 == kube-system/kube-proxy ]]; then
-    printf '; kubectl -n kube-system rollout restart daemonset/kube-proxy'
-  fi
-}
-
-# kube-proxy is about to restart, and reads its server from the ConfigMap then.
-require_kube_proxy_configmap_updated() {
-  local json
-
-  # Some installers give kube-proxy a file instead. check-references finds a stale one.
-  if ! json=$(node_api GET /api/v1/namespaces/kube-system/configmaps/kube-proxy 2>/dev/null); then
-    return 0
-  fi
-  # shellcheck disable=SC2046 # One address per word.
-  if has_server_setting_with "$json" $(addresses_left new); then
-    problem configmap-not-updated 'the ConfigMap kube-system/kube-proxy still has the old server'
-    hint "Complete the earlier step on ${active_members[0]} that updates kubeadm's ConfigMaps."
-    refuse 3
-  fi
 }

@@ -43,9 +43,9 @@ approve_serving_certificates() {
   waiting_kubelets=$(
     for name in "${NODES[@]}"; do
       if ! is_left_out "$name"; then
-        print_pair "$direction" "${OLD_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}"
+        list_moves "$direction" "$name"
       fi
-    done
+    done | cut -d ' ' -f 2,3
   )
   # wait_for does nothing in a plan.
   if [[ $VERB == plan ]]; then

@@ -72,11 +72,7 @@ require_api_answers_kubelet() {
 }
 
 api_answers_kubelet() {
-  local address=$1
-
-  if [[ $(kubelet_api_get "$address" /readyz) != ok ]]; then
-    problem api-not-ready \
-      "kube-apiserver does not answer this worker on $address, port $API_PORT$(request_error)"
+  if ! api_is_ready "$1"; then
     hint "Complete the steps of ${MEMBER_OF[$HOST]} first, and check the firewalls."
     return 1
   fi
@@ -86,8 +82,7 @@ api_answers_kubelet() {
 # kubelet reads kubelet.conf only when it starts, and somebody may have edited the file by hand.
 restart_kubelet_unless_connected() {
   if [[ $VERB != verify ]] && ! with_retries kubelet_is_connected "$@"; then
-    heading 'Restart kubelet. Pods keep running.'
-    run systemctl restart kubelet
+    restart_kubelet "to connect it to $1"
   fi
 }
 
@@ -121,7 +116,7 @@ worker_renews_lease() {
   local time
 
   kubelet_is_connected "$@" || return 1
-  time=$(kubelet_api_get "$address" "$LEASES/kube-node-lease/leases/$HOST" | renew_time)
+  time=$(api_get "$address" "$LEASES/kube-node-lease/leases/$HOST" | renew_time)
   if [[ -z $time ]]; then
     problem lease-not-renewed "the Lease of Node $HOST cannot be read$(request_error)"
     return 1

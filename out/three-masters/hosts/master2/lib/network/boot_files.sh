@@ -20,6 +20,20 @@ network_files() {
   done
 }
 
+# network_files_with ADDRESS
+# Prints each file of a network manager that has the address, whether it was reviewed or not.
+network_files_with() {
+  local address=$1
+  local file
+  local -a places=(/etc/{netplan,network,NetworkManager,systemd/network} /etc/sysconfig/network*)
+
+  while IFS= read -r file; do
+    if ! is_backup_file "$file" && mentions "$(without_comments "$file")" "$address"; then
+      printf '%s\n' "$file"
+    fi
+  done < <(grep -rsliE "$(address_pattern "$address")" "${places[@]}")
+}
+
 # network_version VERSION KIND ORIGINAL
 # Prints that version of a file.
 network_version() {

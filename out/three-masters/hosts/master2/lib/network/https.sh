@@ -1,29 +1,38 @@
 # shellcheck shell=bash
 # HTTPS requests. They use openssl, because not every host has curl.
 
-# The statuses of https_get for a failed handshake or HTTP status 401, and for HTTP status 404.
+# The statuses of a request after a failed handshake or HTTP status 401, after 404, and after 403.
 readonly REJECTED=3
 readonly NOT_FOUND=4
+readonly FORBIDDEN=5
 
 # Requests run in subshells, which cannot set a variable. So the reason why the latest one has
 # failed is kept in a file. See open_request_log.
 request_log=/dev/null
 
 # https_get ADDRESS PORT PATH CERTIFICATE KEY CA [EXPECTED_IP]
-# Prints the body of a successful response. Otherwise it fails, and request_error has the reason.
+# Queries etcd. See response_body for the result.
 https_get() {
-  local response headers
+  local response
 
   response=$(https_request "$@") || return
-  headers=${response%%$'\r\n\r\n'*}
-  if [[ $headers == *HTTP/1.?' 200 '* ]]; then
+  response_body "$1" "$2" "$response"
+}
+
+# response_body ADDRESS PORT RESPONSE
+# Prints the body of a successful response. Otherwise it fails, and request_error has the reason.
+response_body() {
+  local address=$1 port=$2 response=$3
+  local headers=${response%%$'\r\n\r\n'*}
+
+  if [[ $headers == *HTTP/1.?' 20'[0-2]' '* ]]; then
     printf '%s\n' "${response:${#headers}+4}"
     return 0
   fi
-
-  record_request_error "$(url_host "$1"):$2: $(describe_response "$response")"
+  record_request_error "$(url_host "$address"):$port: $(describe_response "$response")"
   case $headers in
     *HTTP/1.?' 401 '*) return "$REJECTED" ;;
+    *HTTP/1.?' 403 '*) return "$FORBIDDEN" ;;
     *HTTP/1.?' 404 '*) return "$NOT_FOUND" ;;
     *) return 1 ;;
   esac
@@ -107,23 +116,16 @@ use_openssl_configuration() {
 
 # ------------------------------------------------------------------------------------------ errors
 
-# The file is deleted at once and stays open, so that even a run that is killed leaves nothing.
 # A job that runs beside others and reports its errors must call this again.
 open_request_log() {
-  local file descriptor
-
-  if file=$(mktemp 2>/dev/null); then
-    exec {descriptor}<>"$file"
-    rm -f "$file"
-    request_log=/proc/self/fd/$descriptor
-  fi
+  open_scratch_file request_log
 }
 
 # Prints " (REASON)" for the end of a message if the latest request has failed, or else nothing.
 request_error() {
   local reason
 
-  reason=$(<"$request_log")
+  reason=$(tail -n 1 "$request_log")
   printf '%s\n' "${reason:+ ($reason)}"
 }
 

@@ -23,7 +23,7 @@ kubeconfig_server_addresses() {
   local server
 
   for server in $(kubeconfig_hosts "$KUBERNETES"/{kubelet,controller-manager,scheduler}.conf); do
-    resolve "$server"
+    resolve "$server" || true
   done | sort -u
 }
 
@@ -36,7 +36,7 @@ add_route_to_self() {
   if uses_source "$address" "$address"; then
     return 0
   fi
-  interface=$(ip -o address show to "$address" | cut -d ' ' -f 2)
+  interface=$(query ip -o address show to "$address" | cut -d ' ' -f 2)
 
   # "prepend" keeps the kernel's own route. Without it, the host would continue to answer on the
   # address after the address is deleted.
@@ -49,7 +49,7 @@ add_route_to_self() {
 add_route_to() {
   local destination=$1 source=$2
   local current
-  local -a path
+  local -a next_hop
 
   # The health check that follows reports a member to which there is no route.
   if ! current=$(ip -o route get "$destination" 2>/dev/null); then
@@ -59,15 +59,15 @@ add_route_to() {
   if [[ $current == 'local '* || $current == *" src $source "* ]]; then
     return 0
   fi
-  if ! read -ra path < <(path_to "$destination" "$source"); then
+  if ! read -ra next_hop < <(path_to "$destination" "$source"); then
     return 0
   fi
 
   # IPv6 routes of other programs have a metric of 1024 by default, so this one wins beside them.
   if [[ $FAMILY == 6 ]]; then
-    path+=(metric 1)
+    next_hop+=(metric 1)
   fi
-  put_route "$destination" "${path[@]}" src "$source"
+  put_route "$destination" "${next_hop[@]}" src "$source"
 }
 
 # put_route DESTINATION WORDS...
@@ -77,8 +77,8 @@ put_route() {
   local destination=$1
   local all_routes our_routes
 
-  all_routes=$(ip "-$FAMILY" route show "$destination")
-  our_routes=$(ip "-$FAMILY" route show "$destination" proto "$OUR_ROUTES")
+  all_routes=$(query ip "-$FAMILY" route show "$destination")
+  our_routes=$(query ip "-$FAMILY" route show "$destination" proto "$OUR_ROUTES")
   # "replace" overwrites the first route to the destination, which is ours if we have one.
   if [[ $FAMILY == 4 && -n $all_routes && -z $our_routes ]]; then
     run ip route prepend "$@" proto "$OUR_ROUTES"
@@ -136,7 +136,7 @@ remove_unneeded_routes_from() {
         continue
       fi
       put_route "${route[@]}"
-      printf '%s\n' "$destination" >>"$STATE/kept-routes"
+      append_to_state_file "$STATE/kept-routes" "$destination"
     fi
     note "KEPT: this route is still needed. Make it permanent: ip route add ${route[*]}"
   done < <(our_routes_from "$source")
@@ -147,7 +147,7 @@ route_is_needed() {
   local destination=$1 source=$2
 
   # shellcheck disable=SC2046 # One address per word.
-  if contains_word "$destination" local $(moving_old_addresses); then
+  if contains_word "$destination" local $(former_addresses); then
     return 1
   fi
   ! uses_source "$destination" "$source"
@@ -158,7 +158,7 @@ route_is_needed() {
 our_routes_from() {
   local source=$1
 
-  ip "-$FAMILY" -o route show table all proto "$OUR_ROUTES" |
+  query ip "-$FAMILY" -o route show table all proto "$OUR_ROUTES" |
     sed -n -e 's/ linkdown//' -e "/ src $source /p"
 }
 

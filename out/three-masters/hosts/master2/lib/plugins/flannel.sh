@@ -46,7 +46,7 @@ switch_flannel() {
 # vxlan_devices_on ADDRESS
 # Prints flannel's devices that have this source address, such as flannel.1.
 vxlan_devices_on() {
-  ip -d -o link show type vxlan |
+  query ip -d -o link show type vxlan |
     awk -F ': ' -v source=" local $1 " '$2 ~ /^flannel/ && index($0, source) { print $2 }'
 }
 
@@ -91,8 +91,8 @@ tunnels_have_switched() {
 # for devices that no longer exist, and no neighbour entry leads to those.
 flannel_destinations() {
   {
-    ip neigh show
-    bridge fdb show
+    query ip neigh show
+    query bridge fdb show
   } | awk '
     # Matches: 10.244.1.0 dev flannel.1 lladdr 5e:01:02:03:04:05 PERMANENT
     $3 ~ /^flannel/ && $4 == "lladdr" { in_use[$5] = 1 }
@@ -104,7 +104,8 @@ flannel_destinations() {
 # Prints the far end of flannel's tunnel to up to ten other nodes.
 flannel_peers() {
   # Matches: 10.244.1.0/24 via 10.244.1.0 dev flannel.1 onlink
-  ip "-$FAMILY" -o route show | awk '$2 == "via" && $5 ~ /^flannel/ && ++count <= 10 { print $3 }'
+  query ip "-$FAMILY" -o route show |
+    awk '$2 == "via" && $5 ~ /^flannel/ && ++count <= 10 { print $3 }'
 }
 
 test_tunnel() {

@@ -47,6 +47,7 @@ etcd_member() {
   local name=$1 old=$2 new=$3
 
   MEMBERS+=("$name")
+  NODES+=("$name")
   OLD_ADDRESS[$name]=$old
   NEW_ADDRESS[$name]=$new
   if [[ $old == *:* ]]; then

@@ -26,10 +26,8 @@ declare -A API_ADDRESSES=() API_CERTIFICATE=() API_KEY=() API_ETCD_CA=()
 RECOVERS=no
 declare -A EARLIER_ADDRESSES=()
 
-# Follows the etcd_member lines.
 whole_cluster() {
   MOVES_CLUSTER=yes
-  NODES=("${MEMBERS[@]}")
 }
 
 # cluster_worker NAME OLD_CIDR NEW_CIDR OLD_INTERFACE NEW_INTERFACE OLD_GATEWAY NEW_GATEWAY

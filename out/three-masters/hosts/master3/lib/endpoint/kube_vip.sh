@@ -59,24 +59,15 @@ write_manifest() {
   staged=$(staged_path "$file")
   run_to_file "$staged" "${@:2}"
   run sync "$staged"
-  record_own_manifest "$file" "$(checksum_of "$staged")"
+  record_own_version "$file" "$(checksum_of "$staged")"
   run mv "$staged" "$file"
 }
 
 # remove_manifest FILE
 remove_manifest() {
   if [[ -e $1 ]]; then
-    record_own_manifest "$1" ''
+    record_own_version "$1" ''
     run rm "$1"
-  fi
-}
-
-# record_own_manifest FILE CHECKSUM
-# Later phases then accept this version. A missing file has an empty checksum.
-record_own_manifest() {
-  if is_changing; then
-    printf '%s %s\n' "$2" "$1" >>"$STATE/config-checksums"
-    run sync "$STATE/config-checksums"
   fi
 }
 
@@ -140,7 +131,7 @@ kube_vip_manifest() {
 
 # kube_vip_obstacles FILE
 kube_vip_obstacles() {
-  awk_with_addresses "$AWK_READ_KUBE_VIP"'
+  awk_with_moves "$AWK_READ_KUBE_VIP"'
     END {
       if (tolower(variable[address_variable()]) != old_vip) {
         print "the variable \"address\" is not exactly " old_vip

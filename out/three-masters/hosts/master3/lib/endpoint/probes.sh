@@ -8,6 +8,7 @@ wait_for_current_endpoint() {
 endpoint_answers() {
   local name port
 
+  has_kubeconfig_endpoint || return 1
   while read -r name port; do
     api_answers_at "$name" "$name" "$port" || return 1
   done < <(kubeconfig_endpoints)
@@ -63,17 +64,17 @@ require_api_servers() {
 # Checks the server that kubelet and kubectl will use after the switch in this direction.
 require_endpoint() {
   local direction=$1
-  # Matches "https://api.example.com:6443" and "https://[fd00::1]".
-  local url='^https://\[?([^]/:]+|[0-9a-fA-F:]+\])(:([0-9]+))?'
-  local server name port address
+  local name port addresses address
 
-  for server in $(kubeconfig_servers "$KUBERNETES"/{kubelet,admin}.conf | sort -u); do
-    [[ $server =~ $url ]] || continue
-    name=${BASH_REMATCH[1]%]}
-    port=${BASH_REMATCH[3]:-443}
-    for address in $(resolve "$name"); do
+  has_kubeconfig_endpoint || refuse 3
+  while read -r name port; do
+    if ! addresses=$(resolve "$name"); then
+      resolve_has_failed "$name"
+      refuse_unless_confirmed
+    fi
+    for address in $addresses; do
       require_within 20 api_answers_at "$(switched_address "$direction" "$name")" \
         "$(switched_address "$direction" "$address")" "$port"
     done
-  done
+  done < <(kubeconfig_endpoints)
 }

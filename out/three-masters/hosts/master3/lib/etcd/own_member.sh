@@ -32,7 +32,7 @@ require_service_reads_reviewed_files() {
 files_ignored_by_service() {
   local file known
 
-  known=$(systemctl show "$SYSTEMD_SERVICE" -p FragmentPath -p EnvironmentFiles)
+  known=$(query systemctl show "$SYSTEMD_SERVICE" -p FragmentPath -p EnvironmentFiles)
   while read -r _ file; do
     # /lib is a link to /usr/lib on most hosts, and systemd may report either path.
     if [[ $file != "$MANIFESTS"/* && $known != *"${file#/usr}"* ]]; then
@@ -67,10 +67,14 @@ save_snapshot_on_first_of() {
 
 # Saves the member list for the change ticket.
 save_member_list() {
+  local list
+
   if ! is_changing || grep -qs '^member' "$STATE/before.txt"; then
     return 0
   fi
-  if ! print_member_list >"$STATE/before.txt"; then
+  if list=$(print_member_list); then
+    write_state_file "$STATE/before.txt" "$list"$'\n'
+  else
     note 'WARNING: the member list could not be saved for the change ticket. [not-checked]'
   fi
 }
@@ -113,7 +117,7 @@ etcd_is_configured_for() {
 }
 
 has_wildcard_peer_listener() {
-  has_wildcard "$(listeners_on "$PEER_PORT")"
+  has_wildcard "$(query listeners_on "$PEER_PORT")"
 }
 
 # Prints the arguments and the environment of the running etcd, on one line.

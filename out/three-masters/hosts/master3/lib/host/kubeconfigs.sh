@@ -2,18 +2,26 @@
 # Reads and replaces the servers in kubeconfigs.
 
 # stage_servers DIRECTION FILE...
-# Replaces the server of each kubeconfig, if it is a member's or the API's own address.
+# Replaces the servers of each kubeconfig, if they are addresses that move.
 stage_servers() {
-  local direction=$1
-  local file server switched
+  stage_servers_from "$(address_pairs "$1")" "${@:2}"
+}
+
+# stage_servers_from PAIRS FILE...
+# A file can be staged only once, so all its servers are replaced together.
+stage_servers_from() {
+  local pairs=$1
+  local file used
 
   for file in "${@:2}"; do
-    for server in $(kubeconfig_hosts "$file"); do
-      switched=$(switched_address "$direction" "$server")
-      if [[ $switched != "$server" ]]; then
-        stage_kubeconfigs "$server" "$switched" "$file"
-      fi
-    done
+    used=$(
+      awk -v servers=" $(kubeconfig_hosts "$file" | paste -sd ' ') " \
+        'NF && index(tolower(servers), " " $1 " ")' <<<"$pairs"
+    )
+    if [[ -n $used ]]; then
+      # shellcheck disable=SC2086 # One address per word.
+      stage_kubeconfigs $used "$file"
+    fi
   done
 }
 
@@ -72,6 +80,14 @@ kubeconfig_endpoints() {
   done
 }
 
+has_kubeconfig_endpoint() {
+  if [[ -z $(kubeconfig_endpoints) ]]; then
+    problem not-checked "no server can be read from $KUBERNETES/kubelet.conf or admin.conf"
+    hint 'Check that they exist, and have a line such as: server: https://HOST:PORT'
+    return 1
+  fi
+}
+
 # Prints each server that this host's kubeconfigs reach through a name or a load balancer.
 indirect_servers() {
   local server
@@ -88,7 +104,7 @@ indirect_servers() {
 require_independent_kubeconfigs() {
   local address files
 
-  for address in $(moving_old_addresses); do
+  for address in $(former_addresses); do
     if contains_word "$address" "$OLD" "$@"; then
       continue
     fi

@@ -1,11 +1,13 @@
 # shellcheck shell=bash
 # Restarts of kube-proxy. Its rules stay in the kernel, so Services keep working meanwhile.
 
-readonly KUBE_PROXY_PODS='/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-proxy'
+readonly KUBE_PROXY_LABEL=k8s-app=kube-proxy
 
+# restart_kube_proxy [GRACE_SECONDS]
 # kube-proxy reads its server, /etc/hosts and the Node's address only when it starts.
 restart_kube_proxy() {
-  delete_own_pods k8s-app=kube-proxy
+  delete_unused_endpoint_chains
+  restart_own_pod "$KUBE_PROXY_LABEL" "$@"
 }
 
 wait_for_kube_proxy() {
@@ -14,38 +16,20 @@ wait_for_kube_proxy() {
 
 # One node at a time. "kubectl rollout restart" would never get past a node that is lost.
 restart_kube_proxy_on_all_nodes() {
-  local pods name uid node
+  local pods="/api/v1/namespaces/kube-system/pods?labelSelector=${KUBE_PROXY_LABEL/=/%3D}"
+  local nodes node
 
-  if ! pods=$(api_table admin_api "$KUBE_PROXY_PODS" metadata.name metadata.uid spec.nodeName); then
+  if ! nodes=$(api_table admin_api "$pods" spec.nodeName | sort -u); then
     api_has_failed 'the pods of kube-proxy'
     refuse 5
     return 0
   fi
-  heading 'Restart kube-proxy on every node. Its rules stay in the kernel meanwhile.'
-  while read -r name uid node; do
-    if [[ -n $name && $node != - ]] && ! is_left_out "$node"; then
-      run admin_api DELETE "/api/v1/namespaces/kube-system/pods/$name"
-      wait_for 180 "kube-proxy has restarted on $node" kube_proxy_is_replaced "$node" "$uid"
+  for node in $nodes; do
+    if [[ $node != - ]] && ! is_left_out "$node"; then
+      restart_pod admin_api "$node" "$KUBE_PROXY_LABEL"
+      wait_for_new_pod admin_api "$node" "$KUBE_PROXY_LABEL" ready
     fi
-  done <<<"$pods"
-}
-
-# kube_proxy_is_replaced NODE FORMER_UID
-kube_proxy_is_replaced() {
-  local node=$1 former=$2
-  local pods
-
-  if ! pods=$(api_table admin_api "$KUBE_PROXY_PODS&fieldSelector=spec.nodeName%3D$node" \
-    metadata.uid status.conditions.Ready.status); then
-    api_has_failed 'the pods of kube-proxy'
-    return 1
-  fi
-  if lists_new_pod True "$former" <<<"$pods"; then
-    return 0
-  fi
-  problem pod-not-ready "no new pod of kube-proxy is ready on $node"
-  hint "Check that node's kubelet. If the node is permanently lost, add: --without $node"
-  return 1
+  done
 }
 
 # require_node_ports_have_left ADDRESS
@@ -56,7 +40,9 @@ require_node_ports_have_left() {
   local tables addresses
 
   if ! tables=$(kube_proxy_tables); then
-    note "WARNING: NodePorts were not checked, because $tables [not-checked]"
+    problem not-checked "NodePorts were not checked, because $tables"
+    hint "If kube-proxy is not in nftables mode, or a NodePort answers on $NEW, add --confirm."
+    refuse_unless_confirmed
     return 0
   fi
   # The set does not exist in the other modes, or if NodePorts are served on all addresses.

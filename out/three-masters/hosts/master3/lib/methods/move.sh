@@ -260,7 +260,7 @@ close_connections_from() {
   local source found
 
   source=$(url_host "$address")
-  found=$(connections src "$source")
+  found=$(query connections src "$source")
   if [[ -z $found ]]; then
     return 0
   fi

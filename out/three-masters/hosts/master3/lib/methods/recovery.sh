@@ -1,10 +1,5 @@
 # shellcheck shell=bash
 # A recovery: the nodes already have their new addresses, and their files still have former ones.
-#
-# A node's "former" addresses are its old one and any earlier ones. After DHCP, a worker may have
-# the former address of a member, so an address alone does not show which node is meant.
-
-# ----------------------------------------------------------------------------------- preconditions
 
 # The copy of etcd's data includes its write-ahead log, and replaces an incomplete copy.
 require_space_for_etcd_data() {
@@ -103,7 +98,7 @@ close_dead_connections() {
   local address
 
   for address in $(former_addresses "$HOST"); do
-    if [[ $VERB != verify && -n $(connections src "$(url_host "$address")") ]]; then
+    if [[ $VERB != verify && -n $(query connections src "$(url_host "$address")") ]]; then
       run ss -Kt state established src "$(url_host "$address")"
     fi
   done
@@ -131,26 +126,54 @@ api_is_back() {
 
 # repair_configmaps NAMESPACE/NAME...
 repair_configmaps() {
-  # shellcheck disable=SC2046 # One address per word.
-  replace_in_configmaps "$(configmap_script $(api_pairs))" "$@"
+  replace_in_configmaps "$(api_pairs new)" "$@"
 }
 
 # restore_configmaps NAMESPACE/NAME...
-# Only a ConfigMap that this change has replaced gets the old addresses back.
+# Only a ConfigMap that this change has replaced gets its former addresses back.
 restore_configmaps() {
-  local name script
+  local name saved current restored
 
   if [[ ! -d $STATE/configmaps ]]; then
     return 0
   fi
-  # shellcheck disable=SC2046 # One address per word.
-  script=$(configmap_script $(api_pairs | awk '!seen[$2]++ { print $2, $1 }'))
+  require_readable_configmaps "$@"
   for name in "$@"; do
-    if [[ -e $STATE/configmaps/${name#*/}.json ]]; then
-      replace_in_configmaps "$script" "$name"
+    saved=$STATE/configmaps/${name#*/}.json
+    if [[ ! -e $saved ]]; then
+      continue
+    fi
+    current=${configmap_text[$name]-}
+    restored=$(with_saved_addresses "$(split_json_strings <"$saved")" "$current")
+    if [[ $restored != "$current" ]]; then
+      replace_configmap "$name" "$current" "$restored"
     fi
   done
   run rm -r "$STATE/configmaps"
+}
+
+# with_saved_addresses SAVED_TEXT CURRENT_TEXT
+# Several former addresses can have become one, so each line gets the address that it had. A line
+# that somebody has edited since then gets one of the addresses that the saved text has.
+with_saved_addresses() {
+  local saved=$1 current=$2
+  local new former
+  local pairs=''
+
+  while read -r new former; do
+    if mentions "$saved" "$former"; then
+      pairs+="$new $former"$'\n'
+    fi
+  done < <(api_pairs old)
+  current=$(renumbered_configmap "$pairs" <<<"$current")
+
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_addresses "$(api_pairs new)" -v saved_lines="$(wc -l <<<"$saved")" '
+    { key = renumber($0) }
+    NR <= saved_lines { original[key, ++saved_count[key]] = $0; next }
+    ++current_count[key] <= saved_count[key] { $0 = original[key, current_count[key]] }
+    { print }
+  ' - <<<"$saved"$'\n'"$current"
 }
 
 # The cluster was down, so there is no baseline. Only the operator knows which faults are old.
@@ -159,7 +182,12 @@ require_working_cluster() {
   local reported=''
 
   until has_no_new_fault cluster; do
-    if ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
+    if [[ $problem_code == not-checked ]]; then
+      if ! is_changing || (($(uptime_seconds) >= deadline)); then
+        refuse 3
+        return 0
+      fi
+    elif ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
       hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned. If these' \
         'faults are older than the address change, run the same command with --confirm.'
       refuse_unless_confirmed

@@ -3,8 +3,35 @@
 #
 # The API was down when the runbook was rendered, so the plugin is found by its pod's label.
 
+# A program that has only just started can miss SIGTERM, and would then get 30 s.
+readonly SHORT_GRACE_SECONDS=2
+
+daemonset_labels=''
+
 wait_for_node_address() {
   wait_for 180 "the Node has this host's address" node_has_own_address
+}
+
+# The Node may report an address that no file has any more, so node_is_off would not be enough.
+node_has_own_address() {
+  local address
+
+  kubelet_is_listening && client_has_switched kubelet new && read_node_addresses || return 1
+  for address in $node_addresses; do
+    # An address of the other IP version has another number of dots.
+    if [[ $address != - && ${address//[^.]/} != "${NEW//[^.]/}" ]]; then
+      continue
+    elif [[ $address == - ]] || ! has_address "$address"; then
+      problem node-address "the Node $(node_name) reports $address, which is not on this host"
+      hint "Check kubelet's --node-ip, and its log: journalctl -u kubelet."
+      return 1
+    fi
+  done
+}
+
+refresh_former_node_addresses() {
+  # shellcheck disable=SC2046 # One address per word.
+  refresh_node_address $(former_addresses "$HOST")
 }
 
 # On a node that was never cut off, a restart would only disturb its pods.
@@ -16,7 +43,7 @@ addons_must_restart() {
   if [[ $(remembered restarted no) != no ]] || ! plugin_has_left_former_addresses; then
     return 0
   fi
-  [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]] && ! client_has_switched kube-proxy new
+  ! own_kube_proxy_works
 }
 
 begin_addon_restart() {
@@ -51,9 +78,7 @@ repair_tunnel_annotations() {
     if [[ $value == */* ]]; then
       new_value=$NEW_CIDR
     fi
-    if is_changing; then
-      printf '%s %s\n' "$name" "$value" >>"$STATE/annotations"
-    fi
+    append_to_state_file "$STATE/annotations" "$name $value"
     annotate_node "$name" "$new_value"
   done
 }
@@ -71,29 +96,43 @@ restore_tunnel_annotations() {
   run rm "$STATE/annotations"
 }
 
-# restart_daemonset_pods LABEL...
-# Deletes each host-network pod of a DaemonSet on this node that has one of these labels.
-#
+recover_kube_proxy() {
+  find_daemonset_labels "$KUBE_PROXY_LABEL"
+  if [[ -n $daemonset_labels ]]; then
+    restart_kube_proxy "$SHORT_GRACE_SECONDS"
+    wait_for_own_pod "$KUBE_PROXY_LABEL" running
+  fi
+  wait_for_own_kube_proxy
+}
+
+# recover_network_plugin LABEL...
 # Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
 # the final checks wait for readiness.
-restart_daemonset_pods() {
-  local pods label
+recover_network_plugin() {
+  local label
+
+  find_daemonset_labels "$@"
+  for label in $daemonset_labels; do
+    restart_own_pod "$label" "$SHORT_GRACE_SECONDS"
+    wait_for_own_pod "$label" running
+  done
+}
+
+# find_daemonset_labels LABEL...
+# Sets daemonset_labels to those that a host-network pod of a DaemonSet has on this node.
+find_daemonset_labels() {
+  local pods
 
   if ! pods=$(own_pods '' spec.hostNetwork metadata.ownerReferences.kind \
     metadata.labels.{k8s-app,app,component,name}); then
     api_has_failed 'the pods of this node'
     refuse 5
-    return 0
   fi
-  for label in $(first_matching_labels "$@" <<<"$pods"); do
-    # A program that has only just started can miss SIGTERM, and would then get 30 s.
-    delete_own_pods "$label" 2
-    wait_for 180 "the new pod with the label $label is running" new_pod_is_running "$label"
-  done
+  daemonset_labels=$(first_matching_labels "$@" <<<"$pods")
 }
 
 # first_matching_labels LABEL...
-# Reads the table of restart_daemonset_pods. flannel's pod has two of the labels.
+# Reads the table of find_daemonset_labels. flannel's pod has two of the labels.
 first_matching_labels() {
   awk -v wanted=" $* " '
     BEGIN { split("k8s-app app component name", key, " ") }
@@ -109,28 +148,19 @@ first_matching_labels() {
   '
 }
 
-# new_pod_is_running LABEL
-new_pod_is_running() {
-  local label=$1
+# kube-proxy counts as ready without the API, and its stale rules may still work.
+wait_for_own_kube_proxy() {
+  wait_for 60 'kube-proxy, if this node has it, is connected to the API' own_kube_proxy_works
+}
+
+own_kube_proxy_works() {
   local pods
 
-  if ! pods=$(own_pods "$label" metadata.uid status.phase); then
+  if ! pods=$(own_pods "$KUBE_PROXY_LABEL" metadata.name); then
     api_has_failed 'the pods of this node'
     return 1
   fi
-  if lists_new_pod Running "$deleted_pods" <<<"$pods"; then
-    return 0
-  fi
-  problem pod-not-ready "no new pod with the label $label is running on this node"
-  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
-  return 1
-}
-
-# kube-proxy counts as ready without the API, and its stale rules may still work.
-wait_for_own_kube_proxy() {
-  if [[ -n $(own_pods k8s-app=kube-proxy metadata.name) ]]; then
-    wait_for_kube_proxy
-  fi
+  [[ -z $pods ]] || client_has_switched kube-proxy new
 }
 
 # A plugin's pod can be ready before it has published the node's address.

@@ -98,12 +98,12 @@ restore_peer_redirects() {
 # redirect_peer FROM TO
 redirect_peer() {
   local from=$1 to=$2
-  local -a path
+  local -a next_hop
 
   heading "Redirect connections to $from, port $PEER_PORT, to $to"
   # The kernel chooses a route and a source address before it applies NAT.
-  if ! uses_source "$from" "$NEW" && read -ra path < <(path_to "$to" "$NEW"); then
-    put_route "$from" "${path[@]}" src "$NEW"
+  if ! uses_source "$from" "$NEW" && read -ra next_hop < <(path_to "$to" "$NEW"); then
+    put_route "$from" "${next_hop[@]}" src "$NEW"
   fi
   add_port_redirect "$PEER_REDIRECTS" "$PEER_PORT" "$from" "$to"
 }
@@ -116,7 +116,7 @@ remove_peer_redirects() {
   # These connections would go on through NAT, and hang if the kernel forgot them.
   for name in "${MEMBERS[@]}"; do
     from=$(remembered "redirect-$name" '')
-    if [[ -n $from && -n $(connections dst "$(url_host "$from"):$PEER_PORT") ]]; then
+    if [[ -n $from && -n $(query connections dst "$(url_host "$from"):$PEER_PORT") ]]; then
       run ss -Kt state established dst "$(url_host "$from"):$PEER_PORT"
     fi
   done
@@ -199,16 +199,9 @@ update_peer_url() {
   read_own_member_list && is_registered "$name" "$address"
 }
 
-# The Service "kubernetes" would lead to the former addresses until these keys expire.
 delete_former_api_server_leases() {
-  local former key
-
-  for former in $(former_pairs "${MEMBERS[@]}" | cut -d ' ' -f 1); do
-    key=/registry/masterleases/$former
-    if [[ -n $(revision_of_key "$key") ]]; then
-      try_etcdctl 5 "$(local_endpoint)" del "$key"
-    fi
-  done
+  # shellcheck disable=SC2046 # One address per word.
+  delete_api_server_leases $(former_addresses "${MEMBERS[@]}")
 }
 
 # The restarted controllers would wait 15 s for the Leases of their predecessors to expire. This is

@@ -53,7 +53,11 @@ remove_added_node_ip_flag() {
 # needs_node_ip_flag ADDRESS
 # The Node may use an address of another network, which this change does not touch.
 needs_node_ip_flag() {
-  ! this_node_stays && ! kubelet_has_node_ip && ! node_is_off "$1"
+  if this_node_stays || kubelet_has_node_ip; then
+    return 1
+  fi
+  require 3 read_node_addresses
+  mentions "$node_addresses" "$1"
 }
 
 # require_place_for_node_ip_flag ADDRESS
@@ -67,14 +71,12 @@ require_place_for_node_ip_flag() {
 
 # ----------------------------------------------------------------------------------------- kubelet
 
-# restart_kubelet FROM DIRECTION
+# switch_kubelet FROM DIRECTION
 # Waits until the Node has left the address FROM, and kubelet uses the right server.
-restart_kubelet() {
+switch_kubelet() {
   note_ready_pods
-  heading 'Restart kubelet. Pods keep running.'
   reload_changed_services kubelet
-  run systemctl restart kubelet
-  wait_for 90 'kubelet has switched' kubelet_has_switched "$@"
+  restart_kubelet 'to load its files' 90 'kubelet has switched' kubelet_has_switched "$@"
 }
 
 # kubelet_has_switched FROM DIRECTION

@@ -44,7 +44,7 @@ ss_has_failed() {
 }
 
 listening_ports() {
-  ss -Hltn | awk '{ sub(/.*:/, "", $4); print $4 }'
+  query ss -Hltn | awk '{ sub(/.*:/, "", $4); print $4 }'
 }
 
 # require_no_listener_on ADDRESS
@@ -55,7 +55,7 @@ require_no_listener_on() {
   local listeners
 
   listeners=$(
-    ss -Hltnp src "$(url_host "$address")" |
+    query ss -Hltnp src "$(url_host "$address")" |
       awk -v names="$control_plane" '$0 ~ names { print $4, $6 }'
   )
   if [[ -n $listeners ]]; then
@@ -69,7 +69,7 @@ require_no_listener_on() {
 close_connections_to_departed_addresses() {
   local peers address
 
-  peers=$(connections | awk '{ print $4 }' | without_ports | sort -u)
+  peers=$(query connections | awk '{ print $4 }' | without_ports | sort -u)
   for address in $(departing_addresses); do
     if [[ $VERB != verify && $'\n'$peers$'\n' == *$'\n'$address$'\n'* ]]; then
       run ss -Kt state established dst "$(url_host "$address")"

@@ -17,7 +17,7 @@ reload_network_manager() {
     return 0
   fi
   # A reload would undo pin_source_address.
-  if [[ $(ip -o address show to "$address") == *' secondary '* ]]; then
+  if [[ $(query ip -o address show to "$address") == *' secondary '* ]]; then
     warn_that_reload_is_due 'the network manager' "after a reload, $address would not be the source"
   elif is_managed_by_network_manager; then
     reapply_connection_profile
@@ -47,14 +47,14 @@ generate_from_netplan() {
 is_managed_by_network_manager() {
   local state
 
-  systemctl is-active --quiet NetworkManager || return 1
-  state=$(nmcli -g GENERAL.STATE device show "$NEW_INTERFACE" 2>/dev/null) || return 1
+  unit_is_active NetworkManager || return 1
+  state=$(query nmcli -g GENERAL.STATE device show "$NEW_INTERFACE") || return 1
   [[ $state == '100 (connected)' ]]
 }
 
 # This changes nothing on the link. It decides what the next activation of the profile does.
 reload_connection_profiles() {
-  if [[ -n $(config_files networkmanager) ]] && systemctl is-active --quiet NetworkManager; then
+  if [[ -n $(config_files networkmanager) ]] && unit_is_active NetworkManager; then
     run nmcli connection reload
   fi
 }
@@ -71,7 +71,7 @@ reapply_connection_profile() {
   generate_from_netplan
   run nmcli connection reload
   # In version 1.42, the flag does not protect IPv6, even if only IPv4 settings have changed.
-  if [[ -n $(ip -o address show dev "$NEW_INTERFACE" scope global to ::/0) ]]; then
+  if [[ -n $(query ip -o address show dev "$NEW_INTERFACE" scope global to ::/0) ]]; then
     warn_that_reload_is_due NetworkManager 'a reload would remove IPv6 VIPs and routes'
     return 0
   fi
@@ -87,14 +87,14 @@ reapply_connection_profile() {
 # -------------------------------------------------------------------------------- systemd-networkd
 
 is_managed_by_networkd() {
-  systemctl is-active --quiet systemd-networkd && [[ -n $(networkd_property NETWORK_FILE) ]]
+  unit_is_active systemd-networkd && [[ -n $(networkd_property NETWORK_FILE) ]]
 }
 
 # networkd_property NAME
 networkd_property() {
   local index
 
-  index=$(ip -o link show dev "$NEW_INTERFACE" | cut -d : -f 1)
+  index=$(query ip -o link show dev "$NEW_INTERFACE" | cut -d : -f 1)
   sed -n "s/^$1=//p" "/run/systemd/netif/links/$index" 2>/dev/null || true
 }
 
@@ -103,7 +103,7 @@ networkd_property() {
 lacks_broadcast_address() {
   local line
 
-  line=$(ip -o address show to "$1")
+  line=$(query ip -o address show to "$1")
   [[ $line == *' inet '* && $line != *' brd '* && $line != */3[12]' '* ]]
 }
 
@@ -126,9 +126,7 @@ restart_networkd() {
     drop_ins+=("/run/systemd/network/$name.d/zz-etcd-renumber.conf")
   done < <(sed -n 's#^NETWORK_FILE=.*/##p' /run/systemd/netif/links/* | tr -d '"' | sort -u)
 
-  if is_changing; then
-    printf '[Network]\nKeepConfiguration=yes\n' >"$STATE/keep-configuration.conf"
-  fi
+  write_state_file "$STATE/keep-configuration.conf" $'[Network]\nKeepConfiguration=yes\n'
   for file in "${drop_ins[@]}"; do
     run install -D -m 0644 "$STATE/keep-configuration.conf" "$file"
   done

@@ -49,8 +49,20 @@ connect_to() {
 
 # resolve NAME
 # Prints the addresses of a host name in the cluster's IP version. An address resolves to itself.
+# It fails for a name that has no address in either version, as if the name server is down.
 resolve() {
-  getent "ahostsv$FAMILY" "$1" | awk '{ print $1 }' | sort -u || true
+  local name=$1
+
+  if getent "ahostsv$FAMILY" "$name" | awk '{ print $1 }' | sort -u; then
+    return 0
+  fi
+  is_address "$name" || getent "ahostsv$((FAMILY == 4 ? 6 : 4))" "$name" >/dev/null
+}
+
+# resolve_has_failed NAME
+resolve_has_failed() {
+  problem not-checked "$1 cannot be resolved, so its addresses were not checked"
+  hint 'Repair the name server or /etc/hosts. If nothing uses this name, add --confirm.'
 }
 
 # answers ADDRESS PORT
@@ -71,7 +83,7 @@ answers_on_link() {
     { echo >"/dev/udp/$address/9"; } 2>/dev/null || true
   fi
   for _ in {1..12}; do
-    if [[ $(ip neigh show to "$address" dev "$interface") == *lladdr* ]]; then
+    if [[ $(query ip neigh show to "$address" dev "$interface") == *lladdr* ]]; then
       return 0
     fi
     sleep 0.1
@@ -86,7 +98,7 @@ solicit_neighbour() {
   local address=$1
   local interface
 
-  interface=$(ip -o address show to "$OLD" | awk 'NR == 1 { print $2 }')
+  interface=$(query ip -o address show to "$OLD" | awk 'NR == 1 { print $2 }')
   ip neigh flush to "$address" >/dev/null 2>&1 || true
   if ip neigh add "$address" dev "$interface" use 2>/dev/null; then
     sleep 0.3
@@ -96,5 +108,5 @@ solicit_neighbour() {
 # is_neighbour ADDRESS
 # Succeeds if a machine on one of this host's links has answered ARP or NDP for the address.
 is_neighbour() {
-  [[ $(ip neigh show "$1") == *lladdr* ]]
+  [[ $(query ip neigh show "$1") == *lladdr* ]]
 }

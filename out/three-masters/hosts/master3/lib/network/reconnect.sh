@@ -7,7 +7,7 @@ is_reconnected() {
   local mark='etcd_renumber([^_]|$)'
   local rules
 
-  if [[ -n $(ip "-$FAMILY" route show proto 148) ]]; then
+  if [[ -n $(query ip "-$FAMILY" route show proto 148) ]]; then
     return 0
   fi
   # A host may have only one of the two programs.
@@ -19,8 +19,8 @@ is_reconnected() {
 # Prints the old address on lo if reconnect.sh has added it, which it records with a marker route.
 # Any other address on lo is the host's own, as is usual with BGP.
 reconnect_address_on_lo() {
-  if [[ -n $(ip "-$FAMILY" route show "$OLD" dev lo table all proto 148) ]]; then
-    ip -o address show dev lo to "$OLD"
+  if [[ -n $(query ip "-$FAMILY" route show "$OLD" dev lo table all proto 148) ]]; then
+    query ip -o address show dev lo to "$OLD"
   fi
 }
 
@@ -57,12 +57,12 @@ remove_reconnect() {
   local address
 
   for address in $(former_addresses "$HOST"); do
-    if [[ -n $(ip -o address show dev lo to "$address") ]]; then
+    if [[ -n $(query ip -o address show dev lo to "$address") ]]; then
       run ip address del "$address" dev lo
     fi
   done
   delete_nat_rules etcd_renumber
-  if [[ -n $(ip "-$FAMILY" route show table all proto 148) ]]; then
+  if [[ -n $(query ip "-$FAMILY" route show table all proto 148) ]]; then
     run ip "-$FAMILY" route flush table all proto 148
   fi
 }
