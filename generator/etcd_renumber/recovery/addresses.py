@@ -81,8 +81,8 @@ def possible_former_addresses(survey: RecoverySurvey, member: SurveyedHost) -> l
             shared_addresses.update(addresses)
     certified = [address for address in certified_addresses(member) if address not in shared_addresses]
     # A public address in the certificate of a private member is that of a NAT, and may still work.
-    if member.peer_address and _is_private(member.peer_address):
-        certified = [address for address in certified if _is_private(address)]
+    if member.peer_address and is_private(member.peer_address):
+        certified = [address for address in certified if is_private(address)]
     own_addresses = {interface.ip for interface, _ in survey.interfaces_of(member)}
     possible = _routable_addresses(survey, [*known, *certified])
     return [address for address in dict.fromkeys(possible) if address not in own_addresses]
@@ -119,7 +119,8 @@ def _routable_addresses(survey: RecoverySurvey, addresses: Iterable[Address | No
     return [address for address in addresses if address and address.version == survey.version and _is_routable(address)]
 
 
-def _is_private(address: Address) -> bool:
+def is_private(address: Address) -> bool:
+    """Return whether the address is in a range that is used behind a NAT."""
     return any(address in network for network in PRIVATE_NETWORKS)
 
 

@@ -7,9 +7,9 @@ from collections.abc import Collection
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery.addresses import is_in_member_subnet, same_host_part
+from etcd_renumber.recovery.addresses import is_in_member_subnet, is_private, same_host_part
 from etcd_renumber.recovery.hosts import RecoverySurvey
-from etcd_renumber.recovery.references import server_references, working_servers
+from etcd_renumber.recovery.references import failing_servers, internal_servers, server_references, working_servers
 
 OPTION = "--api-address"
 
@@ -24,7 +24,7 @@ def find_api_address_move(
     """
     endpoints = _find_endpoints(survey, node_addresses)
     if given:
-        return _move_to_given_address(endpoints, given)
+        return _move_to_given_address(survey, endpoints, given)
     working = working_servers(survey)
     for old in endpoints:
         if old in working:
@@ -71,17 +71,43 @@ def _find_endpoints(survey: RecoverySurvey, node_addresses: Collection[Address])
     ]
 
 
-def _move_to_given_address(endpoints: list[Address], given: Address) -> ApiAddress | None:
-    """Return the move from the only other endpoint to the given address. Raises Refused if that is ambiguous."""
+def _move_to_given_address(survey: RecoverySurvey, endpoints: list[Address], given: Address) -> ApiAddress | None:
+    """Return the move from the stale endpoint to the given address. Raises Refused if that is ambiguous."""
     others = [address for address in endpoints if address != given]
+    if given in endpoints:
+        others = [address for address in others if _is_superseded(survey, address, given)]
+        if not others:
+            return None
+    # Each sign of a stale endpoint narrows the choice, unless no endpoint shows it.
+    not_working = set(others) - working_servers(survey)
+    in_old_network = {address for address in not_working if same_host_part(survey, address)}
+    for suspects in (in_old_network, internal_servers(survey), not_working):
+        others = [address for address in others if address in suspects] or others
     if len(others) == 1 and others[0].version == given.version:
         return ApiAddress(others[0], given)
-    if given in endpoints and not others:
-        return None
     in_kubeconfigs = ", ".join(map(str, others)) or "no address other than those of nodes"
     message = f"it is not clear which address {given} replaces: the kubeconfigs have {in_kubeconfigs}"
     hint = f"{OPTION} is for one VIP or load balancer. Leave it out if clients connect to a node's own address"
     raise Refused(Problem(message, OPTION, hint=hint, code="api-address-unclear"))
+
+
+def _is_superseded(survey: RecoverySurvey, other: Address, given: Address) -> bool:
+    """Return whether `other` remains from a move to `given`, which is already in use.
+
+    Otherwise it is a second route to the API, and must be kept.
+    """
+    if other in working_servers(survey):
+        return False
+    given_is_in_old_network = same_host_part(survey, given) is not None
+    if same_host_part(survey, other) and not given_is_in_old_network:
+        return True
+    if is_private(other) != is_private(given):
+        return False
+    internal = internal_servers(survey)
+    # The user has stated that the old address still works. Only a kubelet that is cut off shows a move.
+    if given_is_in_old_network and given in internal:
+        return other in failing_servers(survey)
+    return other in internal
 
 
 def _is_free(survey: RecoverySurvey, address: Address) -> bool:

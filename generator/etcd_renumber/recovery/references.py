@@ -24,11 +24,15 @@ def server_references(survey: RecoverySurvey) -> Iterator[Reference]:
     for host in survey.hosts:
         for _, server in host.about.servers:
             yield from (Reference(address, "kubeconfigs") for address in addresses_of_server(host, server))
+    yield from (Reference(address, "ConfigMaps") for address in _configmap_servers(survey))
+
+
+def _configmap_servers(survey: RecoverySurvey) -> Iterator[Address]:
     api = survey.api
     urls = (api.kube_proxy and api.kube_proxy.server, api.cluster_info_server, f"//{api.control_plane_endpoint or ''}")
     for url in urls:
         if url and (address := url_of(url).address):
-            yield Reference(address, "ConfigMaps")
+            yield address
 
 
 def addresses_of_server(host: SurveyedHost, server: str) -> tuple[Address, ...]:
@@ -60,12 +64,29 @@ def working_servers(survey: RecoverySurvey) -> set[Address]:
     for host in survey.hosts:
         if not survey.is_connected(host.about.node_name) or host.about.state.is_reconnected:
             continue
-        for path, server in host.about.servers:
-            if path.endswith("/kubelet.conf"):
-                # A host can always reach a VIP on one of its own interfaces, so that proves nothing.
-                reached = addresses_of_server(host, server)
-                addresses.update(address for address in reached if not host.about.interface_of(address))
+        # A host can always reach a VIP on one of its own interfaces, so that proves nothing.
+        addresses.update(address for address in kubelet_servers(host) if not host.about.interface_of(address))
     return addresses
+
+
+def failing_servers(survey: RecoverySurvey) -> set[Address]:
+    """Return the addresses at which a kubelet expects the API, if it is known to be cut off while the API is up."""
+    if survey.api.connected_nodes is None:
+        return set()
+    cut_off = (host for host in survey.hosts if not survey.is_connected(host.about.node_name))
+    return {address for host in cut_off for address in kubelet_servers(host)}
+
+
+def internal_servers(survey: RecoverySurvey) -> set[Address]:
+    """Return the API addresses of the kubelets and the ConfigMaps. The cluster itself depends on them."""
+    return {*_configmap_servers(survey), *(address for host in survey.hosts for address in kubelet_servers(host))}
+
+
+def kubelet_servers(host: SurveyedHost) -> Iterator[Address]:
+    """Yield the addresses at which this host's kubelet expects the API."""
+    for path, server in host.about.servers:
+        if path.endswith("/kubelet.conf"):
+            yield from addresses_of_server(host, server)
 
 
 def _distinct_lines(survey: RecoverySurvey, kinds: Collection[str]) -> list[tuple[str, str]]:
