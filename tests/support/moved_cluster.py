@@ -21,6 +21,7 @@ from tests.support.etcd_services import service_facts as unit_facts
 
 CLUSTER_CA = "A1" * 32
 TIME = "2030-01-02T03:04:05Z"
+API_QUERIES = ("nodes", "leases", "daemonsets", "kube-proxy", "kubeadm-config", "cluster-info")
 
 
 @dataclass
@@ -120,7 +121,7 @@ class MovedCluster:
             *(f"lease | {item} | {TIME}" for item in self.names),
             f"leases-read | {TIME}",
             f"kube-proxy-server | https://{server}",
-            *(f"checked | {query}" for query in ("nodes", "leases", "kube-proxy")),
+            *(f"checked | {query}" for query in API_QUERIES),
         )
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from ipaddress import ip_network
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.cluster_facts import DaemonSet
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 # An address is taken to be from the same site as another if they share a prefix of this length.
@@ -13,6 +15,8 @@ SITE_PREFIX = {4: 16, 6: 48}
 PRIVATE_NETWORKS = tuple(
     ip_network(text) for text in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")
 )
+# Examples: --public-ip=203.0.113.7 and FLANNELD_PUBLIC_IP
+FLANNEL_PUBLIC_IP = re.compile(r"--?public-ip(=.+)?|FLANNELD_PUBLIC_IP")
 
 
 def candidate_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
@@ -55,8 +59,28 @@ def api_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
     addresses: list[Address] = []
     for node in survey.api.nodes or ():
         if node.name == host.about.node_name:
-            addresses += [*node.addresses, *node.tunnels]
+            addresses += node.addresses
+            addresses += [tunnel for tunnel in node.tunnels if not _may_be_nat_address(survey, host, tunnel)]
     return [address for address in addresses if address.version == survey.version]
+
+
+def _may_be_nat_address(survey: RecoverySurvey, host: SurveyedHost, tunnel: Address) -> bool:
+    """Return whether the network plugin may publish this address on purpose, although the host does not have it."""
+    if host.about.interface_of(tunnel):
+        return False
+    if survey.api.daemon_sets is None or any(map(_sets_public_ip, survey.api.daemon_sets)):
+        return True
+    if is_private(tunnel):
+        return False
+    # A public address needs a second sign: the host has another one, or a member has left the same site.
+    has_public_address = any(not is_private(interface.ip) for interface, _ in survey.interfaces_of(host))
+    former = (address for member in survey.members for address in possible_former_addresses(survey, member))
+    return not has_public_address and not any(is_same_site(tunnel, address) for address in former)
+
+
+def _sets_public_ip(daemon_set: DaemonSet) -> bool:
+    settings = (*daemon_set.arguments, *(name for name, value in daemon_set.variables if value))
+    return any(FLANNEL_PUBLIC_IP.fullmatch(setting) for setting in settings)
 
 
 def certified_addresses(host: SurveyedHost) -> list[Address]:

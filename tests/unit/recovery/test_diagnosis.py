@@ -227,3 +227,28 @@ def test_only_a_recovery_accepts_earlier_addresses(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refused:
         load_validated_change(mapping, "bridge")
     assert "key-of-other-method" in {problem.code for problem in refused.value.problems}
+
+
+FLANNEL = "kube-flannel/kube-flannel-ds"
+
+
+@pytest.mark.parametrize("node", ["master1", "worker1"])
+@pytest.mark.parametrize(
+    ("address", "setting"),
+    [
+        ("203.0.113.7", ""),
+        ("203.0.113.7", f"argument | {FLANNEL} | --public-ip=$(PUBLIC_IP)"),
+        ("192.168.7.7", f"argument | {FLANNEL} | -public-ip"),
+        ("10.7.7.7", f"variable | {FLANNEL} | FLANNELD_PUBLIC_IP | ..."),
+    ],
+)
+def test_a_tunnel_through_a_nat_has_no_former_address(node: str, address: str, setting: str) -> None:
+    lines = (f"tunnel | {node} | {address}", f"daemonset | {FLANNEL} | app=flannel", setting)
+    assert diagnosed_moves(recovered(extra_facts={"master1": lines})) == {}
+
+
+def test_the_tunnel_of_a_node_with_a_public_address_can_have_a_former_one() -> None:
+    addresses = {"master1": NEW, "worker1": "198.51.100.8"}
+    lines = {"master1": ("tunnel | worker1 | 203.0.113.8",)}
+    cluster = MovedCluster(tuple(addresses), addresses, addresses, lines, is_up=True)
+    assert diagnosed_moves(cluster) == {"worker1": "203.0.113.8 198.51.100.8"}
