@@ -311,3 +311,18 @@ def test_the_console_commands_replace_each_address_once() -> None:
         ["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True
     )
     assert result.stdout == f"{worker}\n10.9.9.9\n"
+
+
+@pytest.mark.parametrize("name", ["master3", "worker2"])
+@pytest.mark.parametrize("is_down", [False, True])
+def test_a_node_that_was_left_out_is_named(environment: FakeEnvironment, name: str, is_down: bool) -> None:
+    final = recovered(tuple(NODES), edit=lambda node, path, text: text.replace(f"lease\t{name}\t", "no-lease\t"))
+    environment.states = [MovedCluster(tuple(NODES)), final] if is_down else [final]
+    environment.without_ssh = (moved(NODES[name]),)
+    assert environment.recover("--yes", MASTER, f"--without={name}") == 0
+    assert name in environment.output.split("[node-left-out]")[1]
+
+
+def test_a_member_that_no_longer_exists_causes_no_warning(environment: FakeEnvironment) -> None:
+    environment.states = [recovered()]
+    assert environment.recover(MASTER, "--without=master3") == 0 and "[node-left-out]" not in environment.output

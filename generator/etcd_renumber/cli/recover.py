@@ -297,20 +297,24 @@ class RecoverySession:
             _fail(*faults)
 
     def _print_success(self, survey: RecoverySurvey) -> None:
-        """Print that the cluster works, with a warning for the nodes whose files were not checked."""
+        """Print that the cluster works, with warnings for the nodes that were left out or not checked."""
+        left_out = [node for node in survey.missing if not node.is_connected]
+        self._warn(map(_left_out_warning, left_out))
+        exception = f", except for {format_names([node.name for node in left_out])}" if left_out else ""
         unchecked = [node.name for node in survey.missing if node.is_connected]
         if unchecked:
             message = f"these nodes are connected, but their files were not checked: {format_names(unchecked, 5)}"
             hint = "add --host for each of them, to check their files and that reconnect.sh is off"
             self._warn([Problem(message, hint=hint, severity="warning", code="node-not-checked")])
         if not self.applied:
-            scope = " on the nodes that were checked" if unchecked else ""
+            scope = " on the nodes that were checked" if survey.missing else ""
+            nodes = "Every other Node" if left_out else "Every Node"
             print_text(
-                "The cluster is healthy. Every Node is Ready, reconnect.sh is off, "
+                f"The cluster is healthy{exception}. {nodes} is Ready, reconnect.sh is off, "
                 f"and no old address is in use{scope}."
             )
             return
-        print_text("\nThe cluster is recovered.")
+        print_text(f"\nThe cluster is recovered{exception}.")
         for recovery in self.applied:
             print_text(f'See "After the change" in {recovery.folder}/RUNBOOK.md. That folder also has the evidence.')
 
@@ -396,6 +400,15 @@ def _kubeconfig_warning(message: str, moves: Mapping[Address, Address]) -> Probl
     replacements = format_names([f"{old} with {new}" for old, new in moves.items()])
     hint = f"in its `server:`, replace {replacements}"
     return Problem(message, hint=hint, severity="warning", code="own-kubeconfig-has-old-address")
+
+
+def _left_out_warning(node: MissingNode) -> Problem:
+    """Return the warning for a node of --without that the cluster still lists."""
+    listed_as = "a member of etcd" if node.is_member else "a Node"
+    removal = "`etcdctl member remove` and `kubectl delete node`" if node.is_member else "`kubectl delete node`"
+    message = f"{node.name} was left out. It is still {listed_as}, and is not connected to the cluster"
+    hint = f"if it is permanently lost, remove it with {removal}. Otherwise start it, and run this command again"
+    return Problem(message, hint=hint, severity="warning", code="node-left-out")
 
 
 def _lost_node_error(node: MissingNode) -> Problem:
