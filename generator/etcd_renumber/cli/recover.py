@@ -11,7 +11,7 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -39,9 +39,15 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
-from etcd_renumber.recovery.folders import Recovery, find_unfinished_recoveries, read_recovery, write_input
+from etcd_renumber.recovery.folders import Recovery, read_recovery, write_input
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 from etcd_renumber.recovery.survey import survey_cluster
+from etcd_renumber.recovery.unfinished import (
+    ABANDON_HINT,
+    find_unfinished_recoveries,
+    not_continued_warning,
+    unfinished_error,
+)
 from etcd_renumber.render.change_folder import render
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
@@ -121,17 +127,21 @@ class RecoverySession:
     applied: list[Recovery] = field(default_factory=list)
     # The workers that were found after the first repair and cannot be recovered, each with the reasons.
     blocked_workers: dict[str, list[Problem]] = field(default_factory=dict)
+    # The errors for unfinished recoveries that this run cannot continue. They must not delay a new recovery.
+    unfinished_errors: list[Problem] = field(default_factory=list)
     printed_warnings: set[Problem] = field(default_factory=set)
 
     def run(self) -> None:
         """Repair the cluster until it uses no former address, then check it. Exit with status 1 if that fails."""
         survey = self._survey(is_first=True)
-        if not self.render_only and self._resume_unfinished(survey):
+        if unfinished := self._find_recoveries_to_resume(survey):
+            self._resume(unfinished, survey)
             survey = self._survey()
         for recovery_count in range(MAX_RECOVERIES + 1):
             diagnosis = diagnose(survey, self.questions.choose_addresses(survey), self.api_address)
             if not diagnosis.has_former_addresses:
                 break
+            self._warn(replace(problem, severity="warning") for problem in self.unfinished_errors)
             print_text(_format_findings(survey, diagnosis))
             if recovery_count == MAX_RECOVERIES:
                 message = f"these old addresses are still in use after {recovery_count} recoveries"
@@ -188,12 +198,22 @@ class RecoverySession:
         explained = {*self.removed_members, *self.blocked_workers}
         return [node for node in survey.missing if not node.is_connected and node.name not in explained]
 
-    def _resume_unfinished(self, survey: RecoverySurvey) -> bool:
-        """Repeat the steps of unfinished recoveries, and return whether there were any.
+    def _find_recoveries_to_resume(self, survey: RecoverySurvey) -> Sequence[Recovery]:
+        """Return the unfinished recoveries that this run continues, and record why it does not continue the others."""
+        found = find_unfinished_recoveries(self.out, survey, self.api_address)
+        self._warn(problem for problem in found.problems if problem.severity == "warning")
+        self.unfinished_errors = [problem for problem in found.problems if problem.severity == "error"]
+        if not self.render_only:
+            return found.recoveries
+        for recovery in found.recoveries:
+            self.unfinished_errors.append(unfinished_error(recovery, "run this command without --render-only"))
+        return ()
+
+    def _resume(self, unfinished: Sequence[Recovery], survey: RecoverySurvey) -> None:
+        """Repeat the steps of unfinished recoveries.
 
         A reboot may have undone some of the steps. The others change nothing when they are repeated.
         """
-        unfinished = find_unfinished_recoveries(self.out, survey, self.api_address)
         # While the API is down, the workers are listed only in the folders.
         new_targets = []
         for recovery in unfinished:
@@ -202,15 +222,14 @@ class RecoverySession:
             self.targets += new_targets
             survey = self._survey()
         for recovery in unfinished:
-            print_text(f"{recovery.folder} is unfinished. To abandon it, move it to another directory.")
+            print_text(f"{recovery.folder} is unfinished. {ABANDON_HINT}.")
             self._confirm("Continue it?")
             exit_status = self._repair(recovery, survey)
             if exit_status == EXIT_NOT_AS_REVIEWED:
-                print_text("The hosts have changed since that recovery was rendered, so it is not continued.")
+                self._warn([not_continued_warning(recovery, "the hosts have changed since it was rendered")])
                 self.applied.remove(recovery)
             else:
                 self._require_success(exit_status)
-        return bool(unfinished)
 
     def _render(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Recovery:
         """Write the mapping, the facts and the change folder. Raises Refused."""
@@ -293,6 +312,9 @@ class RecoverySession:
         # The survey is older than the steps above, which have waited for the API and the Nodes.
         if self.applied:
             faults = [fault for fault in faults if fault.code not in obstacles.TRANSIENT_CODES]
+            self._warn(replace(problem, severity="warning") for problem in self.unfinished_errors)
+        else:
+            faults += self.unfinished_errors
         if faults:
             _fail(*faults)
 

@@ -1,4 +1,4 @@
-"""The folders of recoveries: writing the input of a new one, and finding those that are unfinished."""
+"""The folders of recoveries: writing the input of a new one, and reading a rendered one."""
 
 from __future__ import annotations
 
@@ -16,12 +16,11 @@ from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost, ma
 from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.model.addresses import Address
-from etcd_renumber.model.checksums import digest_of, fingerprint
+from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.mapping import Mapping, Member, Worker, from_json_data
 from etcd_renumber.model.problem import refuse_os_errors
 from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
-from etcd_renumber.recovery.hosts import RecoverySurvey
 
 PREFIX = "recovery-"
 KNOWN_HOSTS = "known_hosts"
@@ -55,6 +54,15 @@ class Recovery:
         """The present address for each former address of the API."""
         api = self.mapping.api_address
         return self.mapping.moves() | ({api.old: api.new} if api else {})
+
+
+@dataclass(frozen=True)
+class RunEvent:
+    """A line of run.jsonl."""
+
+    name: str
+    step: int
+    exit_status: int
 
 
 def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
@@ -115,57 +123,12 @@ def read_recovery(folder: Path) -> Recovery:
     return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
 
 
-def find_unfinished_recoveries(parent: Path, survey: RecoverySurvey, api_address: Address | None) -> list[Recovery]:
-    """Return the recoveries of this cluster that have begun since the last one that ended, the oldest first."""
-    ca = fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
-    unfinished: list[Recovery] = []
-    for folder in sorted(parent.glob(f"{PREFIX}*/out/*"), reverse=True):
-        with suppress(OSError, ValueError, LookupError, TypeError):
-            recovery = read_recovery(folder)
-            # In a shared directory, somebody else could have put a run.sh there.
-            if recovery.ca_fingerprint != ca or folder.parents[1].stat().st_uid not in _trusted_users():
-                continue
-            if _has_ended(recovery):
-                break
-            if _is_still_valid(recovery, survey, api_address):
-                unfinished.insert(0, recovery)
-    return unfinished
-
-
-def _trusted_users() -> set[int]:
-    """Return root, this user, and the user who ran sudo."""
-    sudo_uid = os.environ.get("SUDO_UID", "") if os.geteuid() == 0 else ""
-    return {0, os.geteuid(), int(sudo_uid) if sudo_uid.isdecimal() else 0}
-
-
-def _has_ended(recovery: Recovery) -> bool:
-    """Return whether its last step has passed, or a rollback has begun. Raises OSError if it has never run."""
-    for line in (recovery.folder / "evidence" / recovery.digest / "run.jsonl").read_text(encoding="utf-8").splitlines():
+def read_events(recovery: Recovery) -> list[RunEvent]:
+    """Return the events that run.sh has logged. Raises OSError, also if it has never run."""
+    events = []
+    for line in (recovery.folder / "evidence" / recovery.digest / "run.jsonl").read_bytes().splitlines():
         # A power failure can leave half a line.
-        with suppress(ValueError):
+        with suppress(ValueError, LookupError, TypeError):
             entry = json.loads(line)
-            is_done = (entry["event"], entry["line"], entry["exit"]) == ("end", recovery.last_step, 0)
-            if is_done or entry["event"].startswith("undo-"):
-                return True
-    return False
-
-
-def _is_still_valid(recovery: Recovery, survey: RecoverySurvey, api_address: Address | None) -> bool:
-    """Return whether an unfinished recovery can be continued.
-
-    It cannot if an address has changed again, if the user has chosen another address, or if a further member was found.
-    """
-    mapping = recovery.mapping
-    if api_address and (not mapping.api_address or mapping.api_address.new != api_address):
-        return False
-    new_addresses = {member.name: member.new for member in mapping.members}
-    if any(member.name not in new_addresses for member in survey.members):
-        return False
-    new_addresses |= {worker.name: worker.new for worker in mapping.workers if worker.new}
-    for host in survey.hosts:
-        if host.name not in new_addresses:
-            continue
-        chosen = [address for address in survey.chosen if host.about.interface_of(address)]
-        if not host.about.interface_of(new_addresses[host.name]) or (chosen and new_addresses[host.name] not in chosen):
-            return False
-    return True
+            events.append(RunEvent(str(entry["event"]), entry["line"], entry["exit"]))
+    return events
