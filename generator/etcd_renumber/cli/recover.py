@@ -41,6 +41,7 @@ from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, write_input
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
+from etcd_renumber.recovery.overrides import EXIT_NOT_READY, PHASE_NAMES, REFERENCE_ID, STEP_NUMBER, Overrides
 from etcd_renumber.recovery.survey import survey_cluster
 from etcd_renumber.recovery.unfinished import (
     ABANDON_HINT,
@@ -87,6 +88,22 @@ def recover_command(
         list[str] | None,
         typer.Option("--without", metavar="NAME", help="An etcd member that no longer exists. Repeatable."),
     ] = None,
+    allowed_references: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--allow-reference",
+            metavar="ID",
+            help="Continue although this reference to an old address remains. Repeatable.",
+        ),
+    ] = None,
+    confirmations: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--confirm",
+            metavar="N|PHASE",
+            help="Confirm the step at which a recovery has stopped, or every step of a phase. Repeatable.",
+        ),
+    ] = None,
     out: Annotated[
         Path, typer.Option("-o", "--out", metavar="DIR", help="Where to keep the folders of recoveries.")
     ] = Path(),
@@ -96,13 +113,14 @@ def recover_command(
     Needs no mapping and no running API. Prints its findings, writes a change folder, asks for confirmation, runs the
     steps and checks the cluster. After an interruption, run it again in the same directory.
     """
+    overrides = _parse_overrides(allowed_references or (), confirmations or ())
     targets = list(hosts or ())
     if not targets or os.path.lexists(KUBELET_CONF):
         authenticate_sudo()
         targets.insert(0, THIS_MACHINE)
     questions = Questions(assume_yes, [_parse_address(text, "--address") for text in addresses or ()])
     new_api_address = _parse_address(api_address, "--api-address") if api_address else None
-    RecoverySession(targets, questions, new_api_address, without or [], out, render_only).run()
+    RecoverySession(targets, questions, new_api_address, without or [], out, render_only, overrides).run()
 
 
 def _parse_address(text: str, option: str) -> Address:
@@ -110,6 +128,17 @@ def _parse_address(text: str, option: str) -> Address:
     if address is None or "/" in text:
         raise typer.BadParameter(f"{text!r} is not an IP address", param_hint=option)
     return address
+
+
+def _parse_overrides(references: Sequence[str], confirmations: Sequence[str]) -> Overrides:
+    for text in references:
+        if not REFERENCE_ID.fullmatch(text):
+            raise typer.BadParameter(f"{text!r} is not an ID as a step prints it", param_hint="--allow-reference")
+    for text in confirmations:
+        if text not in PHASE_NAMES and not STEP_NUMBER.fullmatch(text):
+            message = f"{text!r} is neither the number of a step nor one of these phases: {', '.join(PHASE_NAMES)}"
+            raise typer.BadParameter(message, param_hint="--confirm")
+    return Overrides(tuple(references), tuple(confirmations))
 
 
 @dataclass
@@ -123,6 +152,7 @@ class RecoverySession:
     removed_members: list[str]
     out: Path
     render_only: bool
+    overrides: Overrides
     # The recoveries whose repair steps have been started. Their final checks run at the end.
     applied: list[Recovery] = field(default_factory=list)
     # The workers that were found after the first repair and cannot be recovered, each with the reasons.
@@ -148,11 +178,11 @@ class RecoverySession:
                 _fail(Problem(message, hint="replace them manually", code="old-address-remains"))
             recovery = self._render(survey, diagnosis)
             if self.render_only:
-                command = shlex.join(_run_sh_command(recovery, survey))
+                command = shlex.join([*_run_sh_command(recovery, survey), *self.overrides.options_for(recovery)])
                 print_text(f"next: read {recovery.folder}/RUNBOOK.md, then run {command}")
                 return
             self._confirm("Recover the cluster?")
-            self._require_success(self._repair(recovery, survey))
+            _require_success(recovery, self._repair(recovery, survey))
             survey = self._survey()
 
         # The kubeconfig may have an address that no recovery has replaced, because no node used it any more.
@@ -229,7 +259,7 @@ class RecoverySession:
                 self._warn([not_continued_warning(recovery, "the hosts have changed since it was rendered")])
                 self.applied.remove(recovery)
             else:
-                self._require_success(exit_status)
+                _require_success(recovery, exit_status)
 
     def _render(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Recovery:
         """Write the mapping, the facts and the change folder. Raises Refused."""
@@ -251,7 +281,7 @@ class RecoverySession:
     def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
         """Run the steps before the final checks, and return the exit status of run.sh."""
         self.applied.append(recovery)
-        exit_status = _run_steps(recovery, survey, 1, recovery.first_check - 1)
+        exit_status = _run_steps(recovery, survey, 1, recovery.first_check - 1, *self.overrides.options_for(recovery))
         # The user needs a working kubectl even if a later recovery fails or is declined.
         if exit_status == 0:
             self._update_kubeconfig(survey, recovery.api_moves)
@@ -307,7 +337,8 @@ class RecoverySession:
         for recovery in self.applied:
             # A worker that is not in an earlier recovery may have a member's old address. The last one checks that.
             options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
-            self._require_success(_run_steps(recovery, survey, recovery.first_check, recovery.last_step, *options))
+            options += self.overrides.options_for(recovery)
+            _require_success(recovery, _run_steps(recovery, survey, recovery.first_check, recovery.last_step, *options))
         faults = list(obstacles.find_other_faults(survey))
         # The survey is older than the steps above, which have waited for the API and the Nodes.
         if self.applied:
@@ -345,17 +376,21 @@ class RecoverySession:
             print_text("Stopped without a further change. To continue without this question, add --yes.")
             raise typer.Exit(1)
 
-    def _require_success(self, exit_status: int) -> None:
-        if exit_status:
-            message = f"the cluster is not recovered: run.sh exited with status {exit_status}"
-            hint = "fix the cause above, then run this command again. It continues where it stopped"
-            _fail(Problem(message, str(self.applied[-1].folder), hint=hint, code="recovery-failed"))
-
     def _warn(self, problems: Iterable[Problem]) -> None:
         """Print the warnings that have not been printed before."""
         new_problems = [problem for problem in problems if problem not in self.printed_warnings]
         self.printed_warnings.update(new_problems)
         print_problems(new_problems)
+
+
+def _require_success(recovery: Recovery, exit_status: int) -> None:
+    if exit_status == 0:
+        return
+    message = f"the cluster is not recovered: run.sh exited with status {exit_status}"
+    hint = "fix the cause above, then run this command again. It continues where it stopped"
+    if exit_status == EXIT_NOT_READY:
+        hint += ". If a hint above names --confirm or --allow-reference, you can add that option to this command"
+    _fail(Problem(message, str(recovery.folder), hint=hint, code="recovery-failed"))
 
 
 def _fail(*problems: Problem) -> NoReturn:

@@ -36,7 +36,13 @@ class Recovery:
     ca_fingerprint: str
     # The number of the first step of the final checks. They change nothing.
     first_check: int
-    last_step: int
+    # The phase of each step, in order.
+    phases: tuple[str, ...]
+
+    @property
+    def last_step(self) -> int:
+        """The number of the last step."""
+        return len(self.phases)
 
     @property
     def known_hosts(self) -> Path:
@@ -118,9 +124,9 @@ def read_recovery(folder: Path) -> Recovery:
     """Read a change folder. Raises OSError, ValueError, LookupError or TypeError if it is not that of a recovery."""
     text = (folder / "change.json").read_text(encoding="utf-8")
     data = json.loads(text)
-    checks = [int(step["line"]) for step in data["order"] if step["phase"] == FINISH.name]
+    phases = tuple(step["phase"] for step in data["order"])
     mapping = from_json_data(data["mapping"])
-    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], min(checks), len(data["order"]))
+    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], phases.index(FINISH.name) + 1, phases)
 
 
 def read_events(recovery: Recovery) -> list[RunEvent]:
