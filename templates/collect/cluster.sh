@@ -34,7 +34,7 @@ print_cluster_facts() {
   print_endpoint "$temporary"
   print_cluster_info "$temporary"
   print_node_leases "$temporary"
-  print_pods "$temporary" "$(wc -l <<<"$nodes")" | limit_lines pod-with-node-address 2000
+  print_pods "$temporary" "$nodes" | limit_lines pod-with-node-address 2000
 }
 
 # kubectl_get TEMPORARY SECONDS ARGUMENT...
@@ -236,10 +236,11 @@ print_cluster_info() {
     '--output=jsonpath={.data.kubeconfig}'
 }
 
-# print_pods TEMPORARY NODE_COUNT
+# print_pods TEMPORARY NODE_FACTS
 # Prints the pods that cannot follow a change of their node's address.
 print_pods() {
-  local temporary=$1 node_count=$2
+  local temporary=$1 node_facts=$2
+  local node_count
   local name=pods
   local fields='env[*].valueFrom.fieldRef.fieldPath'
   local -a options=(-A '--field-selector=status.phase!=Succeeded,status.phase!=Failed')
@@ -253,8 +254,10 @@ print_pods() {
     on_host && $4 ~ /^rook-ceph-(mon|osd)$/ { print "rook-on-host-network", $1, $2 }
     $4 == "ovn-central" { print "ovn-central", $1, $2 }'
 
-  if ((node_count > MOST_NODES_FOR_ALL_PODS)); then
-    not_checked pods "The cluster has more than $MOST_NODES_FOR_ALL_PODS Nodes."
+  # If the Nodes could not be read, the count is 0 and the cluster may have any size.
+  node_count=$(awk '$1 == "node" { count++ } END { print count + 0 }' <<<"$node_facts")
+  if ((node_count == 0 || node_count > MOST_NODES_FOR_ALL_PODS)); then
+    not_checked pods "The number of Nodes is unknown, or more than $MOST_NODES_FOR_ALL_PODS."
     name='labelled-pods'
     options+=('--selector=app in (rook-ceph-mon,rook-ceph-osd,ovn-central)')
   fi

@@ -11,12 +11,19 @@ print_etcd_facts() {
     print_fact ca-key elsewhere
   fi
   print_fact space "$(optional free_kibibytes)" "$(optional database_kibibytes "$dir")"
-  optional print_certificate "$(etcd_path "$dir" cert-file)"
-  optional print_certificate "$(etcd_path "$dir" peer-cert-file)"
-  optional print_certificate "$(process_flag kube-apiserver tls-cert-file)"
-  optional print_etcd_clients "$dir"
-  if [[ -n $(pid_of etcd) ]]; then
-    optional print_etcd_members "$dir" "$ca"
+  record_failure certificates print_certificate "$(etcd_path "$dir" cert-file)"
+  record_failure certificates print_certificate "$(etcd_path "$dir" peer-cert-file)"
+  record_failure certificates print_certificate "$(process_flag kube-apiserver tls-cert-file)"
+  record_failure callers print_etcd_clients "$dir"
+}
+
+# print_members DIR CA_FILE
+# An etcd that is in a restart loop may have a process, but does not answer.
+print_members() {
+  local dir=$1 ca=$2
+
+  if [[ -z $(pid_of etcd) ]] || ! print_etcd_members "$dir" "$ca"; then
+    print_stored_members "$dir"
   fi
 }
 
@@ -81,7 +88,7 @@ print_etcd_clients() {
 print_etcd_members() {
   local dir=$1 ca=$2
   local errors=$dir/../openssl-errors
-  local url certificate response
+  local url certificate response members
   local -a client
   # Example: "id":1,"peerURLs":["https://192.0.2.1:2380"],"name":"master1"
   local member_pattern='.*"peerURLs":\["([^"]*)".*"name":"([^"]*)".*'
@@ -103,15 +110,14 @@ print_etcd_members() {
   if [[ -f /etc/etcd-renumber/openssl.cnf ]]; then
     local -x OPENSSL_CONF=/etc/etcd-renumber/openssl.cnf
   fi
-  # s_client can fail after a complete response, so only an empty response counts as a failure.
+  # s_client can fail after a complete response, so its exit status is ignored.
   response=$(printf '%s' "$request" | timeout 5 "${client[@]}" 2>"$errors") || true
-  if [[ -z $response ]]; then
-    warn "Could not list the members on $url: $(openssl_error "$errors")"
-    return 0
+  members=$(tr '{' '\n' <<<"$response" | sed -nE "s/$member_pattern/member\t\2\t\1/p")
+  if [[ -z $members ]]; then
+    not_checked members "Could not list the members on $url: $(openssl_error "$errors")"
+    return 1
   fi
-  tr '{' '\n' <<<"$response" |
-    sed -nE "s/$member_pattern/member\t\2\t\1/p" |
-    sort
+  sort <<<"$members"
 }
 
 # openssl_error FILE
@@ -120,6 +126,6 @@ openssl_error() {
   local error
 
   error=$(grep -i -m 1 error "$1") || true
-  error=${error:-no response}
+  error=${error:-no usable response}
   printf '%s\n' "${error//[^[:print:]]/?}"
 }

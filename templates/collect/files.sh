@@ -20,7 +20,7 @@ readonly KEYWORDS=(
 
 print_configuration() {
   {
-    optional print_network_configuration
+    record_failure network print_network_configuration
     print_endpoint_files
     print_keepalived_addresses
     print_file hosts /etc/hosts

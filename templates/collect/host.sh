@@ -1,6 +1,7 @@
 # --- Facts about the host ---
 # host.txt has one fact per line, with tabs between the fields. All facts are optional. If a query
-# fails, the script prints a warning and the fact is empty or missing.
+# fails, the script prints a warning and the fact is empty or missing. If that could be taken
+# for a result, host.txt also gets a line "not-checked".
 
 # print_host_facts SSH_CONNECTION
 print_host_facts() {
@@ -11,11 +12,12 @@ print_host_facts() {
   print_fact collected "$(optional date -u +%FT%TZ)"
   print_fact reached "$server_address"
   print_kubelet_facts
-  optional print_addresses
-  optional print_routes
+  record_failure processes can_search_processes
+  record_failure addresses print_addresses
+  record_failure routes print_routes
   print_fact resolves "$(optional resolve "$(uname -n)")"
-  optional print_kubeconfig_servers
-  optional print_network_files
+  record_failure kubeconfigs print_kubeconfig_servers
+  record_failure network print_network_files
   print_fact cni "$(optional cni_type)"
   if [[ -n $(pid_of kube-proxy) ]]; then
     print_fact kube-proxy-runs true
@@ -122,7 +124,9 @@ print_kubeconfig_servers() {
     if [[ ! -f $file ]]; then
       continue
     fi
-    servers=$(optional sed -nE "s#$server_pattern#\3#p" "$file")
+    if ! servers=$(sed -nE "s#$server_pattern#\3#p" "$file"); then
+      not_checked kubeconfigs "Could not read $file."
+    fi
     while IFS= read -r server; do
       if [[ -n $server ]]; then
         print_fact server "$file" "https://$server"
@@ -130,10 +134,21 @@ print_kubeconfig_servers() {
       if [[ $server =~ $name_pattern && -z ${resolved[${BASH_REMATCH[1]}]-} ]]; then
         name=${BASH_REMATCH[1]}
         resolved[$name]=yes
-        print_fact server-name "$name" "$(optional resolve "$name")"
+        print_server_name "$name"
       fi
     done <<<"$servers"
   done
+}
+
+# print_server_name NAME
+print_server_name() {
+  local name=$1
+  local addresses
+
+  if ! addresses=$(resolve "$name"); then
+    not_checked server-name "Could not resolve $name."
+  fi
+  print_fact server-name "$name" "$addresses"
 }
 
 # Prints the network configuration files that contain an address of this host.

@@ -66,10 +66,10 @@ main() {
     print_fact role "$role"
     print_host_facts "$ssh_connection"
     print_node_state
-    optional print_configuration
+    record_failure configuration print_configuration
     if [[ -n $ca ]]; then
       print_etcd_facts "$dir" "$ca"
-      print_stored_members "$dir"
+      print_members "$dir" "$ca"
     fi
     if [[ $role == control-plane ]]; then
       print_cluster_facts "$temporary"

@@ -25,8 +25,16 @@ limit_lines() {
   '
 }
 
+# record_failure QUERY COMMAND...
+# Runs a command that prints whole facts. If it fails, the facts record that.
+record_failure() {
+  local query=$1
+
+  "${@:2}" || not_checked "$query" "Query failed with status $?: ${*:2}"
+}
+
 # optional COMMAND...
-# Runs a query. A failure is only a warning.
+# Runs a query for one value, which is empty if it is unknown. A failure is only a warning.
 optional() {
   "$@" || warn "Query failed with status $?: $*"
 }

@@ -11,12 +11,12 @@ print_node_state() {
   print_fact hostname-override "$(configured_kubelet_flag hostname-override)"
   print_fact configured-node-ip "$(configured_kubelet_flag node-ip)"
   if [[ -f /etc/kubernetes/pki/ca.crt ]]; then
-    print_fact cluster-ca "$(optional fingerprint_of /etc/kubernetes/pki/ca.crt)"
+    record_failure cluster-ca print_cluster_ca /etc/kubernetes/pki/ca.crt
   fi
   print_ssh_keys
   print_distribution
   print_expired_certificates
-  optional print_reconnect_state
+  record_failure reconnect print_reconnect_state
 }
 
 # configured_kubelet_flag FLAG
@@ -42,8 +42,12 @@ configured_kubelet_flag() {
   printf '%s\n' "$value"
 }
 
-fingerprint_of() {
-  openssl x509 -noout -fingerprint -sha256 -in "$1" | sed 's/.*=//; s/://g'
+# print_cluster_ca FILE
+print_cluster_ca() {
+  local fingerprint
+
+  fingerprint=$(openssl x509 -noout -fingerprint -sha256 -in "$1" | sed 's/.*=//; s/://g') || return
+  print_fact cluster-ca "$fingerprint"
 }
 
 # With these public keys, run.sh recognises the host at its new address.
@@ -131,7 +135,7 @@ print_reconnect_state() {
 }
 
 # print_stored_members DIR
-# Finds the members in the database of an etcd that is not running. The file may also contain
+# Finds the members in the database of an etcd that does not answer. The file may also contain
 # earlier versions of a member's entry, so a member can appear with several addresses.
 print_stored_members() {
   local dir=$1
@@ -142,7 +146,7 @@ print_stored_members() {
   local member='\{"id":[0-9]+,"peerURLs":\["[!#-~]+"\],"name":"[A-Za-z0-9._-]+"'
 
   database=$(etcd_path "$dir" data-dir)/member/snap/db
-  if [[ -n $(pid_of etcd) || ! -f $database ]]; then
+  if [[ ! -f $database ]]; then
     return 0
   fi
   # Each entry follows its key, which is the member's ID. So does the mark of a removed member.

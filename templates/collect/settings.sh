@@ -62,6 +62,11 @@ pids_of() {
   fi
 }
 
+# The callers of pids_of cannot distinguish a failed search from a program that is not running.
+can_search_processes() {
+  pgrep -x --ns 1 --nslist net kubelet >/dev/null || (($? == 1))
+}
+
 # process_flag NAME FLAG
 # Prints the value that a running process received as "--FLAG=VALUE" or "--FLAG VALUE".
 # If the flag is repeated, the last value counts.

@@ -131,10 +131,12 @@ def _nodes(lines: FactLines) -> tuple[ApiNode, ...]:
     )
 
 
-def _connected_nodes(lines: FactLines) -> frozenset[str]:
+def _connected_nodes(lines: FactLines) -> frozenset[str] | None:
     now = time_or_none(lines.value("leases-read"))
+    if now is None:
+        return None
     renewals = ((name, time_or_none(time)) for name, time in lines.pairs("lease"))
-    return frozenset(name for name, time in renewals if now and time and now - time <= OLDEST_LEASE)
+    return frozenset(name for name, time in renewals if time and now - time <= OLDEST_LEASE)
 
 
 def _daemon_sets(lines: FactLines) -> tuple[DaemonSet, ...]:

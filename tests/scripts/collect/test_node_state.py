@@ -255,7 +255,18 @@ def test_a_member_that_has_joined_again_is_listed(member: FakeHost, ids: tuple[i
 def test_the_database_of_a_running_etcd_is_not_searched(member: FakeHost) -> None:
     write_database(member, member_entry(ID1, "master1", URL1))
     member.start("etcd", "etcd")
-    assert member.host_facts().state.stored_members == ()
+    member.program("openssl", f"echo '{member_entry(ID1, 'master1', URL2)}'")
+    host_facts = member.host_facts()
+    assert (host_facts.members, host_facts.state.stored_members) == ((("master1", URL2),), ())
+
+
+@pytest.mark.parametrize("reply", ["", "HTTP/1.0 503 Service Unavailable"])
+def test_the_database_is_searched_if_a_running_etcd_lists_no_members(member: FakeHost, reply: str) -> None:
+    write_database(member, member_entry(ID1, "master1", URL1))
+    member.start("etcd", "etcd")
+    member.program("openssl", f"echo {reply}")
+    host_facts = member.host_facts()
+    assert host_facts.state.stored_members == (("master1", URL1),) and "members" in dict(host_facts.not_checked)
 
 
 @pytest.mark.parametrize("times_out", [False, True])
@@ -267,3 +278,38 @@ def test_a_search_that_times_out_is_not_an_empty_result(member: FakeHost, times_
     host_facts = member.host_facts()
     assert host_facts.state.stored_members == ()
     assert ("stored-members" in dict(host_facts.not_checked)) == times_out
+
+
+# --- Failed queries ---
+
+
+@pytest.mark.parametrize(
+    ("program", "queries"),
+    [
+        ("ip", {"addresses", "routes", "reconnect", "network"}),
+        ("openssl", {"cluster-ca", "certificates"}),
+        ("pgrep", {"processes"}),
+        ("getent", {"server-name"}),
+        ("ss", {"callers"}),
+    ],
+)
+def test_a_failed_query_is_recorded_in_the_facts(member: FakeHost, program: str, queries: set[str]) -> None:
+    for name in ("ca", "etcd/peer"):
+        member.path(f"{KUBERNETES}/pki/{name}.crt").write_bytes(certificate(FUTURE))
+    member.write(f"{KUBERNETES}/kubelet.conf", "    server: https://api.example:6443\n")
+    assert dict(member.host_facts().not_checked).keys() == {"api"}
+    member.program(program, "exit 3")
+    assert dict(member.host_facts().not_checked).keys() == {"api", *queries}
+
+
+def test_a_cluster_of_unknown_size_is_not_asked_for_all_pods(tmp_path: Path) -> None:
+    host = control_plane_node(tmp_path)
+    host.path("/run/api/nodes").unlink()
+    cluster = host.host_facts().cluster
+    assert (cluster.pods_with_node_address, cluster.ovn_central) == (None, ())
+
+
+def test_leases_are_not_checked_without_the_hosts_time(tmp_path: Path) -> None:
+    host = control_plane_node(tmp_path)
+    (host.bin / "date").unlink()
+    assert host.host_facts().cluster.connected_nodes is None
