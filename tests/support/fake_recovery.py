@@ -81,6 +81,7 @@ def fake_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeEnv
     monkeypatch.setattr(recover, "authenticate_sudo", lambda: None)
     monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
+    monkeypatch.setattr(recover, "SURVEY_PAUSE_SECONDS", (0, 0))
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SUDO_USER", raising=False)
     return fake

@@ -11,6 +11,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -36,7 +37,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery import kubeconfig, obstacles
+from etcd_renumber.recovery import failed_queries, kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, write_input
@@ -58,6 +59,8 @@ KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubead
 MAX_RECOVERIES = 3
 # How long run.sh retries a step that is not ready.
 WAIT_SECONDS = 120
+# After a repair, the API can fail briefly, for example while the VIP moves. These are the pauses between surveys.
+SURVEY_PAUSE_SECONDS = (2, 4, 8, 16, 30)
 # The exit status of run.sh if a host is not in the state for which the change was rendered.
 EXIT_NOT_AS_REVIEWED = 4
 
@@ -171,7 +174,7 @@ class RecoverySession:
             diagnosis = diagnose(survey, self.questions.choose_addresses(survey), self.api_address)
             if not diagnosis.has_former_addresses:
                 break
-            self._warn(replace(problem, severity="warning") for problem in self.unfinished_errors)
+            self._warn([*self.unfinished_errors, *failed_queries.find_failed_queries(survey)])
             print_text(_format_findings(survey, diagnosis))
             if recovery_count == MAX_RECOVERIES:
                 message = f"these old addresses are still in use after {recovery_count} recoveries"
@@ -196,19 +199,31 @@ class RecoverySession:
         """Collect the facts, and ask the user for the nodes that are not found. Raises Refused."""
         while True:
             with show_status("collecting facts"):
-                survey, ssh_problems = survey_cluster(self.targets, self.questions.chosen_addresses)
+                survey, ssh_problems = self._collect_facts()
             # Without this check, a typing error in --host would make the command work on this machine's cluster.
             reached = {host.target for host in survey.hosts} & set(self.targets)
             if is_first and ssh_problems and reached <= {THIS_MACHINE}:
                 raise Refused(*ssh_problems)
             is_first = False
-            self._warn(replace(problem, severity="warning") for problem in ssh_problems)
+            self._warn(ssh_problems)
             survey = self._exclude_blocked_workers(survey)
+            # Without the Leases, every node seems to be cut off, and every address of the API seems to be dead.
+            if "leases" in failed_queries.unanswered_cluster_queries(survey):
+                _fail(failed_queries.cluster_query_error(survey, "leases"))
             self.targets = [host.target for host in survey.hosts]
             new_targets = self.questions.ask_for_targets(survey, self._lost_nodes(survey))
             if not new_targets:
                 return survey
             self.targets += new_targets
+
+    def _collect_facts(self) -> tuple[RecoverySurvey, list[Problem]]:
+        """Survey the cluster. After a repair, try again while a query to the API or to etcd fails."""
+        for pause in SURVEY_PAUSE_SECONDS if self.applied else ():
+            survey, ssh_problems = survey_cluster(self.targets, self.questions.chosen_addresses)
+            if survey.api.nodes is not None and not failed_queries.unanswered_cluster_queries(survey):
+                return survey, ssh_problems
+            time.sleep(pause)
+        return survey_cluster(self.targets, self.questions.chosen_addresses)
 
     def _exclude_blocked_workers(self, survey: RecoverySurvey) -> RecoverySurvey:
         """Return the survey without the workers that have a fault which no address change explains.
@@ -301,7 +316,11 @@ class RecoverySession:
     def _update_kubeconfig(self, survey: RecoverySurvey, moves: Mapping[Address, Address]) -> None:
         """Replace former API addresses in the user's kubeconfig. If no recovery has run, only print a warning."""
         path = kubeconfig.own_kubeconfig()
-        text = kubeconfig.renumber_servers(path, survey.members[0].about.state.cluster_ca, moves)
+        try:
+            text = kubeconfig.renumber_servers(path, survey.members[0].about.state.cluster_ca, moves)
+        except (OSError, ValueError) as error:
+            self._warn([Problem(f"{path} cannot be read: {error}", hint="check its `server:`", code="not-checked")])
+            return
         if text is None:
             return
         if not self.applied:
@@ -339,11 +358,13 @@ class RecoverySession:
             options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
             options += self.overrides.options_for(recovery)
             _require_success(recovery, _run_steps(recovery, survey, recovery.first_check, recovery.last_step, *options))
-        faults = list(obstacles.find_other_faults(survey))
-        # The survey is older than the steps above, which have waited for the API and the Nodes.
+        problems = [*obstacles.find_other_faults(survey), *failed_queries.find_failed_queries(survey)]
+        self._warn(problem for problem in problems if problem.severity == "warning")
+        faults = [problem for problem in problems if problem.severity == "error"]
+        # The survey is older than the steps above, which have waited for the Nodes.
         if self.applied:
             faults = [fault for fault in faults if fault.code not in obstacles.TRANSIENT_CODES]
-            self._warn(replace(problem, severity="warning") for problem in self.unfinished_errors)
+            self._warn(self.unfinished_errors)
         else:
             faults += self.unfinished_errors
         if faults:
@@ -377,8 +398,9 @@ class RecoverySession:
             raise typer.Exit(1)
 
     def _warn(self, problems: Iterable[Problem]) -> None:
-        """Print the warnings that have not been printed before."""
-        new_problems = [problem for problem in problems if problem not in self.printed_warnings]
+        """Print these problems as warnings, unless they have been printed before."""
+        warnings = (replace(problem, severity="warning") for problem in problems)
+        new_problems = [warning for warning in warnings if warning not in self.printed_warnings]
         self.printed_warnings.update(new_problems)
         print_problems(new_problems)
 

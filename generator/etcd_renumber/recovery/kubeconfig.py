@@ -27,12 +27,16 @@ def renumber_servers(path: Path, cluster_ca: str, moves: Mapping[Address, Addres
     """Return the file's text with the new address in this cluster's entries, or None if there is nothing to change.
 
     Another cluster may now have the old address, so an entry counts only if it has this cluster's CA.
+    Raises OSError or ValueError if the file exists but cannot be read.
     """
     try:
         text = path.read_bytes().decode("utf-8")
         document = yaml.compose(text, yaml.SafeLoader)
-    except (OSError, ValueError, RecursionError, yaml.YAMLError):
+    except (FileNotFoundError, NotADirectoryError):
         return None
+    except (RecursionError, yaml.YAMLError):
+        # The parser's message quotes the file, which contains a key.
+        raise ValueError("it is not valid YAML") from None
     spans = set()
     entries = _value_of(document, "clusters")
     for entry in entries.value if isinstance(entries, yaml.SequenceNode) else ():

@@ -17,7 +17,7 @@ from etcd_renumber.validation.entries import format_list
 from etcd_renumber.validation.hosts import check_node_state
 
 # The codes of faults that clear by themselves after a restart.
-TRANSIENT_CODES = ("api-not-ready", "node-not-ready")
+TRANSIENT_CODES = ("node-not-ready",)
 
 
 def find_host_faults(host: SurveyedHost) -> Iterator[Problem]:
@@ -126,7 +126,9 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
         yield Problem(message, hint=hint, code="reconnect-is-on")
     if survey.api.nodes is None:
         failed_queries = (entry for member in survey.members for entry in member.about.not_checked)
-        reason = next((error for query, error in failed_queries if query == "api"), "the Nodes cannot be read")
+        reason = next(
+            (error for query, error in failed_queries if query in ("api", "nodes")), "the Nodes cannot be read"
+        )
         message = f"no changed address was found, but the API does not answer: {reason}"
         hint = (
             "after a boot, wait a minute. Otherwise read the logs on a control plane node: `journalctl -u kubelet`, "

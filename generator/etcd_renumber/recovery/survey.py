@@ -12,6 +12,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping_types import NODE_NAME
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import same_host_part
+from etcd_renumber.recovery.failed_queries import find_failed_identity_queries
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey, SurveyedHost
 
 VENDOR_PROCEDURES = {
@@ -103,6 +104,8 @@ def _check_support(host: SurveyedHost) -> Iterator[Problem]:
         message = f"etcd and kube-apiserver are not both on {host.place}. `recover` cannot repair external etcd"
         hint = "use `etcd-renumber reconnect`, and then `method: bridge`"
         yield Problem(message, hint=hint, code="recovery-with-external-etcd")
+    elif failed := find_failed_identity_queries(host):
+        yield from failed
     elif not about.state.cluster_ca or not about.node_name:
         message = f"{host.place} is not a node of a kubeadm cluster: /etc/kubernetes/pki/ca.crt does not exist"
         yield Problem(message, hint=NO_MEMBER_HINT, code="not-a-node")
