@@ -69,7 +69,8 @@ def test_a_check_reports_the_error_of_openssl(tmp_path: Path, pki: Pki, check: s
 def test_collect_reports_the_error_of_openssl(tmp_path: Path, pki: Pki) -> None:
     with server(pki, pki.root) as port:
         result = collect_members(tmp_path, port, pki.chain, pki.key, pki.other_ca)
-    assert result.stdout == "" and "unable to get local issuer certificate" in result.stderr
+    assert result.stdout.startswith("not-checked\tmembers\t")
+    assert "unable to get local issuer certificate" in result.stderr
 
 
 def test_a_refused_connection_is_reported_and_forgotten_after_a_success(tmp_path: Path, pki: Pki) -> None:
