@@ -148,7 +148,7 @@ def assert_service_reaches_old_address(simulation: SimulatedChange) -> None:
     simulation["master1"].run_or_fail(["timeout", "5", "bash", "-c", "exec 3<>/dev/tcp/10.96.0.1/443"])
 
 
-@pytest.mark.parametrize("name", TOPOLOGIES)
+@pytest.mark.parametrize("name", ["3.5", pytest.param("3.6, IPv6", marks=pytest.mark.slow)])
 def test_a_dead_cluster_is_reconnected(name: str, tmp_path: Path) -> None:
     assert_cluster_reconnects(tmp_path, TOPOLOGIES[name])
 
@@ -253,6 +253,7 @@ def test_another_machine_on_an_old_address_is_not_affected(tmp_path: Path) -> No
         assert f"lladdr {mac}" in client.run_or_fail(["ip", "neigh", "show", reused_address])
 
 
+@pytest.mark.slow
 def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
     """Hosts that are routed by BGP have this layout. `off` removes only what `on` has added."""
     scenario = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
@@ -270,7 +271,7 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
             assert old_address in master3.run_or_fail(["ip", "-o", "address", "show", "dev", "lo"])
 
 
-@pytest.mark.parametrize("name", TOPOLOGIES)
+@pytest.mark.parametrize("name", [pytest.param("3.5", marks=pytest.mark.slow), "3.6, IPv6"])
 def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path: Path) -> None:
     """The host has its own address on lo and has already received its new address."""
     topology = TOPOLOGIES[name]
@@ -289,7 +290,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
         assert network_state_of(simulation, "master1") == before
 
 
-@pytest.mark.parametrize("name", TOPOLOGIES)
+@pytest.mark.parametrize("name", ["3.5", pytest.param("3.6, IPv6", marks=pytest.mark.slow)])
 def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: str, tmp_path: Path) -> None:
     topology = TOPOLOGIES[name]
     scenario = make_scenario(tmp_path, topology.members, ca_pem())
@@ -314,6 +315,7 @@ def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: st
         run_reconnect(simulation, "master1", "on")
 
 
+@pytest.mark.slow
 def test_a_worker_is_refused_until_an_old_address_is_lost(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem())
     with SimulatedChange(

@@ -33,6 +33,7 @@ from tests.support.rehearse_command import (
 # --- rehearsals that pass ---
 
 
+@pytest.mark.slow
 def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_path: Path) -> None:
     folder = tmp_path / "three-masters"
     shutil.copytree(RENDERED_EXAMPLE, folder, ignore=shutil.ignore_patterns("rehearsal", "evidence"))
@@ -64,9 +65,12 @@ def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_pat
     assert check_rehearsal(last_rehearsal(folder), folder).code == "rehearsal-outdated"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("image", "version"), [(f"3.6.10-0@sha256:{'3a' * 32}", "3.6."), ("3.7.1-0", "3.7.")], ids=["1.36", "1.37"]
+    ("image", "version"),
+    [
+        pytest.param(f"3.6.10-0@sha256:{'3a' * 32}", "3.6.", id="1.36", marks=pytest.mark.slow),
+        pytest.param("3.7.1-0", "3.7.", id="1.37"),
+    ],
 )
 def test_current_kubeadm_manifests_pass_with_their_etcd_version(image: str, version: str, tmp_path: Path) -> None:
     flags = ("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")

@@ -72,7 +72,7 @@ def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
         assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")
 
 
-@pytest.mark.parametrize("verb", ["apply", "undo"])
+@pytest.mark.parametrize("verb", ["apply", pytest.param("undo", marks=pytest.mark.slow)])
 def test_no_unused_staged_file_is_left_behind(tmp_path: Path, verb: str) -> None:
     """The kill comes when all files are staged and none is installed. A staged kubeconfig contains a private key."""
     scenario = make_scenario(tmp_path, hosts(1), ca_pem())

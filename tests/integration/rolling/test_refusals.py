@@ -147,7 +147,7 @@ def assert_unregistered_move_is_detected(simulation: SimulatedChange) -> None:
     assert_refused(simulation, "master1", "move", 3, "member-unreachable", "192.168.100.11")
 
 
-@pytest.mark.parametrize("version", ["3.3", "3.5"])
+@pytest.mark.parametrize("version", [pytest.param("3.3", marks=pytest.mark.slow), "3.5"])
 def test_an_alarm_fails_the_health_check(tmp_path: Path, version: str) -> None:
     members = hosts(1)
     facts = {member.name: manifests_with_small_quota(member, members) for member in members}

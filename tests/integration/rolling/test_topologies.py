@@ -84,6 +84,7 @@ def assert_change_completes(directory: Path, case: Case) -> None:
 
 
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.slow
 def test_a_change_completes(name: str, tmp_path: Path) -> None:
     assert_change_completes(tmp_path, CASES[name])
 

@@ -52,7 +52,13 @@ def test_three_hosts_from_collect_to_the_report(tmp_path: Path) -> None:
         assert re.search(r"x\.yml .*\[secret-found\]", output)
 
 
-@pytest.mark.parametrize("layout", etcd_services.SERVICE_LAYOUTS)
+@pytest.mark.parametrize(
+    "layout",
+    [
+        pytest.param(name, marks=() if name == "Kubespray" else pytest.mark.slow)
+        for name in etcd_services.SERVICE_LAYOUTS
+    ],
+)
 def test_the_files_of_a_stopped_etcd_service_are_collected(layout: str, tmp_path: Path) -> None:
     facts = etcd_services.service_facts(etcd_services.SERVICE_LAYOUTS[layout], hosts(1)[0], hosts(1))
     scenario = render_scenario(tmp_path, hosts(1), {"master1": facts}, ca_pem())

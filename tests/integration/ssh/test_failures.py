@@ -98,6 +98,7 @@ def kill_and_wait(pid: int) -> None:
     wait_for_exit(pid, 5)
 
 
+@pytest.mark.slow
 def test_run_sh_killed_in_the_middle_of_move_and_started_again(tmp_path: Path) -> None:
     with jump_host(
         make_scenario(tmp_path, hosts(3), ca_pem()), "3.4", tmp_path / "keys", ADMIN, wide_certificates=True

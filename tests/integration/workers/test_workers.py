@@ -60,7 +60,9 @@ SAMPLED_KILL_POINTS = (3, 4)
 ALL_KILL_POINTS = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="all")
 
 
-@pytest.mark.parametrize("kill_points", [pytest.param(SAMPLED_KILL_POINTS, id="sampled"), ALL_KILL_POINTS])
+@pytest.mark.parametrize(
+    "kill_points", [pytest.param(SAMPLED_KILL_POINTS, marks=pytest.mark.slow, id="sampled"), ALL_KILL_POINTS]
+)
 def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, kill_points: tuple[int, ...]) -> None:
     scenario = make_one_member_scenario(tmp_path)
     with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
@@ -91,7 +93,9 @@ def test_a_move_is_refused_until_the_control_plane_node_has_moved(tmp_path: Path
         assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF)
 
 
-@pytest.mark.parametrize("server", ["api.example:6443", "127.0.0.1:6443", "192.168.100.101:6443"])
+@pytest.mark.parametrize(
+    "server", ["api.example:6443", pytest.param("127.0.0.1:6443", marks=pytest.mark.slow), "192.168.100.101:6443"]
+)
 def test_nothing_changes_if_kubelet_connects_to_another_server(tmp_path: Path, server: str) -> None:
     scenario = make_one_member_scenario(tmp_path)
     with ChangeWithWorkers(scenario, "3.5", [worker("worker1", server)], wide_certificates=True) as simulation:
