@@ -30,7 +30,7 @@ lint: $(VENV)/made
 test: $(VENV)/made
 	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal tests --ignore tests/e2e -m "smoke or not integration"
 
-# One change of the complete cluster, alone so that nothing slows it down. Then the tests on real etcd.
+# One move and one recovery of the complete cluster, alone so that nothing slows them down. Then the tests on real etcd.
 test-all: test-programs
 	$(BIN)/pytest tests/e2e -m smoke
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m "not slow" --durations 10
@@ -48,7 +48,7 @@ coverage: test-programs
 prerequisites:
 	@bash tests/prerequisites.sh all $(if $(wildcard $(VENV)/made),$(BIN)/python,$(PYTHON))
 
-# Every kill point, and the topologies that make test-all leaves out: some hours on two cores.
+# Every kill point, and the topologies and variants that make test-all leaves out: some hours on two cores.
 chaos: prerequisites $(VENV)/ansible
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m slow
 
