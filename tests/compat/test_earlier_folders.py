@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -12,18 +13,20 @@ from etcd_renumber.artifacts.earlier_releases import RELEASES
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.rehearsal.change_reader import open_change_folder
-from tests.support.checksums import update_all_checksums
-from tests.support.release_archives import VERSIONS, recorded_files, run_command, unpack
+from tests.support.checksums import update_all_checksums, update_checksums
+from tests.support.release_archives import LAB_FOLDERS, VERSIONS, change_folder, recorded_files, run_command, unpack
 
 METHODS = ("rolling", "bridge", "restore")
 CASES = (*METHODS, "options", "ipv6", "external", "service", "finished")
-FOLDERS = [*((version, case) for version in VERSIONS for case in CASES), ("0.2.0", "unusual")]
+FOLDERS = [
+    *((version, case) for version in VERSIONS for case in CASES),
+    ("0.2.0", "unusual"),
+    ("0.4.0", "whole-cluster"),
+    *LAB_FOLDERS,
+]
 for_each_release = pytest.mark.parametrize("version", VERSIONS)
+for_each_release_since_0_3 = pytest.mark.parametrize("version", VERSIONS[1:])
 for_each_folder = pytest.mark.parametrize(("version", "case"), FOLDERS)
-
-
-def change_folder(version: str, case: str, directory: Path) -> Path:
-    return unpack(version, f"{case}/out/test", directory)
 
 
 def replace_in(path: Path, old: str, new: str) -> None:
@@ -42,15 +45,15 @@ def test_an_untouched_folder_passes_review_and_verify(version: str, case: str, t
     problems = json.loads(run_command(0, "review", folder, "--json").stdout)["problems"]
     codes = {problem["code"] for problem in problems}
     assert "earlier-release" in codes and "other-release" not in codes
-    assert ("not-rehearsed" in codes) == (case != "finished")
+    assert ("rehearsal-passed" in codes) == (case == "finished")
     assert run_command(0, "verify", folder, "--checksums-only").codes == []
 
 
 @for_each_folder
 def test_earlier_input_is_planned_with_the_same_manifests(version: str, case: str, tmp_path: Path) -> None:
-    source = unpack(version, case, tmp_path)
-    released = json.loads((source / "out/test/change.json").read_text(encoding="utf-8"))
-    current = json.loads(run_command(0, "plan", source, "--json").stdout)["change"]
+    folder = change_folder(version, case, tmp_path)
+    released = json.loads((folder / "change.json").read_text(encoding="utf-8"))
+    current = json.loads(run_command(0, "plan", folder.parents[1], "--json").stdout)["change"]
     for before, after in zip(released["members"], current["members"], strict=True):
         assert before["facts"].items() <= after["facts"].items()
         assert {file: manifest["new_sha256"] for file, manifest in before["manifests"].items()} == {
@@ -86,6 +89,47 @@ def test_an_edited_folder_is_not_signed(version: str, file: str, old: str, new: 
     assert not (folder / "signatures").exists()
 
 
+def refusal_of_sign(folder: Path) -> set[str]:
+    """Return the codes with which `sign` refuses a folder."""
+    codes = run_command(2, "sign", folder, "--key", folder.parent / "unused").codes
+    assert not (folder / "signatures").exists()
+    return set(codes)
+
+
+@pytest.mark.parametrize(("version", "case"), LAB_FOLDERS)
+def test_an_edited_runbook_of_the_workers_is_not_signed(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    replace_in(folder / "workers/runbook.sh", "192.168.110.10", "192.168.110.99")
+    assert "checksum-mismatch" in refusal_of_sign(folder)
+    update_checksums(folder / "workers")
+    update_all_checksums(folder)
+    assert refusal_of_sign(folder) == {"differs-from-plan"}
+
+
+def library_checksum_of(host: Path) -> str:
+    """Return the checksum of a host's lib/, as its runbook calculates it."""
+    files = sorted(host.glob("lib/**/*.sh"))
+    return sha256("".join(f"{sha256(file.read_bytes())}  {file.relative_to(host)}\n" for file in files))
+
+
+@pytest.mark.parametrize(("version", "case"), [("0.4.0", "rolling"), *LAB_FOLDERS])
+def test_an_edited_library_is_not_signed(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    hosts = [runbook.parent for runbook in folder.rglob("runbook.sh")]
+    released_checksum = library_checksum_of(hosts[0])
+    for host in hosts:
+        with max(host.glob("lib/**/*.sh")).open("a") as file:
+            file.write("echo edited\n")
+    assert {"checksum-mismatch", "library-changed"} <= refusal_of_sign(folder)
+
+    # With every checksum updated, only the release's own rendering reveals the edit.
+    for host in hosts:
+        replace_in(host / "runbook.sh", released_checksum, library_checksum_of(host))
+        update_checksums(host)
+    update_checksums(folder)
+    assert refusal_of_sign(folder) == {"differs-from-plan"}
+
+
 @for_each_release
 def test_review_reports_a_file_that_was_added_with_its_checksum(version: str, tmp_path: Path) -> None:
     folder = change_folder(version, "finished", tmp_path)
@@ -112,10 +156,10 @@ def test_a_bundle_has_the_same_bytes_and_passes_review(version: str, tmp_path: P
     archive = folder.with_suffix(".tar.gz")
     assert sha256(archive.read_bytes()) == recorded_files(version)["bundle.sha256"][0].decode().strip()
     assert "earlier-release" in run_command(0, "review", archive).codes
+    assert run_command(0, "verify", archive, "--checksums-only").codes == []
 
 
-@for_each_release
-@pytest.mark.parametrize("case", [*METHODS, "finished"])
+@pytest.mark.parametrize(("version", "case"), [*product(VERSIONS, [*METHODS, "finished"]), *LAB_FOLDERS])
 def test_report_accepts_earlier_evidence(version: str, case: str, tmp_path: Path) -> None:
     folder = change_folder(version, case, tmp_path)
     for report in folder.glob("evidence/REPORT.*"):
@@ -124,11 +168,20 @@ def test_report_accepts_earlier_evidence(version: str, case: str, tmp_path: Path
     assert {path.name for path in folder.glob("evidence/REPORT.*")} == {"REPORT.md", "REPORT.html"}
 
 
-def test_report_compares_commands_with_those_of_the_release(tmp_path: Path) -> None:
-    folder = change_folder("0.3.0", "finished", tmp_path)
+@for_each_release_since_0_3
+def test_report_compares_commands_with_those_of_the_release(version: str, tmp_path: Path) -> None:
+    folder = change_folder(version, "finished", tmp_path)
     (journal,) = folder.glob("evidence/*/master1/journal.jsonl")
     replace_in(journal, "systemctl stop kubelet", "systemctl stop sshd")
     assert set(run_command(1, "report", folder).codes) == {"unexpected-command", "missing-command"}
+
+
+@pytest.mark.parametrize(("version", "case"), LAB_FOLDERS)
+def test_report_finds_an_unplanned_command_on_a_worker(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    (journal,) = folder.glob("evidence/*/worker1/journal.jsonl")
+    replace_in(journal, "systemctl restart kubelet", "systemctl restart sshd")
+    assert "unexpected-command" in run_command(1, "report", folder).codes
 
 
 @for_each_release
@@ -138,8 +191,9 @@ def test_an_earlier_rehearsal_is_read(version: str, tmp_path: Path) -> None:
     assert run and run.passed and run.folder_sha256 == sha256((folder / "SHA256SUMS").read_bytes())
 
 
-def test_report_reads_an_earlier_ansible_export(tmp_path: Path) -> None:
-    fleet, folder = unpack("0.3.0", "fleet", tmp_path), change_folder("0.3.0", "finished", tmp_path)
+@for_each_release_since_0_3
+def test_report_reads_an_earlier_ansible_export(version: str, tmp_path: Path) -> None:
+    fleet, folder = unpack(version, "fleet", tmp_path), change_folder(version, "finished", tmp_path)
     run_command(1, "report", fleet)
     (evidence,) = (path for path in (folder / "evidence").iterdir() if path.is_dir())
     shutil.make_archive(str(fleet / "fetched/test" / evidence.name / "evidence"), "gztar", evidence)

@@ -15,7 +15,11 @@ from etcd_renumber.model.problem import Refused
 from harness.paths import ROOT
 
 ARCHIVES = ROOT / "tests/data/releases"
-VERSIONS = ("0.2.0", "0.3.0")
+VERSIONS = ("0.2.0", "0.3.0", "0.4.0")
+# The cases with evidence from a lab cluster.
+LAB_FOLDERS = (("0.4.0", "moved"), ("0.4.0", "recovered"))
+# The cases whose runbooks have run to their end on real etcd.
+FINISHED_FOLDERS = (*((version, "finished") for version in VERSIONS), *LAB_FOLDERS)
 
 
 @dataclass(frozen=True)
@@ -44,6 +48,12 @@ def unpack(version: str, case: str, directory: Path) -> Path:
             (directory / name).chmod(mode)
     assert (directory / case).exists()
     return directory / case
+
+
+def change_folder(version: str, case: str, directory: Path) -> Path:
+    """Write a recorded case below `directory`, and return its change folder. The mapping is two levels above that."""
+    (plan,) = unpack(version, case, directory).glob("**/out/*/change.json")
+    return plan.parent
 
 
 def run_command(status: int, *arguments: object, stdin: bytes | None = None) -> Result:

@@ -8,6 +8,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from harness import lab_move, lab_recovery
 from harness.scenario import Host, Scenario, hosts, make_scenario, render_scenario
 from harness.simulated_change import ca_pem
 from tests.support.cluster_facts import write_cluster
@@ -20,8 +23,15 @@ MEMBERS = hosts(3)
 
 
 def main(directory: Path) -> None:
-    """Write one folder for each case below `directory`, with mapping.yaml, facts/ and the change folder out/test/."""
+    """Write one folder for each case below `directory`."""
     record_plans(directory)
+    record_members_only_change(directory)
+    record_move(directory / "moved")
+    record_recovery(directory)
+
+
+def record_members_only_change(directory: Path) -> None:
+    """Rehearse, sign, run, bundle and export the change of one member."""
     scenario = make_scenario(directory / "finished", hosts(1), ca_pem(), "3.5")
     run_tool("rehearse", scenario.folder, "--writers", "1")
     with tempfile.TemporaryDirectory() as keys:
@@ -52,6 +62,50 @@ def record_plans(directory: Path) -> None:
     render_scenario(directory / "service", MEMBERS, facts)
     mapping = write_cluster(directory / "whole-cluster", cluster="test")
     run_tool("render", mapping, "-o", mapping.parent / "out")
+
+
+def record_move(directory: Path) -> None:
+    """Move a whole lab cluster. One manifest has a made-up password, so that the change folder has masked/."""
+    with running_cluster(lab_move.SINGLE, print) as cluster, tempfile.TemporaryDirectory() as scratch:
+        manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+        cluster["master1"].run_or_fail(["sed", "-i", "$a # proxy_password: made-up", manifest])
+        move = lab_move.collect(cluster, Path(scratch))
+        move.run_sh("apply")
+        move.report()
+        shutil.copytree(Path(scratch) / "prod", directory)
+        shutil.copytree(Path(scratch) / "out", directory / "out")
+
+
+def record_recovery(directory: Path) -> None:
+    """Recover a lab cluster. Keep a copy of the recovery and of the nodes' facts halfway, and another at the end."""
+    with running_cluster(lab_move.SINGLE, print) as cluster, tempfile.TemporaryDirectory() as scratch:
+        nodes = lab_recovery.running_nodes(cluster)
+        lab_recovery.boot_in_new_subnet(cluster)
+        lab_recovery.recover(cluster, Path(scratch), nodes, "--render-only")
+        (folder,) = lab_recovery.change_folders(Path(scratch))
+        recovery = folder.parents[1]
+
+        move = lab_move.Move(cluster, folder)
+        move.run_sh("apply", "--known-hosts", recovery / "known_hosts", "--to", move.steps_of("repair")[-1].line)
+        shutil.copytree(recovery, directory / "interrupted" / recovery.name)
+        record_facts(cluster, directory / "interrupted")
+
+        lab_recovery.recover(cluster, Path(scratch), nodes)
+        move.report()
+        shutil.copytree(recovery, directory / "recovered" / recovery.name)
+        record_facts(cluster, directory / "recovered")
+
+
+def record_facts(cluster: LabCluster, directory: Path) -> None:
+    """Write the present facts of every node to facts/ in `directory`."""
+    script = run_tool("collect", "--script")
+    for node in lab_recovery.running_nodes(cluster):
+        machine = cluster[node.name]
+        machine.write_text("/root/collect.sh", script)
+        machine.run_or_fail(["bash", "-c", "bash /root/collect.sh >/root/facts.tar"], timeout=180)
+        facts = directory / "facts" / node.name
+        facts.mkdir(parents=True)
+        subprocess.run(["tar", "-C", facts, "-xf", machine.path("/root/facts.tar")], check=True)
 
 
 def sign(folder: Path, keys: Path, allowed_signers: Path) -> None:
