@@ -12,7 +12,7 @@ from etcd_renumber.assets import templates_sha256
 from harness.paths import ROOT
 
 PACKAGE = "generator/etcd_renumber"
-# As in the command in artifacts/releases/README.md.
+# An archive never has these. test_archives.py checks that it has no other unused module.
 NOT_ARCHIVED = (f"{PACKAGE}/artifacts/releases", f"{PACKAGE}/cli", f"{PACKAGE}/rehearsal", "templates/ansible")
 RENDERED_EXAMPLE = ROOT / "out/three-masters"
 

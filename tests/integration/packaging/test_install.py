@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from harness.paths import ROOT
+from tests.support.release_archives import FINISHED_FOLDERS, change_folder
 
 
 def build_dist(directory: Path, umask: int = -1) -> Path:
@@ -38,6 +39,19 @@ def test_pip_installs_it_into_an_empty_environment(source: str, request: pytest.
     cwd = tmp_path / "empty"
     cwd.mkdir()
     for line in ("init e --example", "plan e/mapping.yaml", "render e/mapping.yaml", "review out/three-masters"):
-        command = [tmp_path / "venv" / "bin" / "etcd-renumber", *line.split()]
-        result = subprocess.run(command, cwd=cwd, env={"PATH": os.defpath}, capture_output=True, text=True, check=False)
-        assert result.returncode == 0, f"{line}: {result.stderr}"
+        run_installed(tmp_path / "venv", cwd, line)
+
+    # The archived code of earlier releases must work without the packages for development.
+    if source == "wheel":
+        for version, case in FINISHED_FOLDERS:
+            folder = change_folder(version, case, tmp_path / version)
+            assert "[earlier-release]" in run_installed(tmp_path / "venv", folder, "review .")
+            assert "[commands-not-compared]" not in run_installed(tmp_path / "venv", folder, "report .")
+
+
+def run_installed(venv: Path, cwd: Path, arguments: str) -> str:
+    """Run the installed command, require exit status 0, and return its standard error."""
+    command = [str(venv / "bin" / "etcd-renumber"), *arguments.split()]
+    result = subprocess.run(command, cwd=cwd, env={"PATH": os.defpath}, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, f"{arguments} in {cwd}: {result.stderr}"
+    return result.stderr
