@@ -1,4 +1,4 @@
-"""The command line and the inputs of releases 0.2.0 (d082cde) and 0.3.0 (23b425e) work with every later release.
+"""The command line and the inputs of releases 0.2.0, 0.3.0 and 0.4.0 work with every later release.
 
 test_promises_folder.py covers the rendered files, and test_earlier_folders.py the files that those releases wrote.
 Names may be added to the lists in these files, but never removed.
@@ -20,17 +20,21 @@ import yaml
 from etcd_renumber import __version__
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.mapping import load, load_mapping
+from etcd_renumber.model.host_facts import parse_host_facts
 from harness.paths import ROOT
 from tests.support import import_samples
 from tests.support import installer_files as installers
 from tests.support.release_archives import run_command, unpack
+from tests.support.script_text import code_of, missing_words
 
 # ------------------------------------------------------------------------------------------------------ command line
 
 OPTIONS = {
     "": "--version --install-completion --show-completion",
     "init": "folder --cluster --from --columns --group --example",
-    "collect": "mapping --host --script",
+    "collect": "mapping --host --script --to --gateway --change",
+    "recover": "--host --address --without --api-address --yes --render-only -o --out",
+    "schema": "",
     "plan": "mappings --method --json -j --jobs",
     "render": "mappings -o --out --method -j --jobs",
     "reconnect": "mapping -o --out --client-port --peer-port",
@@ -38,7 +42,7 @@ OPTIONS = {
     "report": "folder",
     "bundle": "folder -o --out",
     "sign": "folder --key --signer --despite-failed-rehearsal",
-    "verify": "folder --allowed-signers --needed",
+    "verify": "folder --allowed-signers --needed --checksums-only",
     "rehearse": "folder --etcd --snapshot --writers --crash --fail --control-plane --endpoint --keep",
     "export ansible": "folders -o --out",
 }
@@ -88,6 +92,13 @@ def test_the_package_keeps_its_names_and_its_python_version() -> None:
     assert {"rehearsal", "ansible", "etcd-renumber", "kubectl-etcd_renumber"} <= keys
 
 
+def test_init_writes_the_schema_that_the_command_prints(tmp_path: Path) -> None:
+    run_command(0, "init", tmp_path, "--cluster", "a")
+    schema = json.loads(run_command(0, "schema").stdout)
+    assert json.loads((tmp_path / "mapping.schema.json").read_text(encoding="utf-8")) == schema
+    assert KEYS.keys() <= schema["properties"].keys()
+
+
 def test_commands_write_to_their_default_places(example: Path) -> None:
     assert (example / "mapping.yaml").is_file() and (example / "facts").is_dir()
     run_command(0, "render", example / "mapping.yaml")
@@ -115,7 +126,7 @@ def test_json_of_one_argument(example: Path) -> None:
     (folder / "RUNBOOK.md").write_text("edited\n")
     problems = run_with_json(1, "review", folder)["problems"]
     assert {problem["severity"] for problem in problems} == {"error", "note"}
-    assert all({"severity", "fact", "place", "key", "hint"} <= problem.keys() for problem in problems)
+    assert all({"severity", "fact", "place", "key", "hint", "code"} <= problem.keys() for problem in problems)
 
 
 def test_json_of_several_arguments(example: Path) -> None:
@@ -198,10 +209,24 @@ def test_init_selects_columns_by_order_and_by_header(columns: str, tmp_path: Pat
     assert members_from(import_samples.table("a,b,c", "won").encode(), tmp_path, "--columns", columns) == MOVES
 
 
+def test_init_reads_the_workers_the_vip_and_the_subnets_of_one_cluster(tmp_path: Path) -> None:
+    table = b"""cluster,name,role,old,new,gateway
+a,cp1,master,10.2.0.11/24,10.3.0.11/24,10.3.0.1
+a,w1,worker,10.2.0.21/24,10.3.0.21/24,10.3.0.1
+a,api,vip,10.2.0.5/24,10.3.0.5/24,10.3.0.1
+b,cp2,master,10.4.0.11/24,10.5.0.11/24,10.5.0.1
+"""
+    assert members_from(table, tmp_path) == [("cp1", "10.2.0.11", "10.3.0.11")]
+    mapping = yaml.safe_load((tmp_path / "mapping.yaml").read_text(encoding="utf-8"))
+    assert mapping["workers"] == [{"name": "w1", "old": "10.2.0.21", "new": "10.3.0.21"}]
+    assert mapping["api_address"] == {"old": "10.2.0.5", "new": "10.3.0.5"}
+    assert mapping["networks"] == [{"old": "10.2.0.0/24", "new": "10.3.0.0/24", "gateway": "10.3.0.1"}]
+
+
 # ------------------------------------------------------------------------------------------------------ mapping.yaml
 
 KEYS: dict[str, tuple[object, ...]] = {
-    "method": ("rolling", "bridge", "restore"),
+    "method": ("rolling", "bridge", "restore", "recover"),
     "addresses": ("both", "replace"),
     "snapshots": ("one", "each", "none"),
     "objects": ("list", "kubeadm"),
@@ -211,14 +236,18 @@ KEYS: dict[str, tuple[object, ...]] = {
     "hosts_file": (True, False),
     "address_command": ("/root/hook", None),
     "window": ("Saturday 22:00 to 23:00",),
+    "notes": ("The firewall is open.",),
+    "batch_size": (1, 10),
+    "host_network": ("auto", "manual"),
 }
 KEYS_OF_RESTORE: dict[str, tuple[object, ...]] = {"accept_loss": (True, False), "bump_revision": (0, 1000000000)}
 DEFAULTS = {
     "method": "rolling", "addresses": "both", "snapshots": "one", "objects": "list", "certificates": "wide",
-    "tools": None,
+    "tools": None, "host_network": "manual",
     "accept_loss": False, "bump_revision": 1000000000, "address_command": None, "hosts_file": False,
 }  # fmt: skip
 MEMBER = {"name": "m", "old": "10.0.0.1", "new": "10.0.1.1"}
+WORKER = {"name": "w1", "old": "10.0.0.9", "new": "10.0.1.9"}
 
 
 def write_mapping(tmp_path: Path, **keys: object) -> Path:
@@ -256,6 +285,28 @@ def test_the_nested_keys_of_the_mapping(tmp_path: Path) -> None:
     assert servers == [("10.0.0.8", (ip_address("10.0.0.7"),), ("a1",))]
 
 
+def test_the_keys_of_a_whole_cluster(tmp_path: Path) -> None:
+    path = write_mapping(
+        tmp_path,
+        networks=[{"old": "10.0.0.0/24", "new": "10.0.1.0/24", "gateway": "10.0.1.254"}],
+        api_address={"old": "10.0.0.5", "new": "10.0.1.5"},
+        workers=[WORKER | {"old_stays": True}, {"name": "w2", "old": "10.0.0.8", "stays": True}],
+    )
+    loaded = load_mapping(path)
+    (network,), api, (moving, staying) = loaded.networks, loaded.api_address, loaded.workers
+    assert f"{network.old} {network.new} {network.gateway}" == "10.0.0.0/24 10.0.1.0/24 10.0.1.254"
+    assert api and f"{api.old} {api.new}" == "10.0.0.5 10.0.1.5"
+    assert f"{moving.old} {moving.new}" == "10.0.0.9 10.0.1.9"
+    assert moving.old_stays and staying.stays and loaded.moves_cluster
+
+
+def test_the_earlier_addresses_of_a_recovery(tmp_path: Path) -> None:
+    members, workers = [MEMBER | {"earlier": ["10.0.2.1"]}], [WORKER | {"earlier": ["10.0.2.9"]}]
+    loaded = load_mapping(write_mapping(tmp_path, method="recover", members=members, workers=workers))
+    assert loaded.members[0].earlier == (ip_address("10.0.2.1"),)
+    assert loaded.workers[0].earlier == (ip_address("10.0.2.9"),)
+
+
 def test_the_defaults_of_the_mapping(tmp_path: Path) -> None:
     stays = {"name": "first", "old": "10.0.0.2", "stays": True}
     loaded = load_mapping(write_mapping(tmp_path, members=[stays, MEMBER], workers=[{"name": "w1"}]))
@@ -263,6 +314,7 @@ def test_the_defaults_of_the_mapping(tmp_path: Path) -> None:
     assert loaded.facts == tmp_path / "facts"
     assert (loaded.members[1].stays, loaded.members[1].old_stays) == (False, False)
     assert loaded.workers[0].calls == "m"
+    assert not loaded.moves_cluster
 
 
 @pytest.mark.parametrize("typo", ["old_stays:true", "w2"])
@@ -323,6 +375,69 @@ def test_host_txt_has_its_lines_and_may_be_missing(example: Path) -> None:
     ] == [1] * 5
 
 
+# For each kind of line that 0.4.0 has added: lines that end with one of that kind. "|" stands for a tab.
+HOSTS_FILE = f"file|hosts|/etc/hosts|{'a' * 64}"
+NODE = "checked|nodes\nnode|w1|10.0.0.9|True|worker||linux"
+DAEMON_SET = "checked|daemonsets\ndaemonset|net/flannel|app=flannel"
+FACT_LINES = (
+    "role|worker",
+    "node-name|w1",
+    "host-name|w1",
+    "hostname-override|w1",
+    "configured-node-ip|10.0.0.9",
+    "kubelet-address|10.0.0.9",
+    "cloud-provider|external",
+    "cloud-init|network|/etc/netplan/50.yaml",
+    "server-tls-bootstrap|true",
+    "server-name|api.example|10.0.0.5",
+    "cni|flannel",
+    "manager|eth0|netplan",
+    "program|haproxy|service",
+    f"file|kube-vip|/etc/kube-vip.yaml|{'a' * 64}\nkube-vip|10.0.0.5|/etc/kube-vip.yaml",
+    HOSTS_FILE,
+    f"{HOSTS_FILE}\nline|/etc/hosts|10.0.0.9 w1",
+    "refused-file|netplan|/etc/netplan/a b.yaml",
+    "checked|nodes",
+    "not-checked|api|connection refused",
+    NODE,
+    f"{NODE}\ntunnel|w1|10.0.0.9",
+    DAEMON_SET,
+    f"{DAEMON_SET}\nimage|net/flannel|flannel:v0.28.4",
+    f"{DAEMON_SET}\nargument|net/flannel|--iface=eth0",
+    f"{DAEMON_SET}\nvariable|net/flannel|FLANNELD_IFACE|eth0",
+    "checked|kubeadm-config\nendpoint|10.0.0.5:6443",
+    "checked|cluster-info\ncluster-info-server|https://10.0.0.5:6443",
+    "kube-proxy-runs|true",
+    "checked|kube-proxy\nkube-proxy-mode|nftables",
+    "checked|kube-proxy\nkube-proxy-server|https://10.0.0.5:6443",
+    "checked|kube-proxy\nnode-port-address|10.0.0.0/24",
+    "checked|pods\npod-with-node-address|default/agent|w1",
+    "checked|pods\nrook-on-host-network|rook-ceph/mon-a|w1",
+    "checked|pods\novn-central|kube-system/ovn-central-1|w1",
+    "checked|leases\nleases-read|2030-01-02T03:04:05Z\nlease|w1|2030-01-02T03:04:00Z",
+    "checked|leases\nlease|w1|2030-01-02T03:04:00Z\nleases-read|2030-01-02T03:04:05Z",
+    f"cluster-ca|{'A1' * 32}",
+    "ssh-key|ssh-ed25519|AAAA",
+    "distribution|K3s",
+    "expired|/etc/kubernetes/admin.conf|Jan  2 03:04:05 2020 GMT",
+    "stored-member|m|https://10.0.0.1:2380",
+    "reconnect|on",
+    "reconnect-address|10.0.0.1",
+)
+FACTS_BY_KIND = {lines.splitlines()[-1].partition("|")[0]: lines.replace("|", "\t") for lines in FACT_LINES}
+
+
+@pytest.mark.parametrize("kind", FACTS_BY_KIND)
+def test_a_line_of_host_txt_is_not_ignored(kind: str) -> None:
+    text = FACTS_BY_KIND[kind]
+    without_that_line = text.rpartition("\n")[0]
+    assert parse_host_facts(text) != parse_host_facts(without_that_line)
+
+
+def test_the_collect_script_has_each_kind_of_line() -> None:
+    assert missing_words(" ".join(FACTS_BY_KIND), code_of("collect.sh")) == []
+
+
 def test_the_facts_have_their_files(tmp_path: Path) -> None:
     source = unpack("0.3.0", "service", tmp_path)
     (source / "facts/master1/kubelet.service").write_text("[Service]\nExecStart=/usr/bin/kubelet\n")
@@ -330,6 +445,7 @@ def test_the_facts_have_their_files(tmp_path: Path) -> None:
     assert facts.unit_files.keys() == {"etcd.service", "etcd.env"} and "kube-apiserver.yaml" in facts.manifests
     assert load(unpack("0.3.0", "finished", tmp_path)).facts["master1"].ca_pem
     assert load(unpack("0.3.0", "external", tmp_path)).apiservers.keys() == {"master1", "master2"}
+    assert load(unpack("0.4.0", "moved", tmp_path)).workers.keys() == {"worker1", "worker2"}
 
 
 def test_collect_prints_a_bash_script() -> None:

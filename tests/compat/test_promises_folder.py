@@ -1,4 +1,4 @@
-"""The change folder, its scripts and the Ansible export keep the names that releases 0.2.0 and 0.3.0 published.
+"""The change folder, its scripts and the Ansible export keep the names that releases 0.2.0 to 0.4.0 published.
 
 These tests need no root, so they cannot run a phase. The tests on real etcd check what the scripts do with these names.
 Names may be added to the lists in this file, but never removed.
@@ -11,6 +11,7 @@ import os
 import re
 import subprocess
 from dataclasses import fields
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -25,10 +26,13 @@ from etcd_renumber.reports.run_report import render_rehearsal_pages
 from harness.paths import ROOT
 from harness.scenario import Scenario, hosts, make_scenario
 from tests.support.lib_call import call
-from tests.support.release_archives import recorded_files, run_command, unpack
+from tests.support.release_archives import LAB_FOLDERS, change_folder, recorded_files, run_command, unpack
+from tests.support.script_text import bash_without_comments, code_of, missing_words, without_comment_lines
 from tests.support.topologies import files_of
 
 WORKERS, API_SERVERS = "rolling with workers and options", "external API servers"
+WHOLE, ADDONS = "whole cluster", "whole cluster with one member and add-ons"
+RECOVERY = "recovery of three members and a VIP"
 
 
 def write_topology(topology: str, directory: Path) -> Path:
@@ -43,10 +47,6 @@ def run_bash(*arguments: object, **environment: str) -> subprocess.CompletedProc
     return subprocess.run(
         ["bash", *map(str, arguments)], input="", capture_output=True, text=True, env=env, check=False
     )
-
-
-def missing_words(words: str, text: str) -> list[str]:
-    return [word for word in words.split() if not re.search(rf"(?<![\w-]){re.escape(word)}(?![\w-])", text)]
 
 
 # ------------------------------------------------------------------------------------------------------------- files
@@ -71,14 +71,28 @@ def test_a_change_folder_has_its_files(topology: str) -> None:
     assert set(FILES[topology].split()) - files_of(topology).keys() == set()
 
 
+def test_a_secret_is_masked_and_the_masked_manifest_is_accepted_as_a_fact(tmp_path: Path) -> None:
+    source = unpack("0.4.0", "moved", tmp_path)
+    run_command(0, "render", source, "-o", tmp_path / "out")
+    masked = (tmp_path / "out/prod/hosts/master1/masked/kube-apiserver.yaml").read_text()
+    manifest = source / "facts/master1/manifests/kube-apiserver.yaml"
+    assert "SECRET_STAYS_ON_HOST" in masked
+    assert masked == manifest.read_text().replace("made-up", "SECRET_STAYS_ON_HOST")
+
+    manifest.write_text(masked)
+    rendered = json.loads((tmp_path / "out/prod/change.json").read_text(encoding="utf-8"))
+    assert json.loads(run_command(0, "plan", source, "--json").stdout)["change"]["members"] == rendered["members"]
+
+
 def test_signatures_keep_their_namespace_and_their_lists() -> None:
     paths = "/etc/etcd-renumber/allowed_signers /etc/etcd-renumber/signatures_needed"
     assert f"{NAMESPACE} {ALLOWED_SIGNERS} {SIGNATURES_NEEDED}" == f"etcd-renumber {paths}"
-    assert missing_words(paths, files_of("rolling")["run.sh"]) == []
+    assert missing_words(paths, code_of("run.sh")) == []
 
 
-def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json() -> None:
-    text = recorded_files("0.3.0")["finished/out/test/rehearsal/run.json"][0].decode()
+@pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
+def test_a_rehearsal_keeps_its_files_and_the_keys_of_run_json(version: str) -> None:
+    text = recorded_files(version)["finished/out/test/rehearsal/run.json"][0].decode()
     assert (run.FOLDER, run.FILE, run.FORMAT) == ("rehearsal", "run.json", 1)
     assert json.loads(text).keys() <= {field.name for field in fields(run.Run)}
     assert {"REPORT.md", "REPORT.html", "COMMANDS.md"} <= render_rehearsal_pages(run.from_json(text)).keys()
@@ -111,6 +125,18 @@ def test_change_json_has_every_key_that_it_had(case: str, tmp_path: Path) -> Non
     assert key_paths(released) - key_paths(current) == set()
 
 
+@pytest.mark.parametrize(("version", "case"), [("0.4.0", "whole-cluster"), *LAB_FOLDERS])
+def test_change_json_keeps_the_nodes_and_the_keys_of_the_order(version: str, case: str, tmp_path: Path) -> None:
+    folder = change_folder(version, case, tmp_path)
+    released = json.loads((folder / "change.json").read_text(encoding="utf-8"))
+    current = json.loads(run_command(0, "plan", folder.parents[1], "--json").stdout)["change"]
+    assert current["format"] == 1
+    assert released["mapping"].items() <= current["mapping"].items()
+    assert key_paths(released["order"]) <= key_paths(current["order"])
+    for key in ("name", "node_name", "old", "new"):
+        assert [node[key] for node in current["nodes"]] == [node[key] for node in released["nodes"]]
+
+
 def test_the_digest_names_the_state_directory(three_members: Scenario) -> None:
     digest = sha256((three_members.folder / "change.json").read_bytes())[:12]
     result = run_bash(
@@ -140,6 +166,26 @@ def test_a_host_has_its_steps(topology: str, host: str, kept: str) -> None:
     assert [name for name in kept.split() if name not in steps] == []
 
 
+# The phases that 0.4.0 has added, by a topology that has them. Their order is not promised.
+PHASES = {
+    "bridge": "check-nodes check-balancers check-references check-network check-cleanup",
+    "whole cluster by hand": "check-configmaps",
+    "only one member": "switch-vrrp",
+    ADDONS: (
+        "widen-addons add-address open-node-ports open-endpoint test-paths switch approve-certificates gateway "
+        "confirm-gateway close-endpoint remove-address restore-addons verify-cluster"
+    ),
+    RECOVERY: "preflight repair redirect register cluster switch finish verify-cluster",
+    "recovery of one member and workers": "approve-certificates",
+}
+
+
+@pytest.mark.parametrize("topology", PHASES)
+def test_the_phases_keep_their_names(topology: str) -> None:
+    order = json.loads(files_of(topology)["change.json"])["order"]
+    assert set(PHASES[topology].split()) - {step["phase"] for step in order} == set()
+
+
 def test_bridge_keeps_the_other_names_of_its_phases(tmp_path: Path) -> None:
     host = make_scenario(tmp_path, hosts(3), method="bridge").host_folder("master1")
     code = """trap 'for name in readdress settle unbridge; do select_phase $name; echo $PHASE; done' EXIT"""
@@ -149,12 +195,15 @@ def test_bridge_keeps_the_other_names_of_its_phases(tmp_path: Path) -> None:
 
 # ----------------------------------------------------------------------------------------------------------- scripts
 
-VERBS = "status plan apply verify undo phases --without"
+VERBS = "status plan apply verify undo phases --without --confirm"
 HELP = [
     ("rolling", "hosts/master1/runbook.sh", f"{VERBS} --accept-outage 0 1 2 3 4 5"),
     ("restore", "hosts/master1/runbook.sh", f"{VERBS} SHA256 older 0 1 2 3 4 5"),
     (WORKERS, "workers/runbook.sh", f"{VERBS} 0 1 2 3 4 5"),
     (API_SERVERS, "apiservers/runbook.sh", f"{VERBS} 0 1 2 3 4 5"),
+    (WHOLE, "workers/runbook.sh", f"{VERBS} --allow-reference 0 1 2 3 4 5"),
+    (RECOVERY, "hosts/master1/runbook.sh", f"{VERBS} --allow-reference 0 1 2 3 4 5"),
+    (WHOLE, "run.sh", "undo --to --confirm --allow-reference --local --known-hosts"),
     ("rolling", "hosts/master1/check.sh", "addresses ticket 0 2 4"),
     ("rolling", "reconnect.sh", "status on off 0 1 2 3"),
     (
@@ -174,6 +223,24 @@ def test_a_script_has_its_verbs_options_and_statuses(
     result = run_bash(path, "--help")
     assert result.returncode == 0 and missing_words(expected_words, result.stdout) == []
     assert run_bash(path, "no-such-verb", "and", "more").returncode == 2
+
+
+@pytest.mark.parametrize(
+    ("script", "arguments"),
+    [
+        ("hosts/master1/runbook.sh", "phases --confirm --allow-reference node:worker3 --allow-reference hosts"),
+        ("run.sh", "undo --to 3 --confirm 1 --confirm check-balancers --allow-reference pod:default/web"),
+        ("run.sh", "status --local master1 --known-hosts known_hosts"),
+    ],
+)
+def test_a_script_accepts_the_options_of_a_whole_cluster(
+    script: str, arguments: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Options are checked from left to right, so --help ends the script before it does anything."""
+    monkeypatch.chdir(write_topology(WHOLE, tmp_path))
+    Path("known_hosts").touch()
+    assert run_bash(script, *arguments.split(), "--help", ETCD_RENUMBER_SSH="false").returncode == 0
+    assert run_bash(script, *arguments.split(), "--unknown", "--help", ETCD_RENUMBER_SSH="false").returncode == 2
 
 
 def test_phases_lists_the_phases_of_change_json(three_members: Scenario) -> None:
@@ -238,24 +305,55 @@ def test_reconnect_sh_keeps_the_list_that_operators_edit() -> None:
     assert "MEMBERS=(\n  'master1 192.168.100.10 192.168.110.10'\n" in files_of("rolling")["reconnect.sh"]
 
 
-# Names that appear only on a running host, by the templates that must contain them.
+# Names that appear only on a running host, by the script that must contain them.
 NAMES_ON_HOSTS = {
-    "lib": (
+    "runbook.sh": (
         "$STATE/backup $STATE/before.txt $STATE/before.db $STATE/snapshot.db $STATE/configmaps $STATE/reissue "
-        "OUR_ROUTES=147 .etcd-renumber-%s"
+        "=147 .etcd-renumber-%s $STATE/config $STATE/etcd-data .rollback etcd_renumber_peers etcd-renumber-rollback-%s "
+        "/etc/etcd-renumber/openssl.cnf /usr/local/libexec/etcd-renumber SECRET_STAYS_ON_HOST"
     ),
-    "reconnect": "NAT_NAME=etcd_renumber ROUTE_PROTOCOL=148 open closed waiting silent",
-    "run_sh": (
+    "reconnect.sh": "NAT_NAME=etcd_renumber ROUTE_PROTOCOL=148 open closed waiting silent",
+    "run.sh": (
         "$STATE/folder $STATE/output $EVIDENCE/run.jsonl journal.jsonl before.txt run.out run.err run.exit run.run "
-        '"at" "event" "line" "host" "what" "exit" "by"'
+        '"at" "event" "line" "host" "what" "exit" "by" begin end passed confirmed undo-$event'
     ),
 }
 
 
-@pytest.mark.parametrize("part", NAMES_ON_HOSTS)
-def test_the_scripts_keep_their_names_on_the_hosts(part: str) -> None:
-    text = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "templates" / part).iterdir())
-    assert missing_words(NAMES_ON_HOSTS[part], text) == []
+@pytest.mark.parametrize("script", NAMES_ON_HOSTS)
+def test_the_scripts_keep_their_names_on_the_hosts(script: str) -> None:
+    assert missing_words(NAMES_ON_HOSTS[script], code_of(script)) == []
+
+
+def test_a_name_in_a_comment_does_not_count() -> None:
+    script = """# above
+echo "$# # quoted" kept # beside
+awk '
+  # embedded
+  { print }'
+"""
+    missing = missing_words("above quoted kept beside embedded", bash_without_comments(script))
+    assert missing == ["above", "beside", "embedded"]
+
+
+def test_references_keep_their_ids() -> None:
+    """An ID is the first argument of a call, and a message follows it."""
+    # Matches `report hosts "..."` and `report "pod:$name" "..."`.
+    call_with_id = r"""\w (?:([a-z-]+)|"([a-z-]+:)\$[^"]*") ["']"""
+    found = {plain or prefix for plain, prefix in re.findall(call_with_id, code_of("runbook.sh"))}
+    promised = (
+        "kubeconfig: configmap: connection: hosts balancer: vip-client: node node: pod: network-plugin default-route "
+        "route: routing-rule network:"
+    )
+    assert set(promised.split()) - found == set()
+
+
+@pytest.mark.parametrize(("first", "second"), list(pairwise([5, 1, 4, 2, 255, 3])))
+def test_a_batch_ranks_the_exit_statuses(first: int, second: int) -> None:
+    function = re.search(r"(?ms)^is_more_serious\(\) \{$.*?^\}$", files_of(WHOLE)["run.sh"])
+    assert function
+    assert run_bash("-c", f"{function[0]}; is_more_serious {first} {second}").returncode == 0
+    assert run_bash("-c", f"{function[0]}; is_more_serious {second} {first}").returncode == 1
 
 
 def test_a_restore_keeps_its_directory_of_stopped_manifests() -> None:
@@ -275,9 +373,13 @@ run_address_command m add"""
 # ----------------------------------------------------------------------------------------------------------- Ansible
 
 PLAYBOOK_NAMES = {
-    "clusters.yml": "jump_host waves run_options --check --limit ~/etcd-renumber fetched run.log",
+    "clusters.yml": "jump_host waves run_options --check --limit ~/etcd-renumber fetched run.log progress.log",
     "hosts.yml": "cluster from_line to_line address_tasks --check",
     "tasks/address.yml": "address_tasks node line.what old new",
+}
+PLAYBOOK_VARIABLES = {
+    "clusters.yml": "waves run_options confirm",
+    "hosts.yml": "from_line to_line confirm allow_reference",
 }
 
 
@@ -296,5 +398,7 @@ def test_the_export_keeps_its_files_groups_and_variables(three_members: Scenario
     assert inventory["clusters"]["vars"]["jump_host"] == "localhost"
     for name, expected_words in PLAYBOOK_NAMES.items():
         assert missing_words(expected_words, (tmp_path / name).read_text()) == []
+    for name, variables in PLAYBOOK_VARIABLES.items():
+        assert missing_words(variables, without_comment_lines((tmp_path / name).read_text())) == []
     assert "waves | default([1, 5])" in (tmp_path / "clusters.yml").read_text()
     assert '"ansible-core>=2.16"' in (ROOT / "pyproject.toml").read_text(encoding="utf-8")
