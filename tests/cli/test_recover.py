@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.cli import recover, recover_questions
+from etcd_renumber.cli import recover_messages, recover_questions
 from etcd_renumber.cli.main import app
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import survey
@@ -303,7 +303,7 @@ def test_a_connected_node_that_is_not_ready_is_not_healthy(environment: FakeEnvi
 def test_the_console_commands_replace_each_address_once() -> None:
     """The control plane node has the worker's old address."""
     worker = ip_address(NODES["worker1"])
-    _, command, _ = recover.worker_repair_commands(
+    _, command, _ = recover_messages.worker_repair_commands(
         MissingNode("worker1", worker, False), {ip_address(OLD): worker}, worker
     )
     script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'

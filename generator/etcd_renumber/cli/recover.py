@@ -7,12 +7,11 @@ after each recovery, and may render a second one. The final checks of all recove
 from __future__ import annotations
 
 import os
-import re
 import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -22,11 +21,17 @@ import typer
 
 from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import find_unsafe_values
+from etcd_renumber.cli.recover_messages import (
+    format_findings,
+    format_impact,
+    kubeconfig_warning,
+    left_out_warning,
+    lost_node_error,
+    worker_repair_commands,
+)
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
 from etcd_renumber.cli.terminal import (
-    MAX_WORKERS_SHOWN,
     format_names,
-    format_table,
     print_problems,
     print_text,
     show_status,
@@ -34,7 +39,6 @@ from etcd_renumber.cli.terminal import (
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import THIS_MACHINE
 from etcd_renumber.model.addresses import Address
-from etcd_renumber.model.change import Change
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import failed_queries, kubeconfig, obstacles
@@ -53,8 +57,6 @@ from etcd_renumber.recovery.unfinished import (
 from etcd_renumber.render.change_folder import render
 
 KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
-# The files in which a worker has addresses. The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
-KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/[ds]*/kubelet"
 # One recovery for the control plane, one for the nodes that the API lists, and one for those that the user then names.
 MAX_RECOVERIES = 3
 # How long run.sh retries a step that is not ready.
@@ -175,7 +177,7 @@ class RecoverySession:
             if not diagnosis.has_former_addresses:
                 break
             self._warn([*self.unfinished_errors, *failed_queries.find_failed_queries(survey)])
-            print_text(_format_findings(survey, diagnosis))
+            print_text(format_findings(survey, diagnosis))
             if recovery_count == MAX_RECOVERIES:
                 message = f"these old addresses are still in use after {recovery_count} recoveries"
                 _fail(Problem(message, hint="replace them manually", code="old-address-remains"))
@@ -290,7 +292,7 @@ class RecoverySession:
             raise Refused(*unsafe)
         folder = input_folder / "out" / change.cluster.mapping.cluster
         write_folder(folder, files, change.digest)
-        print_text(f"{_format_impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
+        print_text(f"{format_impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
         return read_recovery(folder)
 
     def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
@@ -324,13 +326,13 @@ class RecoverySession:
         if text is None:
             return
         if not self.applied:
-            self._warn([_kubeconfig_warning(f"{path} may have an old address of the API", moves)])
+            self._warn([kubeconfig_warning(f"{path} may have an old address of the API", moves)])
             return
         try:
             backup = kubeconfig.replace_with_backup(path, text, self.applied[0].mapping.change)
         except OSError as error:
             message = f"{path} has an old address of the API, and cannot be written: {error.strerror}"
-            self._warn([_kubeconfig_warning(message, moves)])
+            self._warn([kubeconfig_warning(message, moves)])
             return
         print_text(f"{path} now has the API's new address. Its backup is {backup}.")
 
@@ -343,7 +345,7 @@ class RecoverySession:
             return
         if not self.applied:
             print_text("No changed address was found on the nodes that were reached.")
-        print_problems([*chain.from_iterable(self.blocked_workers.values()), *map(_lost_node_error, lost_nodes)])
+        print_problems([*chain.from_iterable(self.blocked_workers.values()), *map(lost_node_error, lost_nodes)])
         for node in lost_nodes:
             if not node.is_member:
                 commands = worker_repair_commands(node, api_moves, diagnosis.nodes[0].address)
@@ -373,7 +375,7 @@ class RecoverySession:
     def _print_success(self, survey: RecoverySurvey) -> None:
         """Print that the cluster works, with warnings for the nodes that were left out or not checked."""
         left_out = [node for node in survey.missing if not node.is_connected]
-        self._warn(map(_left_out_warning, left_out))
+        self._warn(map(left_out_warning, left_out))
         exception = f", except for {format_names([node.name for node in left_out])}" if left_out else ""
         unchecked = [node.name for node in survey.missing if node.is_connected]
         if unchecked:
@@ -442,74 +444,3 @@ def _run_steps(recovery: Recovery, survey: RecoverySurvey, first: int, last: int
     sys.stdout.flush()
     options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS), *extra_options]
     return subprocess.run([*_run_sh_command(recovery, survey), *options], check=False).returncode
-
-
-def _format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
-    """Return a table of the addresses, and the kinds of locations that still contain old ones."""
-    nodes = sorted(diagnosis.nodes, key=lambda node: (not node.host.is_member, not node.stale))
-    shown = nodes[: len(survey.members) + MAX_WORKERS_SHOWN]
-    rows = [("NODE", "ROLE", "OLD ADDRESS", "NEW ADDRESS")]
-    for node in shown:
-        role = "control plane" if node.host.is_member else "worker"
-        if node.former:
-            rows.append((node.host.name, role, ", ".join(map(str, node.former)), str(node.address)))
-        else:
-            rows.append((node.host.name, role, str(node.address), "unchanged"))
-    if hidden_count := len(nodes) - len(shown):
-        rows.append((f"({hidden_count} more)", "worker", "", ""))
-    if api := diagnosis.api_address:
-        rows.append(("the API", "endpoint", str(api.old), f"{api.new} (to choose another, add --api-address)"))
-
-    locations = list(dict.fromkeys(reference.location for node in nodes for reference in node.stale)) or ["kubeconfigs"]
-    api_state = "The API does not answer." if survey.api.nodes is None else "The API answers."
-    return f"\n{format_table(rows)}\n\n{api_state} Old addresses were found in {format_names(locations)}."
-
-
-def _format_impact(change: Change) -> str:
-    """Return what the recovery restarts."""
-    sentences = []
-    restarted = [name for name, files in change.manifests.items() if any(file.changes for file in files)]
-    if restarted:
-        sentences.append(f"The control plane restarts on {format_names(restarted)}, after etcd's data has been copied.")
-    sentences.append("On each node that is cut off, kubelet, kube-proxy and the network plugin restart.")
-    return " ".join(sentences)
-
-
-def _kubeconfig_warning(message: str, moves: Mapping[Address, Address]) -> Problem:
-    replacements = format_names([f"{old} with {new}" for old, new in moves.items()])
-    hint = f"in its `server:`, replace {replacements}"
-    return Problem(message, hint=hint, severity="warning", code="own-kubeconfig-has-old-address")
-
-
-def _left_out_warning(node: MissingNode) -> Problem:
-    """Return the warning for a node of --without that the cluster still lists."""
-    listed_as = "a member of etcd" if node.is_member else "a Node"
-    removal = "`etcdctl member remove` and `kubectl delete node`" if node.is_member else "`kubectl delete node`"
-    message = f"{node.name} was left out. It is still {listed_as}, and is not connected to the cluster"
-    hint = f"if it is permanently lost, remove it with {removal}. Otherwise start it, and run this command again"
-    return Problem(message, hint=hint, severity="warning", code="node-left-out")
-
-
-def _lost_node_error(node: MissingNode) -> Problem:
-    """Return the error for a node that is still disconnected."""
-    last_address = f" (last known address: {node.address})" if node.address else ""
-    message = f"{node.name}{last_address} was not reached, and is not connected to the cluster"
-    hint = "if it is switched off, start it. Otherwise run this command again with --host USER@ADDRESS for that node"
-    if node.is_member:
-        hint += ". If it is permanently lost, remove it with `etcdctl member remove` and `kubectl delete node`"
-    else:
-        hint += f", or run the commands below. If it is permanently lost, run `kubectl delete node {node.name}`"
-    return Problem(message, hint=hint, code="node-not-recovered")
-
-
-def worker_repair_commands(node: MissingNode, moves: Mapping[Address, Address], api: Address) -> Iterator[str]:
-    """Yield the commands that repair a worker at its console. `moves` are the former addresses of the API."""
-    replacements: dict[Address, object] = dict(moves)
-    if node.address and node.address not in replacements:
-        yield f"new=$(ip -o route get {api} | sed 's/.* src //; s/ .*//')"
-        replacements[node.address] = "$new"
-    if replacements:
-        # "t" ends the script after a replacement, because a new address may be another node's old one.
-        script = "; t; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in replacements.items())
-        yield f'sudo sed -i.old "{script}" {KUBELET_FILES}'
-    yield "sudo reboot"
