@@ -22,6 +22,7 @@ STOP_STATIC_PODS = (
     Command("systemctl start kubelet"),
 )
 START_STATIC_PODS = (
+    Command("sync {data}"),
     Command("systemctl stop kubelet"),
     Command(f"mv {MANIFESTS}.stopped/POD.yaml {MANIFESTS}/", required=True),
     Command("systemctl daemon-reload"),

@@ -291,6 +291,11 @@ start_static_pods() {
     fi
   done
 
+  # A run that was killed may have renamed the data without syncing it.
+  if [[ -e $STOPPED_MANIFESTS/etcd.yaml ]]; then
+    run sync "$DATA_DIR"
+  fi
+
   # kubelet may still be stopped from a run that was killed.
   if ((${#waiting[@]} > 0)); then
     stop_kubelet
