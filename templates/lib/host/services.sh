@@ -20,20 +20,22 @@ unit_is_active() {
 # unit_files_of SERVICE
 # Prints the service's unit file and its drop-ins.
 unit_files_of() {
-  query systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
+  systemctl show "$1" -p FragmentPath -p DropInPaths | sed 's/^[^=]*=//; /^$/d' | tr ' ' '\n'
 }
 
 # reload_changed_services SERVICE...
 # A reload can take GPUs away from running containers, and an environment file does not need one.
 # systemd compares only file times, so a unit file with this host's address always counts.
+# etcd may be stopped now, so a failed query leads to a reload and does not stop the phase.
 reload_changed_services() {
-  local service
+  local service list
   local -a files
 
   for service in "$@"; do
-    mapfile -t files < <(unit_files_of "$service")
-    if [[ $(query systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
-      mentions "$(cat /dev/null ${files[@]+"${files[@]}"} 2>/dev/null)" "$OLD" "$NEW"; then
+    list=$(unit_files_of "$service") || list=unknown
+    mapfile -t files <<<"$list"
+    if [[ $list == unknown || $(systemctl show "$service" -p NeedDaemonReload) != *=no ]] ||
+      mentions "$(cat "${files[@]}" 2>/dev/null)" "$OLD" "$NEW"; then
       run systemctl daemon-reload
       return 0
     fi

@@ -64,15 +64,28 @@ other_kubernetes_endpoints() {
 # delete_api_server_leases ADDRESS...
 # The Service leads to these addresses until their keys expire. In a snapshot, they never do.
 delete_api_server_leases() {
-  local address key revision
+  local address key
 
   for address in "$@"; do
     key=/registry/masterleases/$address
-    if ! revision=$(with_retries revision_of_key "$key"); then
-      problem not-checked "etcdctl cannot read $key$(request_error)"
-      refuse 1
-    elif [[ -n $revision ]]; then
-      run_etcdctl 10 "$(local_endpoint)" del "$key"
+    if ! key_is_gone "$key"; then
+      # This can time out while the members elect a leader.
+      try_etcdctl 10 "$(local_endpoint)" del "$key"
+      wait_for 30 "$key is gone" key_is_gone "$key"
     fi
   done
+}
+
+# key_is_gone KEY
+key_is_gone() {
+  local key=$1
+  local revision
+
+  if ! revision=$(revision_of_key "$key"); then
+    problem not-checked "etcdctl cannot read $key$(request_error)"
+    return 1
+  elif [[ -n $revision ]]; then
+    problem service-endpoints "etcd still has the key $key"
+    return 1
+  fi
 }

@@ -74,7 +74,6 @@ require_place_for_node_ip_flag() {
 # switch_kubelet FROM DIRECTION
 # Waits until the Node has left the address FROM, and kubelet uses the right server.
 switch_kubelet() {
-  note_ready_pods
   reload_changed_services kubelet
   restart_kubelet 'to load its files' 90 'kubelet has switched' kubelet_has_switched "$@"
 }

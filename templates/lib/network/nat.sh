@@ -17,8 +17,12 @@ has_iptables_nat() {
   "$(iptables_program)" -w -t nat -S OUTPUT >/dev/null 2>&1
 }
 
+can_list_nat_rules() {
+  has_iptables_nat || nft list tables >/dev/null 2>&1
+}
+
 require_nat() {
-  if ! has_iptables_nat && ! nft list tables >/dev/null 2>&1; then
+  if ! can_list_nat_rules; then
     problem program-missing "neither $(iptables_program) nor nft works on this host"
     hint 'Install one of them. etcd needs NAT until its new addresses are registered.'
     refuse 3

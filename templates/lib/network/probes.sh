@@ -52,11 +52,17 @@ connect_to() {
 # It fails for a name that has no address in either version, as if the name server is down.
 resolve() {
   local name=$1
+  local other_version
 
   if getent "ahostsv$FAMILY" "$name" | awk '{ print $1 }' | sort -u; then
     return 0
   fi
-  is_address "$name" || getent "ahostsv$((FAMILY == 4 ? 6 : 4))" "$name" >/dev/null
+  if is_address "$name"; then
+    return 0
+  fi
+  # getent also prints IPv4 addresses as ::ffff:192.0.2.1. Then the first query should have worked.
+  other_version=$(getent "ahostsv$((FAMILY == 4 ? 6 : 4))" "$name") || return 1
+  [[ $other_version != ::ffff:* ]]
 }
 
 # resolve_has_failed NAME

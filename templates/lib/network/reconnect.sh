@@ -41,6 +41,10 @@ require_reconnect_off() {
     problem reconnect-is-on 'reconnect.sh is still on, so the old addresses still work'
     hint 'Run: bash reconnect.sh off'
     refuse 3
+  elif command -v nft "$(iptables_program)" >/dev/null && ! can_list_nat_rules; then
+    problem not-checked "neither nft nor $(iptables_program) can list the rules of reconnect.sh"
+    hint 'If it has not been switched on since this host booted, add --confirm.'
+    refuse_unless_confirmed
   fi
 }
 

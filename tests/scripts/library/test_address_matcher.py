@@ -10,7 +10,19 @@ from tests.support.lib_call import call
 
 IPV4, IPV6 = ("192.0.2.1", "198.51.100.1"), ("fd00::10", "fd01::10")
 # Each @ stands for the address.
-WHOLE = ["@", "a @ @,@", '"@"', "@/24", "IP Address:@", "source:@", "@: value", "it is @.", "${VIP:-@}", "/dev/tcp/@/1"]
+WHOLE = [
+    "@",
+    "a @ @,@",
+    '"@"',
+    "@/24",
+    "IP Address:@",
+    "source:@",
+    "@: value",
+    "it is @.",
+    "${VIP:-@}",
+    "/dev/tcp/@/1",
+    "awk '/@/'",
+]
 EMBEDDED = ["registry.@.nip.io", "ip-@", "/data/@/etcd", "@-x"]
 OTHER = {IPV4: ["@0", "1@", "1.@", "@.5"], IPV6: ["@0", "@:1", "1:@", "[@:6443]:6443", "::", "a:::::::::::b"]}
 

@@ -20,6 +20,8 @@ sleep() { clock=$((clock + 1000)); }
 uptime_seconds() { echo $clock; }
 ip() { :; }
 bridge() { :; }
+nft() { :; }
+iptables() { return 1; }
 ss() { :; }
 pgrep() { return 1; }
 systemctl() { :; }
@@ -72,6 +74,9 @@ HOST_CHECKS = [
     ("require_no_blocking_reference in_default_route", "ip"),
     ("require_no_blocking_reference in_network_plugin", "ip"),
     ("require_no_blocking_reference in_kubeconfigs", "getent"),
+    ("require_names_switched new", "getent"),
+    ("require_reconnect_off", "nft"),
+    ("require_no_blocking_reference in_hosts_file", "awk_with_addresses"),
     ("find_stranded_routes", "ip"),
     ("require 3 vip_is_gone 192.168.100.5", "ip"),
     ("remove_routes_from $NEW", "ip"),
@@ -138,8 +143,10 @@ def test_a_missing_node_does_not_show_that_the_plugin_has_switched(tmp_path: Pat
 
 
 @pytest.mark.parametrize(("port", "status"), [("refused", 0), ("open", 3)])
-def test_an_api_that_rejects_this_host_does_not_count_as_stopped(tmp_path: Path, port: str, status: int) -> None:
-    code = f"tls_exchange() {{ return $REJECTED; }}; port_state() {{ echo {port}; }}; require_api_closed"
+def test_an_api_that_listens_but_does_not_answer_does_not_count_as_stopped(
+    tmp_path: Path, port: str, status: int
+) -> None:
+    code = f"tls_exchange() {{ return 1; }}; port_state() {{ echo {port}; }}; require_api_closed"
     assert run_phase(tmp_path, code).returncode == status
 
 
@@ -150,11 +157,23 @@ def test_nothing_is_changed_after_a_failed_query(tmp_path: Path, earlier: str, s
     assert not (tmp_path / "changed").exists()
 
 
+def test_a_failed_query_of_systemd_does_not_keep_the_control_plane_stopped(tmp_path: Path) -> None:
+    result = run_phase(tmp_path, "systemctl() { [[ $1 != show ]]; }; start_control_plane")
+    assert result.returncode == 0
+    assert re.findall(r"# systemctl (.*)", result.stdout) == ["daemon-reload", "start kubelet"]
+
+
+@pytest.mark.parametrize(("answer", "status"), [("::ffff:192.168.100.10", 3), ("fd00::1", 0)])
+def test_a_failed_lookup_differs_from_a_name_with_only_ipv6(tmp_path: Path, answer: str, status: int) -> None:
+    code = f"getent() {{ [[ $1 == ahostsv6 ]] && echo {answer}; }}; require_no_blocking_reference in_kubeconfigs"
+    assert run_phase(tmp_path, code).returncode == status
+
+
 def test_verify_counts_a_failed_query(tmp_path: Path) -> None:
     assert run_phase(tmp_path, "ip() { return 2; }; find_stranded_routes", "verify").returncode == 1
 
 
 def test_every_listing_of_the_hosts_state_goes_through_query() -> None:
     commands = [command for file in BASH for command in calls(file)]
-    direct = [one.place for one in commands if one.name in ("ip", "bridge", "systemctl") and "show" in one.words]
-    assert direct == []
+    direct = {one.function for one in commands if one.name in ("ip", "bridge", "systemctl") and "show" in one.words}
+    assert direct == {"reload_changed_services", "unit_files_of"}

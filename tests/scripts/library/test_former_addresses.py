@@ -36,6 +36,7 @@ def test_a_file_with_both_addresses_is_repaired(tmp_path: Path, line: str, funct
 
 
 POD_ON_EARLIER_ADDRESS = f"""pod_address={EARLIER}
+kubelet_is_listening() {{ :; }}
 own_node() {{ echo {NEW}; }}
 own_pods() {{ echo shop exporter Running $pod_address; }}
 """

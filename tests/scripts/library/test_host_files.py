@@ -15,11 +15,11 @@ OLD6, NEW6 = "fd00:100::a", "fd00:110::a"
 MOVE = """
 systemctl() {{ :; }}
 discard_staged_files() {{ :; }}
-VERB=apply STATE={root}/state
+VERB=apply
 etcd_member master1 {old} {new}
 etcd_member master2 192.168.100.11 192.168.110.11
 stage_kubeconfigs {old} {new} {root}/etc/kubernetes/controller-manager.conf
-[[ ! -e {root}/etc/hosts ]] || stage_hosts_file new master1
+stage_hosts_file new master1
 stage_kubelet_files {old} {new} {root}/etc/default/kubelet {root}/var/lib/kubelet/config.yaml
 install_staged_files
 """

@@ -69,8 +69,9 @@ readonly AWK_ADDRESSES='
   function is_whole(before, after) {
     if (before ~ /[0-9A-Za-z_][.-]*$/ || after ~ /^[.-]*[0-9A-Za-z_]/) return 0
     if (after ~ /^%/ && !zones) return 0
-    # A slash makes it part of a path, except in a URL and in /dev/tcp/192.0.2.1/6443.
-    return before !~ /\/$/ || before ~ /(\/|\/dev\/(tcp|udp))\/$/
+    # A slash makes it part of a path, except in a URL. The check scripts of keepalived can also
+    # have /dev/tcp/192.0.2.1/6443, or the pattern /192.0.2.1/ after a single quote or a tilde.
+    return before !~ /\/$/ || before ~ /(\/|\/dev\/(tcp|udp)|\047|~ ?)\/$/
   }
 
   function is_known(word) { return canonical(word) in new_for }
@@ -107,7 +108,7 @@ find_addresses() {
     pairs+="$address $address"$'\n'
   done
   # shellcheck disable=SC2016 # This is awk.
-  awk_with_addresses "$pairs" "${@:3}" '
+  query awk_with_addresses "$pairs" "${@:3}" '
     {
       renumber($0)
       for (n = 1; n <= hit_count; n++) {

@@ -83,7 +83,7 @@ kubelet_files() {
   local directory
   local -a files
 
-  mapfile -t files < <(unit_files_of kubelet)
+  mapfile -t files < <(query unit_files_of kubelet)
   if ((${#files[@]} == 0)); then
     return 0
   fi

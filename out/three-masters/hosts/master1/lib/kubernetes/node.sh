@@ -13,8 +13,13 @@ refresh_node_address() {
   fi
   wait_for 90 "the Node no longer reports $*" node_is_off "$@"
   if ! no_pod_reports "$@"; then
-    restart_kubelet 'to update host-network pods' 90 "no pod reports $*" no_pod_reports "$@"
+    restart_kubelet 'to update host-network pods' 90 "no pod reports $*" pods_are_refreshed "$@"
   fi
+}
+
+# pods_are_refreshed FORMER_ADDRESS...
+pods_are_refreshed() {
+  kubelet_is_listening && no_pod_reports "$@"
 }
 
 read_node_addresses() {
@@ -73,16 +78,17 @@ require_all_nodes_switched() {
 # all_nodes_have_switched DIRECTION
 all_nodes_have_switched() {
   local direction=$1
-  local nodes stale
+  local nodes left stale
 
   if ! nodes=$(api_table admin_api /api/v1/nodes metadata.name \
     status.addresses.InternalIP.address); then
     api_has_failed 'the Nodes'
     return 1
   fi
+  left=$(addresses_left "$direction")
   # shellcheck disable=SC2016 # This is awk.
   stale=$(
-    awk_with_addresses "$(addresses_left "$direction")" 'moves($2) { print $1 }' - <<<"$nodes" |
+    query awk_with_addresses "$left" 'moves($2) { print $1 }' - <<<"$nodes" |
       without_lines ${left_out_hosts[@]+"${left_out_hosts[@]}"}
   )
   if [[ -n $stale ]]; then

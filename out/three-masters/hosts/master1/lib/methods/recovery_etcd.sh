@@ -111,6 +111,7 @@ redirect_peer() {
 remove_peer_redirects() {
   local name from
 
+  require_nat
   delete_nat_rules "$PEER_REDIRECTS"
   remove_routes_from "$NEW"
   # These connections would go on through NAT, and hang if the kernel forgot them.

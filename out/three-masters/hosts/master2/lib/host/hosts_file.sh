@@ -2,21 +2,24 @@
 # /etc/hosts. It is edited in its current version, because people and programs write to it too.
 
 # stage_hosts_file DIRECTION [NODE]
-# With a node, only the address of that node is replaced.
+# With a node, only the address of that node is replaced. It then follows the node in both
+# directions, whatever the file had before the change.
 stage_hosts_file() {
-  local direction=$1
+  local direction=$1 node=${2-}
   local original=$STATE/config/etc/hosts
 
-  if [[ $direction == new ]]; then
+  if [[ -n $node ]]; then
+    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$direction" "$node"
+  elif [[ $direction == new ]]; then
     save_original /etc/hosts
-    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$@"
+    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$direction"
   elif [[ ! -f $original ]] || cmp -s /etc/hosts "$original"; then
     return 0
-  elif cmp -s /etc/hosts <(renumbered_hosts_file "$original" new "${@:2}"); then
+  elif cmp -s /etc/hosts <(renumbered_hosts_file "$original" new); then
     stage_output /etc/hosts cat "$original"
   else
     # Somebody has edited the file in the meantime, and that edit must stay.
-    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$@"
+    stage_output /etc/hosts renumbered_hosts_file /etc/hosts "$direction"
   fi
 }
 

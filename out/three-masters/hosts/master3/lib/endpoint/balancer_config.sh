@@ -82,7 +82,7 @@ require_backend_on_new_api_address() {
   # Matches "server api 192.0.2.5:8443" and "server [fd00::5]:8443".
   backend="(server|proxy_pass)\\s(.*\\s)?\\[?($(address_pattern "$OLD_API_ADDRESS"))]?:[0-9]+"
   while IFS= read -r file; do
-    found=$(without_comments "$(original_of "$file")" | grep -m 1 -oiE "$backend") || true
+    found=$(grep -m 1 -oiE "$backend" <<<"$(without_comments "$(original_of "$file")")") || true
     if [[ -n $found ]]; then
       require_within 20 api_answers_at "$NEW_API_ADDRESS" "$NEW_API_ADDRESS" "${found##*:}"
     fi

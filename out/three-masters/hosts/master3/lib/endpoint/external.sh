@@ -6,14 +6,17 @@
 # A name must lose its former addresses now. Otherwise a client that restarts could pick one again.
 require_names_switched() {
   local direction=$1
-  local name port former
+  local name port addresses former
   local -a left
 
   mapfile -t left < <(addresses_left "$direction")
   while read -r name port; do
     if is_address "$name" || hosts_file_is_rewritten_for "$name"; then
       continue
-    elif former=$(first_mentioned "$(resolve "$name")" "${left[@]}"); then
+    elif ! addresses=$(resolve "$name"); then
+      resolve_has_failed "$name"
+      refuse_unless_confirmed
+    elif former=$(first_mentioned "$addresses" "${left[@]}"); then
       problem endpoint-not-updated "$name still resolves to $former"
       hint "Replace it with $(switched_address "$direction" "$former")," \
         'and wait until the record has expired.'

@@ -74,7 +74,7 @@ note_ready_pods() {
 
   if ! pods=$(with_retries own_pods '' metadata.uid status.conditions.Ready.status); then
     api_has_failed 'the pods of this node'
-    refuse 5
+    refuse 3
   fi
   ready_pods=" $(awk '$2 == "True" { printf "%s ", $1 }' <<<"$pods")"
 }

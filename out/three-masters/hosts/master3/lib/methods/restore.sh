@@ -182,7 +182,8 @@ require_api_closed() {
     for address in "$NEW" $(addresses_of_other_members); do
       if api_is_ready "$address"; then
         evidence="kube-apiserver answers on $address"
-      elif api_rejects_this_host "$address"; then
+      elif [[ $(port_state "$address" "$API_PORT") == open ]]; then
+        # It may work for other clients, for example if admin.conf has expired.
         problem not-checked "a server listens on $address, port $API_PORT$(request_error)"
         hint 'If reopen has run on no host, add --confirm. Otherwise an undo would lose writes.'
         refuse_unless_confirmed
@@ -195,17 +196,6 @@ require_api_closed() {
       'If restore has not run on this host, it needs no undo: continue with "undo quiesce".'
     refuse 4
   fi
-}
-
-# api_rejects_this_host ADDRESS
-# If admin.conf has expired, an API server that works for all other clients looks stopped.
-api_rejects_this_host() {
-  local address=$1
-  local status=0
-
-  [[ $(port_state "$address" "$API_PORT") == open ]] || return 1
-  api_get "$address" /readyz - >/dev/null || status=$?
-  ((status == REJECTED))
 }
 
 # With external etcd, only the journal shows this. A reopen that was refused does not count.
@@ -290,6 +280,11 @@ start_static_pods() {
       waiting+=("$STOPPED_MANIFESTS/$name")
     fi
   done
+
+  # A run that was killed may have renamed the data without syncing it.
+  if [[ -e $STOPPED_MANIFESTS/etcd.yaml ]]; then
+    run sync "$DATA_DIR"
+  fi
 
   # kubelet may still be stopped from a run that was killed.
   if ((${#waiting[@]} > 0)); then
