@@ -99,7 +99,7 @@ def test_commands_files_and_addresses_of_a_host(tmp_path: Path, etcd35: Path) ->
         assert "default via 192.0.2.9 dev eth0" in host.run_or_fail(["ip", "route"])
         with pytest.raises(TimeoutError, match=":\nbefore"):
             host.run(["bash", "-c", "echo before; sleep 60"], timeout=0.5)
-        assert host.processes("sleep") == []
+        host.wait_for(lambda: not host.processes("sleep"), 10, "the killed child has exited")
 
 
 def test_a_killed_command_leaves_its_children_and_they_are_reaped(etcd35: Path) -> None:

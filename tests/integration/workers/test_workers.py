@@ -99,6 +99,7 @@ def test_a_move_is_refused_until_the_control_plane_node_has_moved(tmp_path: Path
 def test_nothing_changes_if_kubelet_connects_to_another_server(tmp_path: Path, server: str) -> None:
     scenario = make_one_member_scenario(tmp_path)
     with ChangeWithWorkers(scenario, "3.5", [worker("worker1", server)], wide_certificates=True) as simulation:
+        simulation["worker1"].write_text("/etc/hosts", "192.168.100.101 api.example\n")
         before = simulation["worker1"].read_text(CONF)
         for result in (
             simulation.apply("worker1", "move"),
