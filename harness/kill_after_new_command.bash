@@ -26,5 +26,6 @@ stable_command_name() {
   if [[ $1 == kill ]]; then
     text="kill $2 $(ps -o comm= -p "${*:3}" | sort)" || true
   fi
-  sed -E "s#$varying##g" <<<"${text//$'\n'/ }"
+  # A pod that is deleted again has another suffix, as in /pods/kube-proxy-x7k2p.
+  sed -E -e 's#(/pods/\S+)-\w+#\1#' -e "s#$varying##g" <<<"${text//$'\n'/ }"
 }

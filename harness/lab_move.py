@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import re
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -16,13 +14,13 @@ import yaml
 
 from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.rehearsal.change_reader import open_change_folder
-from etcd_renumber.rehearsal.driver import KILL_SCRIPT, KILL_SCRIPT_ON_HOST, printed_commands
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec, moving_masters, worker
 from etcd_renumber.rehearsal.lab.process import CommandResult
+from harness.kills import kill_until_complete
 from harness.lab_change import on_workstation
 from harness.versions import CURRENT_VERSION
 
@@ -69,21 +67,9 @@ class Move:
     def kill_at_every_command(self, step: PlanStep) -> int:
         """Run this step on its host again and again, and kill it one command later each time. Return how often."""
         machine = self.cluster[step.host]
-        machine.write_text(KILL_SCRIPT_ON_HOST, KILL_SCRIPT.read_text())
         runbook = ["bash", f"{self.change.state_directory}/folder/runbook.sh", "apply", step.phase]
-        # A run skips what earlier runs have done, so the count starts again whenever its first command differs.
-        first_commands: Counter[str] = Counter()
-        allowed = 1
-        for kills in range(200):
-            result = machine.run(runbook, {"BASH_ENV": KILL_SCRIPT_ON_HOST, "KILL_AFTER": str(allowed)}, timeout=400)
-            assert result.exit in (0, 137), result.text
-            if result.exit == 0:
-                return kills
-            # A pod that is deleted again has another name.
-            first_command = re.sub(r"(/pods/\S+)-\w+", r"\1", "".join(printed_commands(result)[:1]))
-            first_commands[first_command] += 1
-            allowed = first_commands[first_command]
-        raise AssertionError(f"{step} does not end")
+        kills, _ = kill_until_complete(machine.write_text, lambda env: machine.run(runbook, env, timeout=400))
+        return kills
 
     def report(self) -> None:
         on_workstation(self.cluster, self.folder, "etcd-renumber", "report", ".")

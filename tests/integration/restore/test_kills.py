@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.driver import printed_commands
-from harness.kills import kill_after_each_new_command
+from harness.kills import kill_at_every_command
 from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.restored_cluster import assert_restored
@@ -32,7 +32,7 @@ def assert_resumes_after_kills(
     """Kill a phase at every command until it completes. With `reboots`, reboot the host after each kill."""
     arguments = simulation.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
     after_kill = partial(reboot, simulation, host) if reboots else lambda: None
-    kills, result = kill_after_each_new_command(simulation, host, *arguments, after_kill=after_kill)
+    kills, result = kill_at_every_command(simulation, host, *arguments, after_kill=after_kill)
     print(f"{host} {verb} {phase}: {kills} kills")
     assert kills >= (min_kills or MIN_KILLS[phase] if verb == "apply" else 3)
     if verb == "apply":
