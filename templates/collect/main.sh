@@ -18,8 +18,9 @@
 #
 # Configuration files of the network, of load balancers and of VIPs are not copied. host.txt has
 # their checksums and their lines with addresses, without any word that could be a secret.
-# On a control plane node, the script also reads Nodes, Leases, DaemonSets, pods and three
-# ConfigMaps from the API, with kubectl and admin.conf.
+# The script also searches /etc and the mounts for addresses. On a control plane node, it searches
+# all API objects except Secrets, with kubectl and admin.conf. It records only the place and the
+# address.
 #
 # It contains no key, token or kubeconfig. If one of the files contains such a secret, the script
 # writes no archive and exits with status 3.
@@ -31,10 +32,10 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bi
 
 # In all functions, DIR is the temporary directory that becomes the archive.
 
-# main [SSH_CONNECTION]
+# main [SSH_CONNECTION [--no-references]]
 # The value of SSH_CONNECTION is an argument, because sudo removes it from the environment.
 main() {
-  local ssh_connection=${1-}
+  local ssh_connection=${1-} option=${2-}
   local temporary dir role
   local ca=''
 
@@ -75,6 +76,10 @@ main() {
       print_cluster_facts "$temporary"
     fi
   } >"$dir/host.txt"
+  if [[ $option != --no-references ]]; then
+    print_references "$role" "$dir/host.txt" >"$temporary/references"
+    cat "$temporary/references" >>"$dir/host.txt"
+  fi
   tar -C "$dir" -cf - .
 }
 

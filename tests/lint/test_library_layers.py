@@ -13,7 +13,19 @@ from tests.support.bash_tree import functions, references
 
 LIBRARY = TEMPLATES / "lib"
 # The folders, from the lowest layer to the highest. "." has all.sh and main.sh.
-LAYERS = ("core", "host", "network", "etcd", "kubernetes", "endpoint", "plugins", "inspect", "methods", ".")
+LAYERS = (
+    "core",
+    "host",
+    "network",
+    "etcd",
+    "kubernetes",
+    "endpoint",
+    "plugins",
+    "references",
+    "inspect",
+    "methods",
+    ".",
+)
 
 
 def calls_between_files(library: Path) -> list[tuple[Path, str, Path]]:

@@ -11,6 +11,7 @@ from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import ApiAddress, Network
 from etcd_renumber.model.nodes import ConfigFile, Node
+from tests.support.references import with_references
 from tests.support.whole_cluster import (
     CHECKSUM,
     FLANNEL,
@@ -104,9 +105,28 @@ def with_ipv6(tmp: Path) -> Change:
     return plan_move(tmp, [on_ipv6("master1", 0x10)], [on_ipv6("worker1", 0x51)], addons, networks=(network,))
 
 
+def with_applications(tmp: Path) -> Change:
+    rows = [
+        "endpoint Endpoints endpoints shop/database /subsets/0/addresses/0/ip 192.168.100.51 -",
+        "coredns ConfigMap configmaps kube-system/coredns /data/Corefile 192.168.100.51 -",
+        "metallb-pool IPAddressPool ipaddresspools.metallb.io lb/front /spec/addresses/0 192.168.100.224/28 Helm",
+        "service-address Service services shop/front /status/loadBalancer/ingress/0/ip 192.168.100.230 -",
+        "volume PersistentVolume persistentvolumes data /spec/nfs/server 192.168.100.51 -",
+        "volume PersistentVolume persistentvolumes archive /spec/nfs/server 192.168.100.60 -",
+        "firewall file file /etc/exports 3 192.168.100.0/24 -",
+        "mount-file file file /etc/fstab 7 192.168.100.51 -",
+    ]
+    facts = "searched objects\nsearched files\n" + "".join(f"reference {row}\n" for row in rows)
+    change = plan_move(
+        tmp, masters(1, NETPLAN), workers(1, NETPLAN), objects="all", allow_references=("file:/etc/fstab",)
+    )
+    return with_references(change, facts.replace(" ", "\t"))
+
+
 PLANS: dict[str, Callable[[Path], Change]] = {
     "whole cluster": plan_complete_move,
     "whole cluster with one member and add-ons": one_member_with_addons,
+    "whole cluster with applications": with_applications,
     "whole cluster by hand": by_hand,
     "whole cluster with IPv6": with_ipv6,
     "only workers, in their subnet": only_workers_in_their_subnet,

@@ -108,7 +108,7 @@ WITHOUT_KUBERNETES = """
 certified_node_name() { echo worker1; }
 for name in show_references save_baseline require_place_for_node_ip_flag wait_for_working_node \\
   test_paths check_references in_kubeconfigs in_connections in_node_and_pods in_network_plugin \\
-  require_api_servers_on_new_addresses require_endpoint; do
+  require_no_reference_due require_api_servers_on_new_addresses require_endpoint; do
   eval "$name() { :; }"
 done
 ROLLBACK_SECONDS=${TIMER:-120}

@@ -32,6 +32,7 @@ from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.model.reference_rules import rules_text
 
 SCRIPT = "collect.sh"
 CA = "pki/etcd/ca.crt"
@@ -44,6 +45,8 @@ AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECT
 OUTPUT_MARKER = "-- collect.sh --"
 # For one host. The timeouts of its queries to the API add up to 120 s.
 TIMEOUT_SECONDS = 180
+# In addition, for the search for references.
+SEARCH_SECONDS = 360
 CONNECTIONS = 32
 EXPECTED_FILE = re.compile(
     r"manifests/[^./\\\x00-\x1f][^/\\\x00-\x1f]*|pki/etcd/ca\.crt|etcd\.service|etcd\.env|host\.txt"
@@ -72,9 +75,12 @@ SCRIPT_PARTS = (
     "etcd",
     "cluster",
     "recovery",
+    "references",
     "settings",
     "output",
 )
+# The runbook searches with the same code.
+LIBRARY_PARTS = ("lib/references/scanner.sh", "lib/references/search.sh")
 SCRIPT_END = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'
 
 
@@ -207,19 +213,21 @@ def _collect_known_host(name: str, target: str, known_as: str) -> Files:
     return unpack_archive(_archive(result, name, target), name, target)
 
 
-def collect_at_new_address(target: str) -> Files:
+def collect_at_new_address(target: str, with_references: bool = False) -> Files:
     """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused."""
     name = "this machine" if target == THIS_MACHINE else target
-    result = _run_script(name, target, [])
+    result = _run_script(name, target, [], with_references)
     if _has_rejected_key(result):
         with any_known_key(target) as options:
-            retry = _run_script(name, target, options)
+            retry = _run_script(name, target, options, with_references)
         # The first error shows whether the key is unknown or has changed.
         result = result if _has_rejected_key(retry) else retry
     return unpack_archive(_archive(result, name, target), name, target)
 
 
-def _run_script(name: str, target: str, options: Sequence[str]) -> subprocess.CompletedProcess[bytes]:
+def _run_script(
+    name: str, target: str, options: Sequence[str], with_references: bool = True
+) -> subprocess.CompletedProcess[bytes]:
     if target == THIS_MACHINE:
         command = ["sh", "-c", AS_ROOT]
     elif SSH_TARGET.fullmatch(target):
@@ -228,11 +236,13 @@ def _run_script(name: str, target: str, options: Sequence[str]) -> subprocess.Co
     else:
         fact = f"{target!r} is not a valid SSH target"
         raise Refused(Problem(fact, key=name, hint="write [USER@]HOST", code="invalid-ssh-target"))
-    stdin = f"echo '{OUTPUT_MARKER}'\n{collect_script_text()}".encode()
+    arguments = "" if with_references else 'set -- "${1-}" --no-references\n'
+    seconds = TIMEOUT_SECONDS + (SEARCH_SECONDS if with_references else 0)
+    stdin = f"echo '{OUTPUT_MARKER}'\n{arguments}{collect_script_text()}".encode()
     try:
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=TIMEOUT_SECONDS, check=False)
+        return subprocess.run(command, input=stdin, capture_output=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired:
-        fact = f"timed out after {TIMEOUT_SECONDS} s waiting for {name}"
+        fact = f"timed out after {seconds} s waiting for {name}"
         raise Refused(Problem(fact, target, name, SSH_HINT.format(target), code="ssh-timeout")) from None
     except OSError as error:
         fact = f"cannot run {command[0]}: {error.strerror}"
@@ -359,4 +369,6 @@ def write(folder: Path, files: Files) -> int:
 @cache
 def collect_script_text() -> str:
     """Return the text of collect.sh, which is joined from the files in templates/collect/."""
-    return "\n".join([*(template(f"collect/{part}.sh") for part in SCRIPT_PARTS), SCRIPT_END])
+    parts = [*(f"collect/{part}.sh" for part in SCRIPT_PARTS), *LIBRARY_PARTS]
+    rules = f"reference_rules() {{\n  cat <<'END'\n{rules_text()}END\n}}\n"
+    return "\n".join([*map(template, parts), rules, SCRIPT_END])

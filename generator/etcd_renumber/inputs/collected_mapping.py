@@ -70,7 +70,7 @@ def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Dest
         workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.workers),
         networks=(network,),
         api_address=DraftAddress(api, moves[api]) if api else None,
-        settings={"objects": "kubeadm", "hosts_file": True, "host_network": "manual" if reason else "auto"},
+        settings={"objects": "all", "hosts_file": True, "host_network": "manual" if reason else "auto"},
         comments={"host_network": reason} if reason else {},
     )
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.model.method import InBatches, Phase
-from etcd_renumber.phases import addons, endpoint, host_network, nodes
+from etcd_renumber.phases import addons, endpoint, host_network, nodes, objects
 from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
@@ -17,6 +17,7 @@ WHOLE_CLUSTER = replace(
         nodes.PREPARE,
         addons.WIDEN,
         InBatches((host_network.ADD_ADDRESS, host_network.ADD_BY_HAND)),
+        objects.WIDEN,
         addons.OPEN_NODE_PORTS,
         InBatches((endpoint.OPEN,), disruptive=True),
         endpoint.CHECK_BALANCERS,
@@ -29,9 +30,11 @@ WHOLE_CLUSTER = replace(
             (nodes.MOVE, nodes.SWITCH), disruptive=True, workers_first=lambda topology: topology.single_api_server
         ),
         addons.APPROVE_CERTIFICATES,
+        objects.SWITCH,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
         InBatches((nodes.CHECK_REFERENCES,)),
         # Remove the old addresses.
+        objects.NARROW,
         InBatches((endpoint.CLOSE,)),
         InBatches((host_network.REMOVE_ADDRESS, host_network.REMOVE_BY_HAND, nodes.RELEASE), disruptive=True),
         addons.RESTORE,

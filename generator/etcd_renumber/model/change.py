@@ -16,6 +16,8 @@ from etcd_renumber.model.host_layout import HostLayout
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Action, Method, Phase, folders_of
 from etcd_renumber.model.nodes import Addons, NewVip, Node, NodePorts
+from etcd_renumber.model.reference_scope import Scope
+from etcd_renumber.model.references import References
 from etcd_renumber.model.topology import Topology
 
 
@@ -55,9 +57,9 @@ class Cluster:
     """The mapping with the facts of its hosts, by member name. A host without facts is missing from `facts`.
 
     `apiservers` are the manifests of kube-apiserver on the hosts of that name.
-    `workers` are the facts of the workers. Only a move of the whole cluster has them, and `nodes` and `addons`.
-    `ca_fingerprint`, `networks`, `nodes` and `addons` are given if the cluster was read from a change.json. Otherwise
-    `plan` derives them.
+    `workers` are the facts of the workers. Only a move of the whole cluster has them, and the last three fields.
+    Those, `ca_fingerprint` and `networks` are given if the cluster was read from a change.json. Otherwise `plan`
+    derives them.
     """
 
     mapping: Mapping
@@ -68,6 +70,7 @@ class Cluster:
     workers: Dict[str, HostFacts] = field(default_factory=dict)
     nodes: Dict[str, Node] = field(default_factory=dict)
     addons: Addons = field(default_factory=Addons)
+    references: References = field(default_factory=References)
 
     def network(self, member: str) -> HostNetwork:
         """Return what is known about this member's network."""
@@ -187,8 +190,7 @@ class Change:
     reconnect: ReconnectPlan | None
     # Empty if the facts do not contain etcd's CA.
     ca_fingerprint: str
-    # The networks that contain an old address but not its new one, such as "192.0.2.0/24".
-    old_networks: tuple[str, ...]
+    reference_scope: Scope
     unchanged_values: tuple[UnchangedValue, ...]
     # The text that replaces a secret in a masked manifest.
     secret_placeholder: str

@@ -14,6 +14,7 @@ from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.cluster_facts import OBJECT_NAME, ClusterFacts, parse_cluster_facts
 from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, time_or_none
 from etcd_renumber.model.node_state import NodeState, parse_node_state
+from etcd_renumber.model.references import ReferenceFacts, parse_reference_facts
 
 INTERFACE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,14}")
 # An absolute path of printable ASCII characters, without spaces and without "..". Example: /etc/netplan/50-a.yaml
@@ -104,6 +105,7 @@ class HostFacts:
     not_checked: tuple[tuple[str, str], ...] = ()  # (query, reason)
     cluster: ClusterFacts = field(default_factory=ClusterFacts)
     state: NodeState = field(default_factory=NodeState)
+    references: ReferenceFacts = field(default_factory=ReferenceFacts)
 
     def interface_of(self, address: Address) -> tuple[Interface, str] | None:
         """Return this address with its prefix, and the name of its interface, if the host has it."""
@@ -191,6 +193,7 @@ def parse_host_facts(text: str) -> HostFacts:
         refused_files=tuple(_refused_files(lines)),
         not_checked=lines.pairs("not-checked"),
         cluster=parse_cluster_facts(lines),
+        references=parse_reference_facts(lines),
         state=parse_node_state(lines),
     )
 

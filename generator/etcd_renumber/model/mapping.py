@@ -26,6 +26,7 @@ from etcd_renumber.model.mapping_types import (
     Name,
     NodeName,
     OneLine,
+    ReferenceId,
     SshTargets,
     Subnet,
 )
@@ -126,11 +127,15 @@ class Mapping(Section):
     snapshots: Literal["one", "each", "none"] = key(
         "Where to take an etcd snapshot: one (on the first host), each (on every host) or none.", "one", stored=True
     )
-    objects: Literal["list", "kubeadm"] = key(
+    objects: Literal["list", "kubeadm", "all"] = key(
         "list: the runbook lists kubeadm's ConfigMaps that contain old addresses, and you update them.\n"
-        "kubeadm: the runbook updates them.",
+        "kubeadm: the runbook updates them.\n"
+        "all: in a move of the whole cluster, it also rewrites the applications' objects that RUNBOOK.md lists.",
         "list",
         stored=True,
+    )
+    allow_references: tuple[ReferenceId, ...] = key(
+        "The IDs of references to old addresses that stay as they are, and do not stop a move.", (), kw_only=True
     )
     accept_loss: StrictBool = key(
         "For a restore without quorum. true: the last acknowledged writes may be lost.", False, stored=True

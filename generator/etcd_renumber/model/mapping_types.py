@@ -23,6 +23,8 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 NODE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,252}")
 # admin@192.0.2.1
 SSH_TARGET = re.compile(r"[A-Za-z0-9_][A-Za-z0-9@._:%-]{0,254}")
+# object:deployments.apps/shop/report
+REFERENCE_ID = re.compile(r"[a-z][a-z-]*(:[A-Za-z0-9._~/:@+=,-]+)?")
 # A line break, or any other control character but the tab.
 CONTROL_CHARACTER = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029]")
 # The interface in fe80::1%eth0
@@ -109,6 +111,14 @@ def _ssh_targets(value: object) -> tuple[str, ...]:
     return tuple(targets)
 
 
+def _reference_id(value: object) -> str:
+    text = _text(value)
+    if not REFERENCE_ID.fullmatch(text):
+        hint = "copy the ID from RUNBOOK.md or from the message, such as object:deployments.apps/shop/report"
+        raise InvalidValue(f"{describe_value(text)} is not the ID of a reference", hint, code="invalid-reference-id")
+    return text
+
+
 def _address(value: object) -> Address:
     text = _text(value)
     # Python accepts any text as the zone of an IPv6 address.
@@ -150,6 +160,7 @@ NOT_EMPTY = AfterValidator(_entries)
 
 Name = Annotated[str, PlainValidator(_name(NAME, 63)), WithJsonSchema(_matching(NAME))]
 NodeName = Annotated[str, PlainValidator(_name(NODE_NAME, 253)), WithJsonSchema(_matching(NODE_NAME))]
+ReferenceId = Annotated[str, PlainValidator(_reference_id), WithJsonSchema(_matching(REFERENCE_ID))]
 MethodName = Annotated[str, PlainValidator(_method), WithJsonSchema({"enum": [*METHOD_NAMES]})]
 OneLine = Annotated[str, PlainValidator(_line), WithJsonSchema({"type": "string"})]
 FreeText = Annotated[str, PlainValidator(_free_text), WithJsonSchema({"type": ["string", "number"], "minLength": 1})]

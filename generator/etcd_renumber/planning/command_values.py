@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address
@@ -13,6 +13,7 @@ from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.model.method import Phase
 from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.topology import Topology
+from etcd_renumber.planning.rewrites import NOT_PINNED
 
 Host = Member | Worker
 # A host whose state directory is mounted with noexec keeps its copies of etcd's tools here.
@@ -125,7 +126,20 @@ def _node_values(change: Change, node: Node) -> Values:
         "at_new_server": frozenset(_url_host(new) for _, new in servers),
         "at_departing": frozenset(map(_url_host, departing)),
         "config": frozenset(["/etc/hosts", *(file.path for file in node.files)]),
+        "object_patch": frozenset(map("\t".join, _object_patches(change))),
     }
+
+
+def _object_patches(change: Change) -> Iterator[tuple[str, ...]]:
+    """Yield the arguments of each patch that the reviewed edits and their rollback can make."""
+    for edit in change.cluster.references.edits:
+        field = edit.field
+        actions = ["add", "remove"] if edit.action in ("add", "remove") else ["replace"]
+        if field == NOT_PINNED:
+            field, actions = "/spec/loadBalancerIP", ["set", "unset"]
+        for action in actions:
+            yield action, edit.resource, edit.name, field, edit.old, edit.new
+            yield action, edit.resource, edit.name, field, edit.new, edit.old
 
 
 def _recovery_values(change: Change, host: Host) -> Values:

@@ -35,6 +35,7 @@ from etcd_renumber.model.host_facts import INTERFACE_NAME, Link
 from etcd_renumber.model.mapping import Mapping, Member, from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.model.problem import Refused
+from etcd_renumber.model.references import References
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan
 from etcd_renumber.planning.host_layout import api_flags, layout_of, plan_api_server
@@ -43,8 +44,8 @@ from etcd_renumber.planning.masking import without_secrets
 from etcd_renumber.planning.node_ports import node_ports_of
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.order import order_of
-from etcd_renumber.planning.ranges import old_networks_of
 from etcd_renumber.planning.reconnect import reconnect_plan_of
+from etcd_renumber.planning.references import references_of, scope_of
 from etcd_renumber.planning.topology import member_topology_of, topology_of
 from etcd_renumber.planning.vip import new_vip_of
 
@@ -79,7 +80,7 @@ def plan(cluster: Cluster) -> Change:
         api_server_plans={name: plan_api_server(manifest) for name, manifest in cluster.apiservers.items()},
         reconnect=reconnect_plan_of(cluster),
         ca_fingerprint=fingerprint_of_ca,
-        old_networks=old_networks_of(cluster),
+        reference_scope=scope_of(cluster, cluster.references.edits),
         unchanged_values=_unchanged_values(cluster),
         secret_placeholder=PLACEHOLDER,
         new_vip=new_vip_of(cluster),
@@ -113,7 +114,10 @@ def from_json(text: str, place: str = "change.json") -> Change:
             nodes = _read_nodes(data["nodes"], mapping)
         with refuse_unusable_plan(place, "addons"):
             addons = TypeAdapter(Addons).validate_python(data["addons"])
-        cluster = replace(cluster, nodes=nodes, addons=addons)
+        with refuse_unusable_plan(place, "references"):
+            # Folders of release 0.4.0 have none.
+            references = TypeAdapter(References).validate_python(data.get("references", {}))
+        cluster = replace(cluster, nodes=nodes, addons=addons, references=references)
     with refuse_unusable_plan(place):
         return plan(cluster)
 
@@ -131,7 +135,7 @@ def already_moved_members_of(change: Change) -> tuple[str, ...]:
 
 
 def _with_derived_facts(cluster: Cluster) -> Cluster:
-    """Add the networks, the nodes and the add-ons, unless they were read from a change.json."""
+    """Add the networks, the nodes, the add-ons and the references, unless they were read from a change.json."""
     mapping = cluster.mapping
     if not cluster.networks:
         networks = {
@@ -140,6 +144,7 @@ def _with_derived_facts(cluster: Cluster) -> Cluster:
         }
         cluster = replace(cluster, networks=networks)
     if mapping.moves_cluster and not cluster.nodes:
+        cluster = replace(cluster, references=references_of(cluster))
         cluster = without_secrets(replace(cluster, nodes=nodes_of(cluster), addons=addons_of(cluster)))
     return cluster
 
@@ -189,6 +194,7 @@ def _to_json(
     if mapping.moves_cluster:
         data["nodes"] = TypeAdapter(list[Node]).dump_python(list(cluster.nodes.values()), mode="json")
         data["addons"] = TypeAdapter(Addons).dump_python(cluster.addons, mode="json")
+        data["references"] = TypeAdapter(References).dump_python(cluster.references, mode="json")
     return json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
 
 

@@ -30,6 +30,7 @@ def topology_of(cluster: Cluster) -> Topology:
         recovers=mapping.recovers,
         moves_api=api_moves,
         automates_network=mapping.host_network == "auto",
+        phases_with_edits=frozenset(edit.phase for edit in cluster.references.edits),
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         moves_calico=nodes_move and addons.plugin == "calico",

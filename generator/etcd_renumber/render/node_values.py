@@ -10,6 +10,7 @@ from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Node
 from etcd_renumber.render.bash import Code
+from etcd_renumber.render.references import accepted_ids
 
 # The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
 NETWORK_COLUMNS = ("old_cidr", "new_cidr", "old_interface", "new_interface", "old_gateway", "new_gateway")
@@ -52,6 +53,8 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "files_of": files_of,
         "vip": change.new_vip,
         "addons": change.cluster.addons,
+        "references": change.cluster.references,
+        "accepted_ids": accepted_ids(change),
         "node_ports": change.node_ports,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],

@@ -18,6 +18,7 @@ from etcd_renumber.render.markdown import code, escape_cells, escape_text, join_
 from etcd_renumber.render.page_batches import batch_rows
 from etcd_renumber.render.page_cluster import cluster_move
 from etcd_renumber.render.page_steps import step_rows
+from etcd_renumber.render.references import references_page
 from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, path_of
 
 # Estimates in seconds for a slow machine. `python -m bench change` measures the steps of a member.
@@ -73,6 +74,7 @@ def render_page(change: Change, files: dict[str, str]) -> str:
             write_pause=describe_write_pause(RESTART_DURATION, change.cluster.election_timeouts),
             rows=escape_cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
             whole=cluster_move(change, durations) if mapping.moves_cluster else None,
+            references=references_page(change, steps),
             stranded_endpoints=_stranded_endpoints(change),
             endpoint_names=_endpoint_names(change),
             steps=steps,
@@ -133,8 +135,9 @@ def _stranded_endpoints(change: Change) -> list[Address]:
     others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
     if not others or mapping.recovers or any(member.stays or member.old_stays for member in mapping.members):
         return []
-    left = [ip_network(network) for network in change.old_networks]
-    near = [network for network in left if network.prefixlen >= NEIGHBOUR_PREFIX[network.version]]
+    moves = mapping.moves().items()
+    around = ((ip_network((old, NEIGHBOUR_PREFIX[old.version]), strict=False), new) for old, new in moves)
+    near = [network for network, new in around if new not in network]
     return list(dict.fromkeys(address for address in others if any(address in network for network in near)))
 
 

@@ -13,6 +13,7 @@ from etcd_renumber.render.bash import Code, bash_environment
 from etcd_renumber.render.diffs import diff
 from etcd_renumber.render.library import library_files, release_checksum
 from etcd_renumber.render.node_values import config_files_text, member_values, worker_values, workers_of
+from etcd_renumber.render.references import reference_files
 from etcd_renumber.render.step_text import SEVERAL_HOSTS, fill, snapshot_hosts
 
 API_SERVER_MANIFEST = "kube-apiserver.yaml"
@@ -35,7 +36,7 @@ def member_files(change: Change, member: Member) -> dict[str, str]:
         "check.sh": template("runbook/check.sh"),
         **library_files(),
         "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
-        "old-networks.txt": _old_networks(change),
+        **reference_files(change),
         **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
         **{f"masked/{manifest.file}": manifest.old for manifest in change.member_plans[member.name].masked_manifests},
         "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
@@ -50,10 +51,14 @@ def worker_files(change: Change) -> dict[str, str]:
         return {
             "runbook.sh": _cluster_worker_runbook(change, title),
             "config-files.txt": config_files_text(workers_of(change)),
-            "old-networks.txt": _old_networks(change),
+            **reference_files(change),
             **library_files(),
         }
-    return {"runbook.sh": _shared_runbook(change, "worker", mapping.workers[0].name, title), **library_files()}
+    return {
+        "runbook.sh": _shared_runbook(change, "worker", mapping.workers[0].name, title),
+        **reference_files(change),
+        **library_files(),
+    }
 
 
 def api_server_files(change: Change) -> dict[str, str]:
@@ -65,6 +70,7 @@ def api_server_files(change: Change) -> dict[str, str]:
     title = f"Runbook for the API servers of cluster {mapping.cluster}, change {mapping.change}"
     files = {
         "runbook.sh": _shared_runbook(change, "api_server", rows[0][0], title, api_servers=rows),
+        **reference_files(change),
         **library_files(),
     }
     for name, manifests in change.apiservers.items():
@@ -80,10 +86,6 @@ def api_server_files(change: Change) -> dict[str, str]:
 def path_of(manifest: Manifest) -> str:
     """Return where the host has this file."""
     return manifest.path or f"{MANIFESTS}/{manifest.file}"
-
-
-def _old_networks(change: Change) -> str:
-    return "".join(f"{network}\n" for network in change.old_networks)
 
 
 def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> str:

@@ -330,7 +330,7 @@ def _check_systemd_service(cluster: Cluster, member: Member, etcd: Etcd, place: 
             "that still contain an old address"
         )
         yield Problem(fact, place, member.name, hint, "warning", code="no-static-pods")
-        if mapping.objects == "kubeadm" and member is mapping.members[0] and not mapping.apiservers:
+        if mapping.objects != "list" and member is mapping.members[0] and not mapping.apiservers:
             fact = (
                 f"`objects: kubeadm` requires kubeadm's files on the first member, but the facts of {member.name} "
                 "contain no static pod"

@@ -1,19 +1,24 @@
 # shellcheck shell=bash
-# Finds what still refers to an old address: files, API objects, routes and clients. It only reads.
-# Only the place and the address are printed, because the rest of a line may be secret.
+# Lists what still refers to an old address: files, mounts, API objects, routes and clients.
+# It only reads.
 #
 # A finding is one line of "URGENCY CATEGORY PLACE", separated by tabs. The urgency is:
 #   now        Whatever reads it is cut off when the address is removed.
 #   later      It does no harm for now.
 #   unchecked  A search has failed, so there may be more.
 
-# show_references [ADDRESS...]
-# By default, it searches for the old address of every member that moves.
-# shellcheck disable=SC2120 # runbook.sh passes addresses.
+# What read_references has found, as judge_references prints it.
+found_references=''
+has_read_references=no
+
+# show_references [ADDRESS]
+# By default, it lists all old addresses.
+# shellcheck disable=SC2120 # runbook.sh passes an address.
 show_references() {
   local findings
 
-  findings=$(find_references "$@" 9>&- | tr -c '[:print:]\n\t' '?' | sort -V | uniq) || true
+  read_references "$@"
+  findings=$(list_findings "$@" 9>&- | tr -c '[:print:]\n\t' '?' | sort -V | uniq) || true
   print_findings now 'Update these before the old address is removed:' "$findings"
   print_findings later 'Update these when convenient:' "$findings"
   if [[ $'\n'$findings == *$'\nunchecked\t'* ]]; then
@@ -39,25 +44,24 @@ finding() {
   printf '%s\t%s\t%s\n' "$1" "$2" "${3//[^[:print:]]/?}"
 }
 
-# find_references [ADDRESS...]
+# list_findings [ADDRESS]
 # This runs in a subshell. A search that fails is reported, and the next one follows.
-find_references() {
-  local addresses=$*
+list_findings() {
+  local -a values
 
   set +o errexit
   shopt -s nocasematch
-  if (($# == 0)); then
-    addresses=$(addresses_left new)
-  fi
-  # These networks contain an old address but not the new one, for example 192.168.100.0/24.
-  if [[ -s $HERE/old-networks.txt ]]; then
-    addresses+=" $(<"$HERE/old-networks.txt")"
-  fi
+  while IFS=$'\t' read -ra values; do
+    if [[ ${values[0]-} == unsearched ]]; then
+      finding unchecked 'Files and API objects' "${values[1]}: ${values[2]}"
+    elif ((${#values[@]} > 0)); then
+      describe_reference "${values[0]}" "${values[@]:3}"
+    fi
+  done <<<"$found_references"
 
-  search_files "$addresses"
-  if [[ $ROLE != worker && -n $API_PORT ]]; then
-    search_configmaps "$addresses"
-    search_objects_once "$addresses" "$#"
+  if has_api_access && ! searches_objects "$@"; then
+    finding later 'Policies, webhooks and other API objects' \
+      "these are listed on $(object_searcher)"
   fi
   if [[ $ROLE == member && $OLD != "$NEW" ]]; then
     # With "host_network: auto", the runbook moves the routes itself.
@@ -68,73 +72,61 @@ find_references() {
   fi
 }
 
-# report_matches ADDRESSES PLACE TEXT
-# This list stops nothing, so it also has names such as 192.0.2.1.nip.io, which no phase rewrites.
-report_matches() {
-  local addresses=$1 place=$2 text=$3
-  local bare_ports=0
-  local found address category
+# describe_reference DEADLINE CATEGORY RULE KIND RESOURCE NAME FIELD ADDRESS
+describe_reference() {
+  local deadline=$1 category=$2 rule=$3 kind=$4 resource=$5 name=$6 field=$7 address=$8
+  local place="$kind $name" detail='' urgency=now
 
-  if [[ $place == *haproxy* ]]; then
-    bare_ports=1
+  case $deadline in
+    *-objects) return 0 ;;
+    later) urgency=later ;;
+  esac
+  if [[ $resource == file ]]; then
+    place=$name
+    detail=:$field
+  elif [[ $field != - && $rule != kubeadm-configmap ]]; then
+    detail=" $field"
   fi
-  found=$(find_addresses "$text" "$addresses" -v embedded=1 -v bare_ports="$bare_ports")
-  for address in $found; do
-    if ! is_handled_by_runbook "${place%:*}" "$address" "$text"; then
-      category=$(category_of "${place%:*}" "$text")
-    elif [[ $MOVES_CLUSTER == yes ]]; then
-      # blocking_references.sh checks these at the right time.
-      continue
-    elif [[ $place == /* && $(completed_phases "$STATE/journal.jsonl") == *' move '* ]]; then
-      category='now Changed back after the move. Run: bash runbook.sh apply move'
-    else
-      continue
-    fi
-    finding "${category%% *}" "${category#* }" "$place: $address"
-  done
-}
 
-# line_filter ADDRESSES
-# Prints a pattern with which grep quickly selects the lines for report_matches.
-line_filter() {
-  # shellcheck disable=SC2086 # One address per word.
-  address_pattern $1
+  if ! is_handled_by_runbook "$place" "$address" "$field"; then
+    finding "$urgency" "$category" "$place$detail: $address"
+  # In a move of the whole cluster, blocking_references.sh checks these at the right time.
+  elif [[ $MOVES_CLUSTER == no && $resource == file ]] &&
+    [[ $(completed_phases "$STATE/journal.jsonl") == *' move '* ]]; then
+    finding now 'Changed back after the move. Run: bash runbook.sh apply move' \
+      "$place$detail: $address"
+  fi
 }
 
 # ---------------------------------------------------------------------------------------- searches
 
-# search_files ADDRESSES
-search_files() {
-  local addresses=$1
-  local directory file match
+# read_references [ADDRESS]
+# Searches only once in a run.
+read_references() {
+  local rules
 
-  if ! directory=$(mktemp -d); then
-    finding unchecked 'Files' 'no temporary directory could be created'
-    return
+  if [[ $has_read_references == yes ]]; then
+    return 0
   fi
-  # With thousands of nodes, the pattern is too long for a command line.
-  line_filter "$addresses" >"$directory/pattern"
-  list_searchable_files >"$directory/files"
-  # find also fails for a directory that does not exist. Status 124 comes from timeout.
-  if (($? == 124)); then
-    finding unchecked 'Files' 'the search was stopped after 60 s'
+  has_read_references=yes
+  if ! rules=$(cat "$HERE/reference-rules.txt") || [[ ! -f $HERE/reference-scope.txt ]]; then
+    found_references=$(unsearched results 'this copy of the folder is incomplete')
+    return 0
   fi
-
-  # grep prints "FILE", a null byte, and "LINE_NUMBER:TEXT".
-  while IFS= read -r -d '' file && IFS= read -r match; do
-    report_matches "$addresses" "$file:${match%%:*}" "${match#*:}"
-  done < <(
-    sort -zu "$directory/files" |
-      nice xargs -0r grep -IHZniE -f "$directory/pattern" 2>"$directory/errors"
-  )
-  if [[ -s $directory/errors ]]; then
-    finding unchecked 'Files' "$(head -n 1 "$directory/errors")"
-  fi
-  rm -rf "$directory"
+  found_references=$(
+    search_everything "$rules" "$@" 9>&- | judge_references "$rules" <(scope_lines "$@")
+  ) || found_references+=$'\n'$(unsearched results 'the search has failed')
 }
 
-# Private keys are not opened.
-list_searchable_files() {
+# scope_lines [ADDRESS]
+scope_lines() {
+  # shellcheck disable=SC2016 # This is awk.
+  query awk -v only="${1-}" '$1 != "move" || only == "" || $2 == only' "$HERE/reference-scope.txt"
+}
+
+# search_everything RULES [ADDRESS]
+search_everything() {
+  local rules=$1
   # Matches: - --audit-webhook-config-file=/srv/webhook.conf
   local file_flag="^ *- [\"']?--[a-z-]*(config|webhook)[a-z-]*=(/[^\"' ]+).*"
   local -a roots=(
@@ -145,103 +137,52 @@ list_searchable_files() {
   mapfile -t -O "${#roots[@]}" roots < <(
     sed -nE "s#$file_flag#\\2#p" "$MANIFESTS/kube-apiserver.yaml" 2>/dev/null
   )
-  timeout 60 find -H "${roots[@]}" -maxdepth 5 \
-    \( -path "${HERE%/hosts/"$HOST"}" -o -path '/var/lib/kubelet/*/*' \
-    -o -name .git -o -name '*cache' \) -prune -o \
-    -type f -size -1024k ! -name '*.key' ! -name '*-key.pem' ! -name '*.log' \
-    ! -name '.*_history' ! -name known_hosts -print0 2>/dev/null
+  search_files "$rules" "${HERE%/hosts/"$HOST"}" "${roots[@]}"
+  search_mounts "$rules" /proc/mounts
+  # A move of the whole cluster has its own checks for these ConfigMaps.
+  if has_api_access && [[ $MOVES_CLUSTER == no ]]; then
+    search_configmaps "$rules"
+  fi
+  if has_api_access && searches_objects "${@:2}"; then
+    search_objects "$rules" 600
+  fi
 }
 
-# search_configmaps ADDRESSES
+has_api_access() {
+  [[ $ROLE != worker && -n $API_PORT ]]
+}
+
+# searches_objects [ADDRESS]
+# The search for all old addresses loads the API, so only one host runs it.
+searches_objects() {
+  (($# > 0)) || [[ $HOST == "$(object_searcher)" ]]
+}
+
+object_searcher() {
+  if [[ $ROLE == apiserver ]]; then
+    printf '%s\n' "${API_SERVERS[0]}"
+  else
+    printf '%s\n' "${active_members[0]}"
+  fi
+}
+
+# search_configmaps RULES
 # These three matter most, so they are read without kubectl, on every host.
 search_configmaps() {
-  local addresses=$1
+  local rules=$1
   local name json
 
   if ! ready_api_address >/dev/null; then
-    finding unchecked "kubeadm's ConfigMaps" 'kube-apiserver is not ready on this host'
-    return
+    unsearched "kubeadm's ConfigMaps" 'kube-apiserver is not ready on this host'
+    return 0
   fi
   for name in "${KUBEADM_CONFIGMAPS[@]}"; do
     if json=$(configmap_json admin_api "$name"); then
-      report_matches "$addresses" "ConfigMap $name" "$json"
+      printf '%s\t-:%s\n' "$name" "${json//$'\n'/ }" | scan_lines "$rules" ConfigMap configmaps
     else
-      finding unchecked "kubeadm's ConfigMaps" "$name cannot be read$(request_error)"
+      unsearched "kubeadm's ConfigMaps" "$name cannot be read$(request_error)"
     fi
   done
-}
-
-# search_objects_once ADDRESSES ADDRESS_COUNT
-# The search for all old addresses loads the API, so only one host runs it.
-search_objects_once() {
-  local addresses=$1 address_count=$2
-  local searcher=${active_members[0]}
-
-  if [[ $ROLE == apiserver ]]; then
-    searcher=${API_SERVERS[0]}
-  fi
-  if [[ $HOST == "$searcher" ]] || ((address_count > 0)); then
-    search_objects "$addresses"
-  else
-    finding later 'Policies, webhooks and other API objects' "these are listed on $searcher"
-  fi
-}
-
-# search_objects ADDRESSES
-search_objects() {
-  local addresses=$1
-  local directory place text cause
-
-  if ! directory=$(mktemp -d); then
-    finding unchecked 'API objects' 'no temporary directory could be created'
-    return
-  fi
-  # A failure of one kind does not stop kubectl from printing the others.
-  if ! list_objects "$directory" >"$directory/objects" 2>"$directory/errors"; then
-    # kubectl also prints a warning for each deprecated kind. It prints no error after a timeout.
-    cause=$(sed '/^Warning: /d' "$directory/errors" | tail -n 1)
-    finding unchecked 'Policies, webhooks and other API objects' \
-      "kubectl has failed: ${cause:-it has printed no error, so it has probably timed out}"
-  fi
-
-  while IFS=$'\t' read -r place text; do
-    # The API servers maintain the Service and the Endpoints named "kubernetes" themselves.
-    if [[ $place != *' default/kubernetes' ]]; then
-      report_matches "$addresses" "${place/ \// }" "$text"
-    fi
-  done < <(
-    grep -E $'^[A-Za-z0-9]+ [^ ]+\t' "$directory/objects" | grep -iE -f <(line_filter "$addresses")
-  )
-  rm -rf "$directory"
-}
-
-# list_objects CACHE_DIRECTORY
-# Prints "KIND NAMESPACE/NAME", a tab and the object. It fails if any query has failed.
-list_objects() {
-  # Nodes, pods and the like follow by themselves. Secrets are never read.
-  local skipped='^(events|pods|nodes|secrets|leases|endpointslices|replicasets'
-  skipped+='|controllerrevisions|ciliumnodes|ciliumendpoints|ipamblocks)([.]|$)'
-  local name='{.metadata.namespace}/{.metadata.name}{"\t"}'
-  # Without a cache, kubectl up to 1.25 repeats its discovery for every kind, which takes minutes.
-  local -a kubectl=(
-    timeout 60 kubectl --kubeconfig="$KUBERNETES/admin.conf" --cache-dir="$1" --request-timeout=10s
-  )
-  local kinds pods
-  local status=0
-
-  kinds=$("${kubectl[@]}" api-resources --verbs=list -o name) || status=1
-  kinds=$(grep -vE "$skipped" <<<"$kinds" | paste -sd ,)
-  if [[ -z $kinds ]]; then
-    return 1
-  fi
-  "${kubectl[@]}" get "$kinds" -A \
-    -o jsonpath="{range .items[*]}{.kind} $name{@}{\"\\n\"}{end}" || status=1
-
-  # The exception among pods: the load balancer that Sealos runs on each worker.
-  pods=$("${kubectl[@]}" get pods -n kube-system \
-    -o jsonpath="{range .items[*]}Pod $name{.spec.containers}{\"\\n\"}{end}") || status=1
-  grep '^Pod [^[:blank:]]*lvscare' <<<"$pods"
-  return "$status"
 }
 
 search_routes() {
@@ -267,16 +208,16 @@ search_clients() {
   done | sed -n 1,20p
 }
 
-# -------------------------------------------------------------------------------------- categories
+# -------------------------------------------------------------------------- what the runbook edits
 
-# is_handled_by_runbook PLACE ADDRESS TEXT
+# is_handled_by_runbook PLACE ADDRESS LINE_NUMBER
 is_handled_by_runbook() {
-  local place=$1 address=$2 text=$3
+  local place=$1 address=$2 line=$3
   # Matches the settings that `move` rewrites: "server: ", "--node-ip=", "healthzBindAddress: ".
   local setting='(server|address|node-ip)[:= ]'
 
   if [[ $ROLE == apiserver && $place == "$MANIFESTS/kube-apiserver.yaml" ]]; then
-    [[ $text == *--etcd-servers=* ]]
+    [[ $(sed -n "${line}p" "$place") == *--etcd-servers=* ]]
     return
   fi
   if [[ $MOVES_CLUSTER == yes ]] && is_edited_in_cluster_move "$place"; then
@@ -288,16 +229,22 @@ is_handled_by_runbook() {
       has_own_phase cluster || contains_word cluster ${STANDBY_PHASES[@]+"${STANDBY_PHASES[@]}"}
       ;;
     /etc/hosts)
-      [[ $UPDATES_HOSTS_FILE == yes && $address == "$OLD" ]]
+      [[ $UPDATES_HOSTS_FILE == yes ]] && is_old_address "$address"
       ;;
     *)
       if is_reviewed_file "$place"; then
         new_version_lacks "$place" "$address"
       else
-        [[ $address == "$OLD" && $text =~ $setting ]] && is_rewritten_by_move "$place"
+        is_old_address "$address" && is_rewritten_by_move "$place" &&
+          [[ $(sed -n "${line}p" "$place") =~ $setting ]]
       fi
       ;;
   esac
+}
+
+# The search prints an IPv6 address as the file spells it.
+is_old_address() {
+  [[ $1 == "$OLD" ]] || { [[ $1 == *:* ]] && is_one_of_addresses "$1" "$OLD"; }
 }
 
 is_edited_in_cluster_move() {
@@ -331,62 +278,5 @@ is_rewritten_by_move() {
         /etc/default/kubelet $(kubelet_files)
       ;;
     *) return 1 ;;
-  esac
-}
-
-# category_of PLACE TEXT
-# Prints the urgency and the category. It goes by names, so it can be wrong.
-category_of() {
-  local place=$1 text=$2
-
-  if [[ $place == /* ]] && is_backup_file "$place"; then
-    echo 'later Backup copies, which nothing reads'
-  elif is_balancer_file "$place"; then
-    echo 'now Load balancers'
-  elif [[ $text == *IPAddressAllow* ]]; then
-    echo 'now Firewalls and network policies'
-  elif [[ $text == *etcd[_-]endpoints* && $place != 'ConfigMap kube-system/kubeadm-config' ]]; then
-    echo 'now Network plugin and BGP'
-  else
-    category_by_name "$place"
-  fi
-}
-
-category_by_name() {
-  case $1 in
-    'ConfigMap kube-system/kubeadm-config' | 'ConfigMap kube-public/cluster-info' | \
-      'ConfigMap kube-system/kube-proxy')
-      echo "now kubeadm's ConfigMaps"
-      ;;
-    /etc/hosts.* | *firewalld* | *ufw* | *tables* | *polic[iy]* | *networkset* | \
-      *hostendpoint* | *cidrgroup*)
-      echo 'now Firewalls and network policies'
-      ;;
-    /etc/hosts | /etc/resolv.conf | *dnsmasq* | /etc/unbound* | /etc/bind* | /etc/named* | \
-      *coredns | *nodelocaldns)
-      echo 'now Host names and DNS'
-      ;;
-    /etc/kubernetes/*.conf | "$MANIFESTS"/* | *kube-apiserver* | machine*)
-      echo 'now Kubernetes settings that this change does not rewrite'
-      ;;
-    /etc/environment* | /etc/apt/* | *system.conf* | *proxy* | *kubelet*)
-      echo 'now Proxy settings such as NO_PROXY'
-      ;;
-    *webhook* | customresourcedefinition* | apiservice*)
-      echo 'now Webhook URLs'
-      ;;
-    *calico* | *cilium* | *ovn* | /etc/cni/* | *kubernetes-services-endpoint | *bgp*)
-      echo 'now Network plugin and BGP'
-      ;;
-    /etc/containerd* | /etc/docker* | /etc/containers* | /etc/crio* | persistentvolume* | \
-      storageclass* | *ceph* | /etc/fstab | /etc/exports*)
-      echo 'now Registries and storage'
-      ;;
-    /etc/netplan* | /etc/network* | /etc/sysconfig/network* | /etc/systemd/network* | *cloud*)
-      echo 'later Network configuration, which brings the old address back at the next boot'
-      ;;
-    *)
-      echo 'later Other places'
-      ;;
   esac
 }

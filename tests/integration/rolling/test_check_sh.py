@@ -13,6 +13,7 @@ from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.command_audit import BASH_ERROR
 from harness.scenario import Host, hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
+from tests.support.api_objects import CONTROLLED, api_object, listing_kubectl, nfs_volume, policy
 
 URGENT, NOT_URGENT = "Update these before the old address is removed:", "Update these when convenient:"
 UNCHECKED = "NOT CHECKED. Search these yourself:"
@@ -76,31 +77,23 @@ FILE_REFERENCES = [
 ]
 # The expected reference and category of each object that FAKE_KUBECTL prints with an old address.
 OBJECT_REFERENCES = [
-    ("ConfigMap kube-system/cilium-config: 192.168.100.11", NETWORK_PLUGIN),
-    ("DaemonSet kube-system/canal: 192.168.100.11", NETWORK_PLUGIN),
-    ("Pod kube-system/kube-sealos-lvscare-worker1: 192.168.100.10", "Load balancers"),
-    ("NetworkPolicy default/to-api: 192.168.100.0/24", FIREWALLS),
-    ("PersistentVolume nfs: 192.168.100.12", "Registries and storage"),
+    ("ConfigMap kube-system/cilium-config /data/k8sServiceHost: 192.168.100.11", NETWORK_PLUGIN),
+    ("Pod kube-system/kube-sealos-lvscare-worker1 /spec/args/0: 192.168.100.10", "Load balancers"),
+    ("NetworkPolicy default/to-api /spec/egress/0/to/0/ipBlock/cidr: 192.168.100.0/24", FIREWALLS),
+    ("PersistentVolume nfs /spec/nfs/server: 192.168.100.12", "Registries and storage"),
     ("ConfigMap kube-system/kube-proxy: 192.168.100.10", "kubeadm's ConfigMaps"),
 ]
-FAKE_KUBECTL = r"""#!/usr/bin/env bash
-net=192.168.100
-case " $* " in
-  *' api-resources '*) printf '%s\n' secrets configmaps networkpolicies.networking.k8s.io ;;
-  *' get configmaps,networkpolicies.networking.k8s.io -A '*)
-    printf 'ConfigMap kube-system/kube-proxy\t{"x":"secret\\n%s:6443"}\n' "$net.10"
-    printf 'ConfigMap kube-system/cilium-config\t{"k8sServiceHost":"%s"}\n' "$net.11"
-    printf 'DaemonSet kube-system/canal\t{"args":["--etcd-endpoints=https://%s:2379"]}\n' "$net.11"
-    printf 'PersistentVolume /nfs\t{"server":"%s"}\n' "$net.12"
-    printf 'NetworkPolicy default/other\t{"cidr":"%s/32"}\n' "$net.110"
-    printf 'NetworkPolicy default/to-api\t{"cidr":"%s/24"}\n' "$net.0"
-    ;;
-  *' get pods -n kube-system '*)
-    printf 'Pod kube-system/kube-sealos-lvscare-worker1\t[{"args":["care","--rs","%s:6443"]}]\n' "$net.10"
-    printf 'Pod kube-system/etcd-master2\t[{"command":["--listen-peer-urls=https://%s:2380"]}]\n' "$net.11"
-    ;;
-esac
-"""
+FAKE_KUBECTL = listing_kubectl(
+    [
+        api_object("ConfigMap", "kube-system/kube-proxy", data={"x": "secret\n192.168.100.10:6443"}),
+        api_object("ConfigMap", "kube-system/cilium-config", data={"k8sServiceHost": "192.168.100.11"}),
+        api_object("Pod", "kube-system/kube-sealos-lvscare-worker1", CONTROLLED, spec={"args": ["192.168.100.10"]}),
+        api_object("Pod", "kube-system/etcd-master2", CONTROLLED, spec={"args": ["https://192.168.100.11:2380"]}),
+        nfs_volume("nfs", "192.168.100.12"),
+        policy("default/other", "192.168.100.110/32"),
+        policy("default/to-api", "192.168.100.0/24"),
+    ]
+)
 PHASE_END_EVENT = '{"at":"x","event":"end","verb":"apply","phase":"%s","step":"","result":"","exit":0,"ms":1}\n'
 CLUSTER_STATE_DIRECTORY = "/var/lib/etcd-renumber/test"
 
@@ -193,12 +186,12 @@ def test_a_reference_is_listed_by_category_without_the_rest_of_its_line(simulati
 
 def test_a_failed_search_of_objects_is_reported(simulation: SimulatedChange) -> None:
     failing_kubectl = (
-        FAKE_KUBECTL + """[[ " $* " != *' -A '* ]] || { echo 'conversion webhook failed' >&2; exit 1; }\n"""
+        FAKE_KUBECTL + """[[ " $* " != *'/pods?'* ]] || { echo 'conversion webhook failed' >&2; exit 1; }\n"""
     )
     simulation["master1"].write_text("/usr/local/sbin/kubectl", failing_kubectl, 0o755)
     references = references_of(run_check_sh(simulation, "master1", "addresses").out)
-    assert references["kubectl has failed: conversion webhook failed"][0] == UNCHECKED
-    assert "PersistentVolume nfs: 192.168.100.12" in references
+    assert references["pods: conversion webhook"][0] == UNCHECKED
+    assert "PersistentVolume nfs /spec/nfs/server: 192.168.100.12" in references
 
 
 def test_a_subnet_that_also_contains_the_new_address_is_not_listed(simulation: SimulatedChange, tmp_path: Path) -> None:

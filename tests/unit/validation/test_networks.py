@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import shutil
-from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.inputs.mapping import load
-from etcd_renumber.model.change import Cluster
-from etcd_renumber.model.mapping import ApiAddress, Worker
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.ranges import old_networks_of
+from etcd_renumber.model.reference_scope import Scope
+from etcd_renumber.model.references import Reference
+from etcd_renumber.planning.references import scope_of
 from etcd_renumber.validation.validator import validate_cluster
 from harness.paths import EXAMPLE
 from harness.scenario import Host, hosts, make_scenario, render_scenario
@@ -128,38 +127,21 @@ def test_the_proxy_of_an_etcd_service_is_checked(tmp_path: Path) -> None:
     assert problem == Expected("no-proxy-misses-new-address", "etcd.env of master2", place=str(env))
 
 
+def is_reference(scope: Scope, address: object) -> bool:
+    return scope.concerns(Reference("other-file", "file", "file", "/etc/a", "1", str(address)))
+
+
 @pytest.mark.parametrize(("old", "new"), [("10.1.2.3", "192.168.0.3"), ("2001:db8:1::a", "2001:db8:2::a")])
-def test_check_searches_for_exactly_the_ranges_that_a_host_leaves(old: str, new: str, tmp_path: Path) -> None:
-    networks = old_networks_of(make_scenario(tmp_path, [Host("master1", old, new)]).change.cluster)
+def test_exactly_the_ranges_that_a_host_leaves_are_references(old: str, new: str, tmp_path: Path) -> None:
+    scope = make_scenario(tmp_path, [Host("master1", old, new)]).change.reference_scope
     for length in range(ip_address(old).max_prefixlen):
         network = ip_network((old, length), strict=False)
-        assert (str(network) in networks) == (ip_address(new) not in network)
+        assert is_reference(scope, network) == (ip_address(new) not in network)
 
 
-def test_check_does_not_search_for_the_pod_range(tmp_path: Path) -> None:
+def test_the_pod_range_is_no_reference(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "e")
-    assert "192.168.96.0/21" in old_networks_of(load(tmp_path / "e"))
+    assert is_reference(scope_of(load(tmp_path / "e"), ()), "192.168.96.0/21")
     file = tmp_path / "e/facts/master3/manifests/kube-controller-manager.yaml"
     file.write_text(file.read_text().replace("--cluster-cidr=", "--cluster-cidr=192.168.96.0/21,"))
-    assert "192.168.96.0/21" not in old_networks_of(load(tmp_path / "e"))
-
-
-def with_moves(workers: int, **keys: object) -> Cluster:
-    """Return the example with workers that move from 10.1.0.0/16 to 10.2.0.0/16."""
-    cluster = load(EXAMPLE)
-    old, new = ip_address("10.1.0.10"), ip_address("10.2.0.10")
-    entries = tuple(Worker(f"worker{n}", "master1", (), old + n, new + n) for n in range(workers))
-    return replace(cluster, mapping=replace(cluster.mapping, workers=entries, **keys))
-
-
-def test_the_ranges_that_workers_and_the_api_leave_are_searched_too() -> None:
-    api = ApiAddress(ip_address("203.0.113.10"), ip_address("198.51.100.10"))
-    networks = set(old_networks_of(with_moves(2, api_address=api)))
-    assert {OLD, "10.1.0.0/16", "10.1.0.8/29", "203.0.113.0/24"} <= networks
-    assert "10.0.0.0/8" not in networks
-
-
-def test_thousands_of_workers_give_a_short_list_of_their_wider_ranges() -> None:
-    networks = old_networks_of(with_moves(5000))
-    assert {"10.1.0.0/16", "10.1.19.0/24", "192.168.100.8/30"} <= set(networks)
-    assert len(networks) < 600
+    assert not is_reference(scope_of(load(tmp_path / "e"), ()), "192.168.96.0/21")

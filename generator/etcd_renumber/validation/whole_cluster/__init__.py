@@ -15,14 +15,16 @@ from etcd_renumber.validation.whole_cluster.api_address import check_api_address
 from etcd_renumber.validation.whole_cluster.config_files import check_config_files
 from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
 from etcd_renumber.validation.whole_cluster.nodes import check_nodes
+from etcd_renumber.validation.whole_cluster.references import check_references
 from etcd_renumber.validation.whole_cluster.survey import survey_of
 
 MEMBERS_ONLY_HINT = "change the addresses of the members without these keys, and move the other hosts manually"
 
 
 def check_whole_cluster_keys(mapping: Mapping) -> Iterator[Problem]:
-    """Yield the problems that need no facts. There are none if only members move."""
+    """Yield the problems that need no facts."""
     if not mapping.moves_cluster:
+        yield from _check_keys_without_effect(mapping)
         return
     yield from _check_unsupported_keys(mapping)
     without_address = [(number, worker.name) for number, worker in enumerate(mapping.workers) if not worker.old]
@@ -57,8 +59,27 @@ def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
         )
         return
     survey = survey_of(cluster)
-    for check in (check_nodes, check_host_networks, check_api_address, check_config_files, check_addons):
+    for check in (
+        check_nodes,
+        check_host_networks,
+        check_api_address,
+        check_config_files,
+        check_addons,
+        check_references,
+    ):
         yield from check(survey)
+
+
+def _check_keys_without_effect(mapping: Mapping) -> Iterator[Problem]:
+    for key, is_used in (("objects", mapping.objects == "all"), ("allow_references", mapping.allow_references)):
+        if is_used:
+            yield Problem(
+                "only the members move, so references in the applications' objects are only listed",
+                *location_of(mapping, key),
+                "to have them checked and rewritten, move the whole cluster: `collect --to` writes such a mapping",
+                "warning",
+                code="references-only-listed",
+            )
 
 
 def _check_unsupported_keys(mapping: Mapping) -> Iterator[Problem]:

@@ -4,6 +4,14 @@
 # The IDs from the command line.
 allowed_references=()
 
+# The IDs from allow_references in the mapping.
+accepted_references=()
+
+# accepted_reference ID
+accepted_reference() {
+  accepted_references+=("$1")
+}
+
 # Refuses with the latest problem, unless the operator has confirmed this step, now or earlier.
 # This is for what a host cannot find out. A manual step that is known to be open uses refuse.
 refuse_unless_confirmed() {
@@ -31,7 +39,9 @@ is_confirmed() {
 blocking_reference() {
   local id=$1 text=$2
 
-  if contains_word "$id" ${allowed_references[@]+"${allowed_references[@]}"}; then
+  if contains_word "$id" ${accepted_references[@]+"${accepted_references[@]}"}; then
+    note "WARNING: accepted in the mapping: $text [$id]"
+  elif contains_word "$id" ${allowed_references[@]+"${allowed_references[@]}"}; then
     note "WARNING: allowed by the operator: $text [$id]"
     phase_result=confirmed
     append_to_state_file "$STATE/allowed-references" "$id"

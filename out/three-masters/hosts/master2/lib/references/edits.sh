@@ -1,0 +1,202 @@
+# shellcheck shell=bash
+# The reviewed edits of "objects: all", their preconditions and their rollback.
+#
+# An edit is "ACTION RESOURCE NAME FIELD OLD NEW". patches.sh describes add, remove and replace.
+# With assign, MetalLB gives a Service the new address. Its FIELD is the one in which the Service
+# requests an address, or "-".
+#
+# Each edit is noted before it is made. A rollback reverts only those, so that it leaves alone what
+# the user has changed.
+
+readonly ASSIGNED_ADDRESS='/status/loadBalancer/ingress/*/ip'
+
+# edit_object ACTION RESOURCE NAME FIELD OLD NEW
+edit_object() {
+  local action=$1 resource=$2 name=$3 field=$4 old=$5 new=$6
+  local marker
+
+  marker=$(marker_of "$@")
+  if [[ $action == assign ]]; then
+    if needs_patch replace services "$name" "$ASSIGNED_ADDRESS" "$old" "$new"; then
+      remember "$marker" "$*"
+    elif ! is_remembered "$marker"; then
+      note "ok: the Service $name does not have $old"
+      return 0
+    fi
+    assign_address "$name" "$field" "$old" "$new"
+  elif needs_patch "$@"; then
+    remember "$marker" "$*"
+    run patch_object "$@"
+  else
+    note "ok: nothing to $action for $old in $resource $name"
+  fi
+}
+
+# revert_object ACTION RESOURCE NAME FIELD OLD NEW
+revert_object() {
+  local action=$1 resource=$2 name=$3 field=$4 old=$5 new=$6
+  local marker
+
+  marker=$(marker_of "$@")
+  if ! is_remembered "$marker"; then
+    note "This host has no edit of $old in $resource $name to revert."
+    return 0
+  fi
+  case $action in
+    add) patch_if_needed remove "$resource" "$name" "$field" "$new" "$old" ;;
+    remove) patch_if_needed add "$resource" "$name" "$field" "$new" "$old" ;;
+    replace) patch_if_needed replace "$resource" "$name" "$field" "$new" "$old" ;;
+    assign) assign_address "$name" "$field" "$new" "$old" ;;
+  esac
+  forget "$marker"
+}
+
+# marker_of EDIT...
+marker_of() {
+  printf 'edit-%.16s\n' "$(sha256sum <<<"$*")"
+}
+
+# needs_patch ACTION RESOURCE NAME FIELD FROM TO
+needs_patch() {
+  local patch
+
+  if ! patch=$(with_retries patch_for "$@"); then
+    object_is_unreadable "$2" "$3"
+    refuse $((commands_run > 0 ? 5 : 3))
+  fi
+  [[ -n $patch ]]
+}
+
+patch_if_needed() {
+  if needs_patch "$@"; then
+    run patch_object "$@"
+  fi
+}
+
+# object_is_unreadable RESOURCE NAME
+object_is_unreadable() {
+  problem kubectl-failed "kubectl cannot read $1 $2$(request_error)"
+}
+
+# ------------------------------------------------------------------------- LoadBalancer addresses
+
+# assign_address NAME FIELD FROM TO
+assign_address() {
+  local name=$1 field=$2 from=$3 to=$4
+  local goal="the Service $name has the address $to"
+
+  if [[ $field != - ]]; then
+    patch_if_needed replace services "$name" "$field" "$from" "$to"
+    wait_for 120 "$goal" service_has_address "$name" "$to"
+    return 0
+  fi
+  # A Service keeps its address for as long as a pool contains it, so the request can be removed.
+  if ! service_has_address "$name" "$to" ||
+    needs_patch replace services "$name" /spec/loadBalancerIP "$from" "$to"; then
+    patch_if_needed set services "$name" /spec/loadBalancerIP "$from" "$to"
+  fi
+  wait_for 120 "$goal" service_has_address "$name" "$to"
+  patch_if_needed unset services "$name" /spec/loadBalancerIP "$from" "$to"
+}
+
+# service_has_address NAME ADDRESS
+# It also succeeds for a Service that has been deleted.
+service_has_address() {
+  local name=$1 address=$2
+  local assigned
+
+  if ! assigned=$(kubectl_on get services "$name" --ignore-not-found \
+    --output='jsonpath={.kind} {.status.loadBalancer.ingress[*].ip}'); then
+    object_is_unreadable services "$name"
+    return 1
+  fi
+  if [[ $assigned == Service* ]] && ! mentions "$assigned" "$address"; then
+    problem service-address-not-assigned "MetalLB has not assigned $address to the Service $name"
+    hint "See why: kubectl describe service -n ${name/\// }"
+    return 1
+  fi
+}
+
+# require_unused_service_address NAME ADDRESS
+require_unused_service_address() {
+  local name=$1 address=$2
+
+  if contains_word "$address" "${NEW_ADDRESS[@]}" || service_has_address "$name" "$address"; then
+    return 0
+  fi
+  solicit_neighbour "$address"
+  if [[ $(port_state "$address" 1) == open ]] || is_neighbour "$address"; then
+    problem address-in-use "a machine answers on $address, the new address of the Service $name"
+    hint 'Free that address. If this is only a router with proxy ARP, add --confirm.'
+    refuse_unless_confirmed
+  fi
+}
+
+# ----------------------------------------------------------------------------------- preconditions
+
+# require_editable_objects RESOURCE NAME...
+# After an outage, a webhook may still be starting.
+require_editable_objects() {
+  local name
+
+  for name in "${@:2}"; do
+    require_within 30 is_editable "$1" "$name"
+  done
+}
+
+# is_editable RESOURCE NAME
+# The API server calls its webhooks for a dry run too.
+is_editable() {
+  local resource=$1 name=$2
+  local cause found
+
+  if kubectl_on patch "$resource" "$name" --type=merge --patch='{}' --dry-run=server \
+    >/dev/null; then
+    return 0
+  fi
+  cause=$(request_error)
+  if found=$(kubectl_on get "$resource" "$name" --ignore-not-found --output=name) &&
+    [[ -z $found ]]; then
+    return 0
+  fi
+  problem object-not-editable "the API rejects an edit of $resource $name$cause"
+  hint 'If a webhook is named, check its pods and its rules.'
+  return 1
+}
+
+# require_listening_endpoint RESOURCE NAME FIELD OLD NEW
+require_listening_endpoint() {
+  local resource=$1 name=$2 field=$3 new=$5
+  local id=listener:$resource/$name
+  local endpoint_ports port protocol
+
+  if ! needs_patch replace "$@"; then
+    return 0
+  fi
+  if ! endpoint_ports=$(with_retries ports_of_endpoint "$resource" "$name" "$field"); then
+    object_is_unreadable "$resource" "$name"
+    refuse 3
+  fi
+  while read -r port protocol; do
+    if [[ -z $protocol ]]; then
+      continue
+    elif [[ $protocol != TCP ]]; then
+      blocking_reference "$id" "port $port/$protocol of $resource $name cannot be tested on $new"
+    elif [[ $(port_state "$new" "$port") != open ]]; then
+      blocking_reference "$id" "the server of $resource $name does not answer on $new, port $port"
+    fi
+  done <<<"$endpoint_ports"
+  refuse_blocking_references "Make the server listen on $new too, and check its firewall."
+}
+
+# ports_of_endpoint RESOURCE NAME FIELD
+# Prints "PORT PROTOCOL". In an Endpoints object, each subset has its own ports.
+ports_of_endpoint() {
+  local parent=''
+
+  if [[ $3 =~ ^/subsets/([0-9]+)/ ]]; then
+    parent=".subsets[${BASH_REMATCH[1]}]"
+  fi
+  kubectl_on get "$1" "$2" \
+    --output="jsonpath={range $parent.ports[*]}{.port} {.protocol}{\"\\n\"}{end}"
+}

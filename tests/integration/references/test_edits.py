@@ -1,0 +1,146 @@
+"""The search, the edits of `objects: all` and their rollback, on a real kube-apiserver.
+
+MetalLB does not run here. tests/e2e has it.
+"""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from etcd_renumber.planning.command_values import is_allowed
+from tests.support.api_objects import api_object, endpoints, nfs_volume, policy, pool, service
+from tests.support.api_server import api_server
+from tests.support.references import NEW_NODE, NODE, SearchedCluster
+
+PASSWORD = "hunter2"
+SCHEMA = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+POOL_DEFINITION = api_object(
+    "CustomResourceDefinition",
+    "ipaddresspools.metallb.io",
+    spec={
+        "group": "metallb.io",
+        "scope": "Namespaced",
+        "names": {"plural": "ipaddresspools", "kind": "IPAddressPool"},
+        "versions": [{"name": "v1beta1", "served": True, "storage": True, "schema": SCHEMA}],
+    },
+)
+# This host is in no cluster, and connects only to the API server of the test.
+FAKES = """
+for name in require_programs require_completed require_all_nodes_switched; do eval "$name() { :; }"; done
+port_state() { echo open; }
+"""
+APPLY = "widen_objects; switch_objects; narrow_objects"
+UNDO = "undo_narrow_objects; undo_switch_objects; undo_widen_objects"
+
+
+def objects_in(net, *subnets):
+    """Return the objects as they are with the nodes in this network."""
+    corefile = f'hosts {{\n{net}.51 a # "{PASSWORD}" \\ & <é>\n\t{net}.52 b\n192.168.100.60 filer\n}}\n'
+    return [
+        endpoints("default/database", f"{net}.51", "192.168.100.60"),
+        service("default/till", externalIPs=[f"{net}.51", "10.9.0.1"]),
+        policy("default/egress", f"{net}.10/32", "10.9.0.0/16", *subnets),
+        pool("default/front", f"{net}.240-{net}.250", "10.9.1.0/24"),
+        api_object("ConfigMap", "kube-system/coredns", data={"Corefile": corefile}),
+    ]
+
+
+BEFORE = objects_in("192.168.100", "192.168.100.0/24")
+AFTER = objects_in("192.168.110", "192.168.100.0/24", "192.168.110.0/24")
+
+
+def send(api, verb, objects, *options):
+    text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
+    return api.kubectl(verb, "-f", "-", *options, stdin=text).stdout
+
+
+def contents(api):
+    items = json.loads(send(api, "get", BEFORE, "--output=json"))["items"]
+    return [{key: value for key, value in item.items() if key != "metadata"} for item in items]
+
+
+def reset(api, objects):
+    send(api, "replace", objects, "--validate=false")
+    return contents(api)
+
+
+def run(cluster, code, verb="apply", status=0):
+    result = cluster.run(FAKES + code, verb)
+    assert result.returncode == status, result.stdout + result.stderr
+    return result.stdout + result.stderr
+
+
+@pytest.fixture(scope="module")
+def api(tmp_path_factory):
+    with api_server(tmp_path_factory.mktemp("api"), "1.34.3", "192.168.100.10") as server:
+        send(server, "create", [POOL_DEFINITION], "--validate=false")
+        send(server, "wait", [POOL_DEFINITION], "--for=condition=Established")
+        send(server, "create", [*BEFORE, nfs_volume("data", NODE)], "--validate=false")
+        yield server
+
+
+@pytest.fixture(scope="module")
+def cluster(api, tmp_path_factory):
+    options = f"--kubeconfig={api.kubeconfig} --cache-dir={api.folder}/cache"
+    kubectl = f'#!/bin/bash\nexec {api.programs}/kubectl "$@" {options}\n'
+    searched = SearchedCluster(tmp_path_factory.mktemp("host"), kubectl=kubectl)
+    assert searched.plan().unchecked == ()
+    return searched
+
+
+def test_the_edits_are_exact_and_idempotent_and_are_rolled_back(api, cluster):
+    after, before = reset(api, AFTER), reset(api, BEFORE)
+    output = run(cluster, APPLY)
+    assert contents(api) == after
+    assert "# patch_object" not in run(cluster, APPLY)
+    output += run(cluster, UNDO, "undo")
+    assert contents(api) == before
+
+    assert PASSWORD not in output + "".join(file.read_text() for file in (cluster.root / "state").glob("*.*"))
+    member = cluster.change.cluster.mapping.members[0]
+    commands = [line.strip("# ") for line in output.splitlines() if "# patch_object" in line]
+    assert len(commands) == 2 * len(cluster.change.cluster.references.edits)
+    for command in commands:
+        assert is_allowed(cluster.change, member, "apply", "widen-objects", command, completed=True), command
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("function", ["journal_pending_command", "journal_command"], ids=["before", "after"])
+def test_a_rollback_after_a_kill_at_any_edit_restores_every_object(function, api, cluster):
+    before = reset(api, BEFORE)
+    for count in range(1, len(cluster.change.cluster.references.edits) + 1):
+        run(cluster, f"{function}() {{ ((commands_run < {count})) || kill -KILL $$; }}; {APPLY}", status=-9)
+        run(cluster, UNDO, "undo")
+        assert contents(api) == before
+
+
+def test_a_value_that_the_user_has_changed_is_neither_edited_nor_rolled_back(api, cluster):
+    changed = reset(api, AFTER)
+    assert "# patch_object" not in run(cluster, APPLY) + run(cluster, UNDO, "undo")
+    assert contents(api) == changed
+
+
+def test_nothing_is_switched_if_a_server_does_not_listen_on_its_new_address(api, cluster):
+    before = reset(api, BEFORE)
+    output = run(cluster, "port_state() { echo refused; }; switch_objects", status=3)
+    assert "(ID listener:endpoints/default/database)" in output
+    assert contents(api) == before
+
+
+def test_the_search_follows_the_pages_of_a_list(api, cluster):
+    send(api, "create", [api_object("ConfigMap", f"default/page-{n}", data={"a": NODE}) for n in range(5)])
+    code = f"""eval "$(declare -f search_resource | sed 's/$OBJECTS_PER_PAGE/2/')"
+        search_resource "$(<reference-rules.txt)" {cluster.root} ConfigMap configmaps /api/v1/configmaps"""
+    assert run(cluster, code).count("default/page-") == 5
+
+
+def test_the_procedure_for_a_volume_changes_only_its_server(api, cluster, tmp_path):
+    settings = {"persistentVolumeReclaimPolicy": "Delete", "claimRef": {"namespace": "a", "name": "b", "uid": "c"}}
+    api.kubectl("patch", "pv/data", "-p", json.dumps({"spec": settings}))
+    before = api.get("default", "data", "pv")["spec"]
+    (volume,) = cluster.change.cluster.references.treated_as("manual")
+    environment = {**os.environ, "PATH": f"{cluster.root}/bin:{os.environ['PATH']}"}
+    subprocess.run(["bash", "-c", "\n".join(volume.commands)], cwd=tmp_path, env=environment, check=True)
+    assert api.get("default", "data", "pv")["spec"] == before | {"nfs": {"server": NEW_NODE, "path": "/a"}}
