@@ -211,6 +211,7 @@ NAMES = {
     "etcd-3.7": ("etcd", "etcdctl", "etcdutl"),
     "flannel": ("flannel",),
     "kubernetes-1.37.2": KUBERNETES,
+    "metallb": ("controller", "speaker"),
     "pause": ("pause",),
     "probe": ("probe",),
 }

@@ -34,6 +34,10 @@ VERSION_ARGUMENTS = {
     "etcdctl": ("version",), "etcdutl": ("version",), "pause": ("-v",),
     "kubeadm": ("version", "-o", "short"), "kubectl": ("version", "--client"),
 }  # fmt: skip
+# MetalLB's programs have no such argument. Go reads the version from their build information.
+WITHOUT_VERSION_ARGUMENT = ("controller", "speaker")
+# Files that are copied next to a target's programs, each as a module and a path in it.
+DATA_FILES = {"metallb": (("go.universe.tf/metallb", "config/manifests/metallb-native.yaml"),)}
 # Plug-ins that a program's main.go imports and the lab does not use. flannel's UDP backend would need a C compiler, and
 # its Tencent Cloud backend a large SDK.
 OMITTED_IMPORTS = {"github.com/flannel-io/flannel": ("/pkg/backend/udp", "/pkg/backend/tencentvpc")}
@@ -171,18 +175,31 @@ def _build(target_dir: Path, folder: Path, report: Callable[[str], None], on_cou
             target = _without_imports(go, module, work, package) if package in OMITTED_IMPORTS else package
             run([go, *arguments, "-o", str(binaries / program), target], module, environment(work))
             version = _version_of(target_dir, package)
-            output = run([str(binaries / program), *VERSION_ARGUMENTS.get(program, ("--version",))], work)
+            output = _version_output(go, binaries / program, work)
             if version not in output:
                 raise RuntimeError(f"{program} is not version {version}: {output.strip()[:200]}")
+        for dependency, path in DATA_FILES.get(target_dir.name, ()):
+            shutil.copyfile(_source_of(go, module, work, dependency) / path, binaries / Path(path).name)
         on_count(len(packages), len(packages))
         binaries.rename(folder)
 
 
+def _version_output(go: str, program: Path, work: Path) -> str:
+    """Return a text that contains the version of a built program."""
+    if program.name in WITHOUT_VERSION_ARGUMENT:
+        return run([go, "version", "-m", str(program)], work, environment(work))
+    return run([str(program), *VERSION_ARGUMENTS.get(program.name, ("--version",))], work)
+
+
+def _source_of(go: str, module: Path, work: Path, dependency: str) -> Path:
+    """Return the folder with the source of a module that `module` requires."""
+    return Path(json.loads(run([go, "mod", "download", "-json", dependency], module, environment(work)))["Dir"])
+
+
 def _without_imports(go: str, module: Path, work: Path, package: str) -> str:
     """Copy the program's main.go into `module` without its OMITTED_IMPORTS, and return the package to build."""
-    source = json.loads(run([go, "mod", "download", "-json", package], module, environment(work)))["Dir"]
     omitted = {f'_ "{package}{name}"' for name in OMITTED_IMPORTS[package]}
-    lines = Path(source, "main.go").read_text().splitlines(keepends=True)
+    lines = (_source_of(go, module, work, package) / "main.go").read_text().splitlines(keepends=True)
     (module / "main.go").write_text("".join(line for line in lines if line.strip() not in omitted))
     return "."
 
