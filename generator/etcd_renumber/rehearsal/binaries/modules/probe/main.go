@@ -1,11 +1,13 @@
 // The lab's workload. It answers on port 8080 and connects to a list of targets five times a second.
 //
-// Usage: probe [DIRECTORY]
+// Usage: probe [DIRECTORY] | --listen ADDRESS | --client | --webhook
 //
 // DIRECTORY/targets has one target per line: "KIND NAME HOST:PORT". The file is read again before
 // every round. Each attempt appends "ok SECONDS KIND NAME" or "failed SECONDS KIND NAME ERROR" to
 // DIRECTORY/results. SECONDS is the start of the attempt on the monotonic clock, which all nodes
 // share. Without DIRECTORY, the program only answers.
+//
+// A target can have several addresses, separated by commas. One answer is then enough.
 package main
 
 import (
@@ -13,6 +15,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"net"
@@ -34,21 +38,32 @@ const (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "--version" {
+	version := flag.Bool("version", false, "print the program's name")
+	listen := flag.String("listen", ":8080", "answer on this address")
+	client := flag.Bool("client", false, "be ready only while DATABASE_ADDRESS answers")
+	webhook := flag.Bool("webhook", false, "be an admission webhook")
+	flag.Parse()
+	switch {
+	case *version:
 		fmt.Println("probe")
 		return
+	case *client:
+		go serveReadiness(os.Getenv("DATABASE_ADDRESS"))
+	case *webhook:
+		go serveWebhook()
+	default:
+		go serve(*listen)
 	}
-	go serve()
-	if len(os.Args) > 1 {
-		go probe(os.Args[1])
+	if flag.NArg() > 0 {
+		go probe(flag.Arg(0))
 	}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)
 	<-stop
 }
 
-func serve() {
-	listener, err := net.Listen("tcp", ":8080")
+func serve(address string) {
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -84,15 +99,37 @@ func probe(directory string) {
 
 func attempt(results *os.File, kind, name, address string) {
 	started := monotonicSeconds()
-	check := expectGreeting
-	if kind == "api" {
-		check = expectAPIServer
+	var err error
+	switch kind {
+	case "api":
+		err = connect(address, expectAPIServer)
+	case "upstream-dns":
+		_, err = resolve(address)
+	default:
+		err = connectToAny(strings.Split(address, ","))
 	}
-	if err := connect(address, check); err != nil {
+	if err != nil {
 		fmt.Fprintf(results, "failed %.3f %s %s %q\n", started, kind, name, err)
 	} else {
 		fmt.Fprintf(results, "ok %.3f %s %s\n", started, kind, name)
 	}
+}
+
+// connectToAny tries all addresses at the same time, and succeeds as soon as one answers.
+func connectToAny(addresses []string) error {
+	outcomes := make(chan error, len(addresses))
+	for _, address := range addresses {
+		go func() { outcomes <- connect(address, expectGreeting) }()
+	}
+	var failures []string
+	for range addresses {
+		err := <-outcomes
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, err.Error())
+	}
+	return errors.New(strings.Join(failures, ", "))
 }
 
 // connect opens a new connection. A connection that is open may answer late on a busy machine.
