@@ -37,7 +37,7 @@ test-all: test-programs
 
 # Downloads and builds what those tests run, so that no test waits for a compiler. The results are cached.
 test-programs: prerequisites $(VENV)/ansible
-	[ "$$(id -u)" != 0 ] || $(LAB) prepare
+	[ "$$(id -u)" != 0 ] || $(LAB) prepare --applications
 	$(BIN)/python -m etcd_renumber.rehearsal.binaries.go_build etcd-3.6 etcd-3.7
 
 # The coverage of the package, and the runbook commands that no test runs.
@@ -64,9 +64,10 @@ bench: prerequisites $(VENV)/ansible
 VERSION ?= 1.34.3
 ENDPOINT ?= vip
 WORKERS ?= 2
+APPLICATIONS ?= no
 cluster: $(VENV)/made
 	@bash tests/prerequisites.sh lab $(BIN)/python
-	$(LAB) up --version $(VERSION) --endpoint $(ENDPOINT) --workers $(WORKERS)
+	$(LAB) up --version $(VERSION) --endpoint $(ENDPOINT) --workers $(WORKERS) $(if $(filter-out no,$(APPLICATIONS)),--applications)
 
 cluster-down: $(VENV)/made
 	$(LAB) down

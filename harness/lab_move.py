@@ -30,6 +30,9 @@ WORKERS = (worker(1, moves=True), worker(2, moves=True))
 NEWCOMER = NodeSpec("newcomer", ip_address("192.168.110.99"), ip_address("192.168.110.99"))
 WHOLE = ClusterSpec(CURRENT_VERSION, endpoint="vip", workers=WORKERS, new_vip="192.168.110.5", joining=(NEWCOMER,))
 SINGLE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1), endpoint="none", workers=WORKERS, joining=(NEWCOMER,))
+WHOLE_WITH_APPLICATIONS = replace(WHOLE, applications=True)
+# This is the topology of `make cluster APPLICATIONS=yes ENDPOINT=none`, so both boot the same saved cluster.
+SINGLE_WITH_APPLICATIONS = replace(SINGLE, joining=(), applications=True)
 # What a node reads at boot. Certificates keep the old addresses, and so do kubeadm's records of the installation.
 BOOT_FILES = (
     "/etc/hosts /etc/netplan /etc/haproxy /etc/keepalived /etc/default /etc/kubernetes/*.conf "
@@ -110,10 +113,13 @@ def addresses_of(spec: ClusterSpec) -> Callable[[dict[str, Any]], None]:
 
 
 @contextmanager
-def without_disruption(cluster: LabCluster) -> Iterator[tuple[Probes, ApiLoad]]:
+def without_disruption(
+    cluster: LabCluster, may_fail: tuple[str, ...] = (), may_restart: tuple[str, ...] = ()
+) -> Iterator[tuple[Probes, ApiLoad]]:
     """Require that no pod or Service connection fails in this block, no pod restarts, and no write is lost.
 
     With a single control plane node, the Service `kubernetes` fails while its API server restarts.
+    `may_fail` exempts kinds of paths, such as "loadbalancer". `may_restart` exempts pods by prefix, such as "apps/reports".
     """
     began = time.monotonic()
     with Probes(cluster) as probes, ApiLoad(cluster, writers=2, pause=0.1) as load:
@@ -128,8 +134,9 @@ def without_disruption(cluster: LabCluster) -> Iterator[tuple[Probes, ApiLoad]]:
                     print(f"{attempt.at - began:6.1f} s  {route}: {attempt.error}")
     traffic = probes.traffic()
     assert load.lost() == []
-    assert traffic.restarted == ()
-    failed = {kind: part.failed for kind, part in traffic.by_kind().items() if part.failed}
+    assert traffic.restarted is not None
+    assert [pod for pod in traffic.restarted if not pod.startswith(may_restart)] == []
+    failed = {kind: part.failed for kind, part in traffic.by_kind().items() if part.failed and kind not in may_fail}
     assert failed.keys() <= ({"api"} if len(cluster.spec.nodes) == 1 else set()), failed
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
+from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.lab_change import on_workstation
@@ -37,22 +38,9 @@ def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
     return (*cluster.spec.nodes, *cluster.spec.workers)
 
 
-def boot_with_addresses(cluster: LabCluster, side: str = "new") -> None:
-    """Cut the power of every node, give it its "new" or its "old" address alone, and boot it."""
-    nodes = running_nodes(cluster)
-    for node in nodes:
-        cluster[node.name].down()
-    for node in nodes:
-        for interface in cluster[node.name].configured_addresses():
-            cluster[node.name].remove_address(interface)
-    for node in nodes:
-        cluster[node.name].add_address(f"{getattr(node, side)}/24")
-    cluster.boot(node.name for node in nodes)
-
-
-def boot_in_new_subnet(cluster: LabCluster) -> None:
+def boot_in_new_subnet(cluster: LabCluster, keep_name_server: bool = False) -> None:
     cluster.retire_subnet(OLD_SUBNET)
-    boot_with_addresses(cluster)
+    boot_with_addresses(cluster, keep_name_server=keep_name_server)
 
 
 def plan_next_addresses(cluster: LabCluster, **addresses: str) -> None:

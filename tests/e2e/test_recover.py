@@ -12,6 +12,7 @@ from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.kubeadm import acceptance, configs
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import file_checksums
 from harness.lab_move import SINGLE, WHOLE, Move, assert_cluster_is_on
@@ -20,7 +21,6 @@ from harness.lab_recovery import (
     assert_recovered,
     assert_reports_pass,
     boot_in_new_subnet,
-    boot_with_addresses,
     change_folders,
     install_tool,
     plan_next_addresses,

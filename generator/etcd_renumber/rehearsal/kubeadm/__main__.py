@@ -14,6 +14,7 @@ import typer
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.kubeadm import acceptance, bring_up, holder, manual_steps, releases, requirements
 from etcd_renumber.rehearsal.kubeadm import spec as specs
+from etcd_renumber.rehearsal.kubeadm.applications import layout, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
@@ -26,6 +27,7 @@ PROGRAM = "python -m etcd_renumber.rehearsal.kubeadm"
 MOST_WORKERS = 200  # their addresses run from 192.168.100.51 upwards
 PASS_THROUGH = {"allow_interspersed_args": False}
 Name = Annotated[str, typer.Option(help="The cluster's name, if several run at a time.")]
+Applications = Annotated[bool, typer.Option(help="Include MetalLB, a webhook, a name server and their workloads.")]
 Command = Annotated[list[str] | None, typer.Argument(help="The command. The default is a shell.")]
 Endpoint = Enum("Endpoint", {name: name for name in ("vip", "lb", "dns", "first", "none")})  # type: ignore[misc]
 Action = Enum("Action", {name: name for name in ("add", "remove", "replace")})  # type: ignore[misc]
@@ -47,6 +49,7 @@ def up(
     node_ip: Annotated[bool, typer.Option(help="Give kubelet --node-ip.")] = True,
     etcd_service: Annotated[bool, typer.Option(help="Run etcd as a systemd service.")] = False,
     docker: Annotated[bool, typer.Option(help="Use Docker instead of containerd.")] = False,
+    applications: Applications = False,
     name: Name = "cluster",
 ) -> None:
     """Start a cluster. It runs until `down`."""
@@ -58,6 +61,7 @@ def up(
         workers=tuple(specs.worker(number + 1, moves=True) for number in range(workers)),
         etcd_service=etcd_service,
         docker=docker,
+        applications=applications,
         new_vip="192.168.110.5" if endpoint.value == "vip" else "",
     )
     _check(spec)
@@ -84,6 +88,8 @@ def _check(spec: ClusterSpec) -> None:
                 code="docker-unsupported",
             )
         )
+    else:
+        problems += layout.topology_problems(spec)
     if spec.endpoint == "none" and len(spec.nodes) > 1:
         fact = f"kubeadm cannot join {len(spec.nodes)} control plane nodes without an endpoint"
         problems.append(
@@ -100,11 +106,14 @@ def down(name: Name = "cluster") -> None:
 
 
 @app.command()
-def prepare(version: Annotated[str, typer.Option(help="The Kubernetes version.")] = ClusterSpec.version) -> None:
+def prepare(
+    version: Annotated[str, typer.Option(help="The Kubernetes version.")] = ClusterSpec.version,
+    applications: Applications = False,
+) -> None:
     """Download and build everything that a cluster needs, without starting one."""
     _check(ClusterSpec(version))
     requirements.check()
-    programs_for(ClusterSpec(version), print_line)
+    programs_for(ClusterSpec(version, applications=applications), print_line)
 
 
 @app.command(context_settings=PASS_THROUGH)
@@ -145,6 +154,45 @@ def power(host: str, on: Annotated[bool, typer.Option("--on/--off")], name: Name
         machine.up()
     else:
         machine.down()
+
+
+@app.command()
+def retire(name: Name = "cluster") -> None:
+    """Remove the gateway, and with it the name server, from the old subnet."""
+    cluster = holder.attach(name)
+    cluster.retire_subnet(cluster.spec.subnets[0])
+
+
+@app.command()
+def renumber(
+    keep_name_server: Annotated[bool, typer.Option(help="Leave the old name server configured.")] = False,
+    name: Name = "cluster",
+) -> None:
+    """Retire the old subnet and reboot every node with its new address alone, for trying `recover`."""
+    retire(name)
+    manual_steps.boot_with_addresses(holder.attach(name), keep_name_server=keep_name_server)
+
+
+@app.command()
+def hide_reference(name: Name = "cluster") -> None:
+    """Add a Deployment that needs a node's old address, which it reads from a Secret."""
+    cluster = holder.attach(name)
+    if not cluster.spec.applications:
+        hint = "start it with: make cluster APPLICATIONS=yes"
+        raise Refused(Problem(f"the cluster '{name}' has no applications", hint=hint, code="lab-applications-missing"))
+    workloads.add_hidden_reference(cluster)
+
+
+@app.command()
+def status(name: Name = "cluster") -> None:
+    """List every DaemonSet, path and application that does not work now."""
+    found = acceptance.current_problems(holder.attach(name))
+    for check, problems in found.items():
+        for problem in problems:
+            print_line(f"{check}: {problem}")
+    if found:
+        raise typer.Exit(1)
+    print_line("No problem was found.")
 
 
 @app.command()

@@ -5,17 +5,30 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from etcd_renumber.rehearsal.kubeadm import addons, probes
+from etcd_renumber.rehearsal.kubeadm.applications import metallb, webhook, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
 
 SECONDS = 180.0
+# The further checks of a cluster with applications. Each function returns the problems that it finds.
+APPLICATION_CHECKS: dict[str, Callable[[LabCluster], list[str]]] = {
+    "workloads": workloads.availability_problems,
+    "load-balancers": metallb.problems,
+    "webhooks": webhook.problems,
+    "volume": workloads.volume_problems,
+    "network-policy": workloads.policy_problems,
+}
 
 
 class NotAccepted(RuntimeError):
-    """The cluster does not work. `check` is "api", "nodes", "daemonsets", "paths" or "deployment"."""
+    """The cluster does not work.
+
+    `check` is "api", "nodes", "daemonsets", "paths", "deployment" or a key of APPLICATION_CHECKS.
+    """
 
     def __init__(self, check: str, details: str, after_reboot: bool = False) -> None:
         super().__init__(f"the check '{check}' failed{' after the reboot' if after_reboot else ''}: {details}")
@@ -49,12 +62,32 @@ def check(cluster: LabCluster, seconds: float = SECONDS) -> None:
 
 
 def wait_until_working(cluster: LabCluster, seconds: float = SECONDS) -> None:
-    """Wait until every kubelet reaches the API, every DaemonSet is available and every path works."""
+    """Wait until every kubelet reaches the API, every DaemonSet is available and every path and application works."""
     started = time.time()
     cluster.kubectl_or_fail("get", "--raw=/readyz", seconds=seconds)
     _wait("nodes", seconds, lambda: _node_problems(cluster, started))
     _wait("daemonsets", seconds, lambda: _daemonset_problems(cluster))
     _check_paths(cluster, seconds)
+    for name, find_problems in _application_checks(cluster).items():
+        _wait(name, seconds, find_problems)
+
+
+def current_problems(cluster: LabCluster) -> dict[str, list[str]]:
+    """Return the problems of all DaemonSets, paths and applications by check, without waiting for them to recover."""
+    with Probes(cluster) as running:
+        broken = running.wait_until_working(10)
+    _forget_failed_connections(cluster)
+    found = {
+        "daemonsets": _daemonset_problems(cluster),
+        "paths": [f"{route} ({error})" for route, error in broken.items()],
+        **{name: find_problems() for name, find_problems in _application_checks(cluster).items()},
+    }
+    return {name: problems for name, problems in found.items() if problems}
+
+
+def _application_checks(cluster: LabCluster) -> dict[str, Callable[[], list[str]]]:
+    checks = APPLICATION_CHECKS if cluster.spec.applications else {}
+    return {name: partial(find_problems, cluster) for name, find_problems in checks.items()}
 
 
 def _wait(name: str, seconds: float, find_problems: Callable[[], list[str]]) -> None:
@@ -125,7 +158,7 @@ def _check_new_service(cluster: LabCluster, seconds: float) -> None:
         ready = cluster.get("deployment", name, f"--namespace={addons.NAMESPACE}")["status"].get("readyReplicas", 0)
         return [] if ready == replicas else [f"the new Deployment has {ready} of {replicas} pods"]
 
-    cluster.kubectl_or_fail("apply", "--validate=false", "--filename=-", stdin=manifest)
+    cluster.apply(manifest)
     try:
         _wait("deployment", seconds, problems)
         _check_paths(cluster, seconds, (name,))

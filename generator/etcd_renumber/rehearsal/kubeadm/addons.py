@@ -18,11 +18,11 @@ PROBE_DIRECTORY = "/var/lib/lab-probe"
 def manifests(spec: ClusterSpec, with_dns: bool) -> str:
     """Return everything to apply after `kubeadm init`."""
     documents = [
-        _render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))),
-        _render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY),
+        render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))),
+        render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY),
     ]
     if with_dns:
-        documents.append(_render("coredns"))
+        documents.append(render("coredns", upstream="forward . /etc/resolv.conf" if spec.applications else ""))
     return "---\n".join(documents)
 
 
@@ -38,7 +38,7 @@ def coredns_on_two_nodes() -> str:
 
 def deployment_and_service(name: str, replicas: int) -> str:
     """Return a Deployment with at most one pod per node, and its Service."""
-    return _render("acceptance", name=name, replicas=replicas, image=PROBE_IMAGE)
+    return render("acceptance", name=name, replicas=replicas, image=PROBE_IMAGE)
 
 
 def _flannel_network(pods: str) -> dict[str, object]:
@@ -48,5 +48,6 @@ def _flannel_network(pods: str) -> dict[str, object]:
     return {"Network": pods, **backend}
 
 
-def _render(file: str, /, **values: object) -> str:
+def render(file: str, /, **values: object) -> str:
+    """Return manifests/`file`.yaml with these values in place of its variables."""
     return Template((MANIFESTS / f"{file}.yaml").read_text(encoding="utf-8")).substitute(values)

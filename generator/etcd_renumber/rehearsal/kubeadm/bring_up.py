@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 
+from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import (
     acceptance,
     addons,
@@ -26,6 +27,7 @@ from etcd_renumber.rehearsal.kubeadm import (
     store,
 )
 from etcd_renumber.rehearsal.kubeadm import spec as specs
+from etcd_renumber.rehearsal.kubeadm.applications import host_services, layout, metallb, webhook, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import programs_for
@@ -50,6 +52,8 @@ def running_cluster(
     def report_with_time(line: str) -> None:
         report(f"{time.monotonic() - began:6.1f} s  {line}")
 
+    if problems := layout.topology_problems(spec):
+        raise Refused(*problems)
     requirements.check()
     programs = programs_for(spec, report_with_time)
     name = saved.name_of(spec, programs)
@@ -67,8 +71,12 @@ def running_cluster(
             _prepare_gateway(cluster)
             for node in spec.machines:
                 _prepare_node(cluster, node)
+            if spec.applications:
+                host_services.prepare(cluster)
             _boot(cluster)
             _bootstrap(cluster)
+            if spec.applications:
+                _install_applications(cluster)
         report_with_time("waiting for the Nodes, the pod network and the Services")
         acceptance.wait_until_working(cluster, seconds=300)
         if reuse and not is_saved:
@@ -160,7 +168,7 @@ def _bootstrap(cluster: LabCluster) -> None:
     cluster.report(f"{first.name}: kubeadm init")
     options = ["--upload-certs"] if programs.has_dns else ["--upload-certs", "--skip-phases=addon/coredns"]
     cluster.kubeadm("init", cluster[first.name], configs.init(spec, programs.etcd_tag), *options)
-    cluster.kubectl_or_fail("apply", "--validate=false", "--filename=-", stdin=addons.manifests(spec, programs.has_dns))
+    cluster.apply(addons.manifests(spec, programs.has_dns))
     if programs.has_dns and (others or spec.workers):
         patch = f"--patch={addons.coredns_on_two_nodes()}"
         cluster.kubectl_or_fail("patch", "deployment", "coredns", "--namespace=kube-system", patch)
@@ -175,6 +183,15 @@ def _bootstrap(cluster: LabCluster) -> None:
         unscheduled = ("--selector=k8s-app=kube-dns", "--field-selector=spec.nodeName=")
         cluster.kubectl_or_fail("delete", "pods", "--namespace=kube-system", *unscheduled)
         cluster[first.name].wait_for(lambda: _coredns_is_rolled_out(cluster), 180, "CoreDNS runs")
+
+
+def _install_applications(cluster: LabCluster) -> None:
+    cluster.report("installing MetalLB, the webhook and the applications")
+    metallb.start(cluster)
+    webhook.start(cluster)
+    workloads.start(cluster)
+    metallb.assign_addresses(cluster)
+    webhook.enforce(cluster)
 
 
 def _coredns_is_rolled_out(cluster: LabCluster) -> bool:

@@ -75,7 +75,7 @@ class LabCluster:
 
     def retire_subnet(self, subnet: str) -> None:
         """Remove the router and the external load balancer from a subnet, as the network team does after a move."""
-        for interface in (*self.spec.gateways, *self.spec.balancer):
+        for interface in self.gateway.configured_addresses():
             if ip_interface(interface).network == ip_network(subnet):
                 self.gateway.remove_address(interface)
 
@@ -124,6 +124,17 @@ class LabCluster:
     def get(self, *arguments: str, seconds: float = 60) -> Any:
         """Return the JSON output of `kubectl get`. Raises RuntimeError."""
         return json.loads(self.kubectl_or_fail("get", *arguments, "--output=json", seconds=seconds))
+
+    def apply(self, *manifests: str, seconds: float = 60) -> None:
+        """Create or update the objects in these YAML texts. Raises RuntimeError."""
+        self.kubectl_or_fail(
+            "apply", "--validate=false", "--filename=-", stdin="---\n".join(manifests), seconds=seconds
+        )
+
+    def wait_available(self, namespace: str, deployment: str, seconds: float = 180) -> None:
+        """Wait until a Deployment is rolled out and all its pods are available. Raises RuntimeError."""
+        target = (f"deployment/{deployment}", f"--namespace={namespace}")
+        self.kubectl_or_fail("rollout", "status", *target, "--timeout=10s", seconds=seconds)
 
     def wait_ready(self, names: list[str], seconds: float = 120) -> None:
         """Wait until these Nodes are Ready. Raises TimeoutError with kubectl's output."""

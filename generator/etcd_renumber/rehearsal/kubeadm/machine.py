@@ -188,9 +188,17 @@ class Machine(LabHost):
         else:
             self.on_address_removed(interface)
 
+    def use_gateway_as_name_server(self) -> None:
+        """Write the default gateway's address to netplan and, because there is no systemd-resolved, to resolv.conf."""
+        interfaces = self.configured_addresses()
+        gateway = netplan.default_gateway(interfaces, self.gateways)
+        self.write_text(netplan.FILE, netplan.render(interfaces, gateway, [gateway]), 0o600)
+        self.write_text("/etc/resolv.conf", f"nameserver {gateway}\n")
+
     def _configure(self, interfaces: list[str]) -> None:
         gateway = netplan.default_gateway(interfaces, self.gateways)
-        self.write_text(netplan.FILE, netplan.render(interfaces, gateway), 0o600)
+        name_servers = netplan.name_servers(self.read_text(netplan.FILE)) if self.path(netplan.FILE).exists() else []
+        self.write_text(netplan.FILE, netplan.render(interfaces, gateway, name_servers), 0o600)
         if gateway and self.is_on:
             metric = "1024" if ":" in gateway else "0"
             run_ip(self.namespaces, "route", "replace", "default", "via", gateway, "proto", "static", "metric", metric)

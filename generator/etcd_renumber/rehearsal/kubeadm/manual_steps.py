@@ -25,6 +25,24 @@ def change_address(cluster: LabCluster, host: str, action: str, old: str, new: s
         _update_backends(cluster)
 
 
+def boot_with_addresses(cluster: LabCluster, side: str = "new", keep_name_server: bool = False) -> None:
+    """Cut the power of every node, give it its "new" or its "old" address alone, and boot it.
+
+    In a cluster with applications, the name server changes with the gateway unless `keep_name_server` is set.
+    """
+    nodes = (*cluster.spec.nodes, *cluster.spec.workers)
+    for node in nodes:
+        cluster[node.name].down()
+    for node in nodes:
+        for interface in cluster[node.name].configured_addresses():
+            cluster[node.name].remove_address(interface)
+    for node in nodes:
+        cluster[node.name].add_address(_interface(str(getattr(node, side))))
+        if cluster.spec.applications and not keep_name_server:
+            cluster[node.name].use_gateway_as_name_server()
+    cluster.boot(node.name for node in nodes)
+
+
 def update_endpoint_name(cluster: LabCluster) -> None:
     """If the endpoint is a DNS name for the first node, make it resolve to that node's new address."""
     spec = cluster.spec

@@ -11,7 +11,7 @@ import yaml
 FILE = "/etc/netplan/50-lab.yaml"
 
 
-def render(interfaces: Sequence[str], gateway: str) -> str:
+def render(interfaces: Sequence[str], gateway: str, name_servers: Sequence[str] = ()) -> str:
     """Return the text of the file. Without `gateway` there is no default route."""
     ethernet: dict[str, Any] = {"addresses": list(interfaces), "accept-ra": False}
     if not any(":" in interface for interface in interfaces):
@@ -19,6 +19,8 @@ def render(interfaces: Sequence[str], gateway: str) -> str:
         ethernet["link-local"] = []
     if gateway:
         ethernet["routes"] = [{"to": "default", "via": gateway}]
+    if name_servers:
+        ethernet["nameservers"] = {"addresses": list(name_servers)}
     network = {"version": 2, "renderer": "networkd", "ethernets": {"eth0": ethernet}}
     return yaml.safe_dump({"network": network}, sort_keys=False)
 
@@ -26,6 +28,11 @@ def render(interfaces: Sequence[str], gateway: str) -> str:
 def addresses(text: str) -> list[str]:
     """Return the interfaces in the file, such as "192.0.2.1/24"."""
     return list(yaml.safe_load(text)["network"]["ethernets"]["eth0"]["addresses"])
+
+
+def name_servers(text: str) -> list[str]:
+    """Return the addresses of the name servers in the file."""
+    return list(yaml.safe_load(text)["network"]["ethernets"]["eth0"].get("nameservers", {}).get("addresses", []))
 
 
 def default_gateway(interfaces: Sequence[str], gateways: Sequence[str]) -> str:

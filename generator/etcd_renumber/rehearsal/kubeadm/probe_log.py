@@ -13,7 +13,7 @@ SILENCE = 3.0
 
 
 class Route(NamedTuple):
-    """A path from a client to a target. `kind` is "pod", "service", "dns", "api" or "nodeport"."""
+    """A path from a client to a target. docs/lab.md lists the kinds, such as "pod" and "nodeport"."""
 
     kind: str
     source: str

@@ -6,7 +6,7 @@ print(probes.summary())
 
 Every probe pod connects to every other one, to a ClusterIP Service, to the same Service by its DNS name and to the
 `kubernetes` Service. The gateway connects to the NodePort of every node. Targets and results are files on the nodes'
-disks, so the measurement does not depend on the API.
+disks, so the measurement does not depend on the API. A cluster with applications has further paths.
 """
 
 from __future__ import annotations
@@ -22,9 +22,10 @@ from typing import Any
 from etcd_renumber.model.control_plane_run import Traffic
 from etcd_renumber.rehearsal.kubeadm import probe_log
 from etcd_renumber.rehearsal.kubeadm.addons import NAMESPACE, PROBE_DIRECTORY
+from etcd_renumber.rehearsal.kubeadm.applications import layout
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.probe_log import ProbeAttempt, Route
-from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.lab.addresses import url_host
 
 OUTSIDE = "outside"
@@ -48,6 +49,10 @@ class Probes:
         listed = cluster.get("services", "--all-namespaces")["items"]
         specs = {(item["metadata"]["namespace"], item["metadata"]["name"]): item["spec"] for item in listed}
         self.shared_targets = _shared_targets(specs, services, cluster.programs.has_dns)
+        self.outside_targets: dict[tuple[str, str], str] = {}
+        if cluster.spec.applications:
+            self.shared_targets |= _application_targets(specs)
+            self.outside_targets = _outside_application_targets(cluster.spec)
         self.node_port = specs[NAMESPACE, "probe"]["ports"][0]["nodePort"]
         machines = {OUTSIDE: cluster.gateway, **{node.name: cluster[node.name] for node in self.nodes}}
         self.directories = {name: machine.disk / PROBE_DIRECTORY.lstrip("/") for name, machine in machines.items()}
@@ -81,6 +86,7 @@ class Probes:
         names = [node.name for node in self.nodes]
         routes = [Route("pod", source, target) for source in names for target in names if source != target]
         routes += [Route(kind, source, target) for kind, target in self.shared_targets for source in names]
+        routes += [Route(kind, OUTSIDE, target) for kind, target in self.outside_targets]
         return routes + [Route("nodeport", OUTSIDE, target) for target in names]
 
     def _refresh_until_done(self) -> None:
@@ -89,7 +95,7 @@ class Probes:
             self._write_targets()
 
     def _write_targets(self) -> None:
-        endpoints = dict(self.shared_targets)
+        endpoints = self.shared_targets | self.outside_targets
         for node in self.nodes:
             endpoints["nodeport", node.name] = f"{url_host(self._current_address(node))}:{self.node_port}"
             if pod := _read(self.directories[node.name] / "address").decode():
@@ -189,13 +195,29 @@ def _shared_targets(
     specs: Mapping[tuple[str, str], Any], services: tuple[str, ...], has_dns: bool
 ) -> dict[tuple[str, str], str]:
     """Return the targets of every pod, by kind and name. `specs` has the Services by namespace and name."""
-    addresses = {key: url_host(spec["clusterIP"]) for key, spec in specs.items()}
+    addresses = {key: url_host(spec["clusterIP"]) for key, spec in specs.items() if "clusterIP" in spec}
     targets = {("api", "kubernetes"): f"{addresses['default', 'kubernetes']}:443"}
     for name in ("probe", *services):
         targets["service", name] = f"{addresses[NAMESPACE, name]}:80"
         if has_dns:
             targets["dns", name] = f"{name}.{NAMESPACE}.svc.cluster.local.:80"
     return targets
+
+
+def _application_targets(specs: Mapping[tuple[str, str], Any]) -> dict[tuple[str, str], str]:
+    """Return the further targets of every pod in a cluster with applications. The outside name is only looked up."""
+    return {
+        ("endpoints", "database"): f"{specs[layout.NAMESPACE, 'database']['clusterIP']}:{layout.DATABASE_PORT}",
+        ("upstream-dns", layout.OUTSIDE_NAME): f"{layout.OUTSIDE_NAME}.:0",
+    }
+
+
+def _outside_application_targets(spec: ClusterSpec) -> dict[tuple[str, str], str]:
+    """Return the gateway's further targets. Each has its old and its new address, of which one must answer."""
+    node = layout.external_ip_node(spec)
+    pairs = {("loadbalancer", name): layout.pool_addresses(spec, part) for name, part in layout.LOAD_BALANCERS.items()}
+    pairs["external-ip", layout.EXTERNAL] = (node.old, node.new)
+    return {key: ",".join(f"{address}:80" for address in dict.fromkeys(pair)) for key, pair in pairs.items()}
 
 
 def _workload_containers(cluster: LabCluster) -> dict[str, set[str]]:

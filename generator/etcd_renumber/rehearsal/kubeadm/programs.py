@@ -19,6 +19,7 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 FLANNEL_IMAGE = "lab.test/flannel:v0.28.4"
 PROBE_IMAGE = "lab.test/probe:v1"
+METALLB_IMAGES = {name: f"lab.test/metallb/{name}:v0.16.2" for name in ("controller", "speaker")}
 # Later versions of kubeadm connect to the container runtime themselves.
 LAST_MINOR_WITH_CRICTL = (1, 30)
 
@@ -89,6 +90,10 @@ def _programs(spec: ClusterSpec, report: Callable[[str], None], image: Future[No
         on_nodes["/usr/libexec/docker-runc"] = Path(__file__).with_name("docker_runc.sh")
     if spec.etcd_service:
         on_nodes |= {f"/usr/local/bin/{name}": file for name, file in etcd_programs.items()}
+    if spec.applications:
+        on_nodes["/usr/libexec/lab-name-server"] = releases.coredns(report) / "coredns"
+        metallb = go_build.ensure_built("metallb", report)
+        images |= {ref: {name: metallb / name} for name, ref in METALLB_IMAGES.items()}
     return Programs(image.result(), on_nodes, etcd, etcd_tag, images, refs["pause"])
 
 

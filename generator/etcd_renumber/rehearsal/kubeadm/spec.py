@@ -66,6 +66,8 @@ class ClusterSpec:
 
     `new_vip` is the VIP after the change, if it moves.
 
+    `applications` adds MetalLB, an admission webhook, a name server and workloads that depend on the nodes' addresses.
+
     `arguments` maps a component ("etcd", "kube-apiserver", "kubelet" and so on) to further flags, without dashes.
     `etcd` is a minor version such as "3.6". `docker` replaces containerd and needs a version before 1.24.
     """
@@ -87,6 +89,7 @@ class ClusterSpec:
     etcd_service: bool = False
     docker: bool = False
     new_vip: str = ""
+    applications: bool = False
 
     @property
     def members(self) -> tuple[NodeSpec, ...]:

@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import Programs, component
 
 # These programs are statically linked and run no other program.
-SELF_CONTAINED = ("pause", "probe")
+SELF_CONTAINED = ("pause", "probe", "controller", "speaker")
 
 
 def directory_on_node(docker: bool) -> str:

@@ -1,5 +1,6 @@
-# Adapts kubeadm's CoreDNS to the lab. There is no upstream name server, and the lab runs one
-# CoreDNS release with every Kubernetes version.
+# Adapts kubeadm's CoreDNS to the lab. Only a cluster with applications has an upstream name
+# server. There is no cache, which would hide its loss. The lab runs one CoreDNS release with
+# every Kubernetes version.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: coredns, namespace: kube-system}
@@ -10,6 +11,7 @@ data:
         health
         ready
         kubernetes cluster.local in-addr.arpa ip6.arpa
+        $upstream
         reload
     }
 ---
