@@ -45,6 +45,7 @@ def host_text(name: str, address: str = "") -> str:
     address = address or NODES[name]
     text = facts(
         f"role | {'control-plane' if name in MEMBERS else 'worker'}",
+        "searched | files",
         f"collected | {datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%SZ}",
         f"reached | {address}",
         "kubelet | v1.34.3",
@@ -91,6 +92,7 @@ def _cluster_facts() -> str:
         f"kube-proxy-server | https://{VIP}:8443",
         f"endpoint | {VIP}:8443",
         *(f"checked | {query}" for query in ("nodes", "daemonsets", "kube-proxy", "kubeadm-config", "pods")),
+        "searched | objects",
     )
 
 

@@ -11,7 +11,11 @@ from tests.support.fake_host import FakeHost
 SECRET = "canary7c1f"
 MANIFESTS = "/etc/kubernetes/manifests"
 # The answers are in /run/api/, in the form in which kubectl 1.24 and 1.34 print them for the script's queries.
-KUBECTL = """while [[ $1 != get ]]; do shift; done
+KUBECTL = """case $* in
+  *api-resources*) echo 'services svc v1 true Service'; exit ;;
+  *--raw=/api/v1/services*) printf '{\\n  "items": []\\n}\\n'; exit ;;
+esac
+while [[ $1 != get ]]; do shift; done
 echo "$*" >>/run/queries
 case $2 in
   --raw) echo '{}' ;;

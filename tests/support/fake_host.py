@@ -12,7 +12,7 @@ from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 
 TOOLS = (
     "awk base64 bash cat cut date df du find grep install mkdir mktemp paste readlink rm sed sha256sum sleep sort "
-    "tail tar timeout tr wc"
+    "tail tar timeout tr wc head nice xargs"
 )
 # The start of a path on the host. Example: /etc in "source /etc/network/interfaces.d/*"
 HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:etc|run|proc|var)\b)")
@@ -29,6 +29,8 @@ class FakeHost:
             (self.bin / tool).symlink_to(shutil.which(tool) or tool)
         self.address = address
         self._last_pid = 100
+        self.write("/proc/uptime", "100.00 100.00\n")
+        self.write("/proc/mounts", "")
         self.program("uname", f"echo {name}")
         self.program("getent", f"echo {address} STREAM")
         self.program("kubelet", "echo Kubernetes v1.34.3")

@@ -11,7 +11,7 @@ PATCH = Command("patch_object {object_patch}")
 def _phase(name: str, description: str) -> Phase:
     return Phase(
         name,
-        template="node/objects",
+        template="parts/edit_objects",
         hosts="first member",
         needs_kubectl=True,
         description=description,

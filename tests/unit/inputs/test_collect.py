@@ -43,6 +43,7 @@ def remote_hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (folder / "ssh").chmod(0o755)
     monkeypatch.setenv("ETCD_RENUMBER_SSH", str(folder / "ssh"))
     monkeypatch.setattr(collect, "TIMEOUT_SECONDS", 2)
+    monkeypatch.setattr(collect, "SEARCH_SECONDS", 0)
     return folder
 
 

@@ -80,7 +80,7 @@ def test_one_host_is_enough_for_a_complete_mapping(site: FakeSite) -> None:
     assert (data["members"], data["workers"]) == (entries(MEMBERS), entries(WORKERS))
     assert data["networks"] == [{"old": "192.168.100.0/24", "new": "192.168.110.0/24", "gateway": "192.168.110.1"}]
     assert data["api_address"] == {"old": VIP, "new": moved(VIP)}
-    settings = {"change": "CHG-1042", "objects": "kubeadm", "hosts_file": True, "host_network": "auto"}
+    settings = {"change": "CHG-1042", "objects": "all", "hosts_file": True, "host_network": "auto"}
     assert settings.items() <= data.items()
     assert site.ssh_targets() == sorted(f"admin@{address}" for address in NODES.values())
     assert list(files(site.folder / "facts/worker1")) == ["host.txt"]
