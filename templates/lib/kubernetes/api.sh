@@ -6,6 +6,9 @@
 
 readonly LEASES=/apis/coordination.k8s.io/v1/namespaces
 
+# The number of objects in one response, as with kubectl.
+readonly PAGE_SIZE=500
+
 # node_api METHOD PATH [JSON]
 # For this host's own Node and pods. If only the members move, they need nothing but admin.conf.
 node_api() {
@@ -118,15 +121,30 @@ api_request() {
 # Prints one line for each object of a list, with one word for each field. See json_table.
 api_table() {
   local api=$1 path=$2
-  local json
+  # Matches the list's own metadata, which is indented less than any value of an object:
+  #     "continue": "eyJ2IjoibWV0YS5rOHMuaW8vdjEi",
+  local token_line='^    "continue": "([^"]*)",?$'
+  local table='' token=''
+  local json rows
 
   if [[ $path != *'?'* ]]; then
     path+='?'
   fi
-  json=$("$api" GET "$path&pretty=true" 2>/dev/null) || return 1
-  # A response that was cut off must not pass for a shorter list.
-  [[ $json == *$'\n}' ]] || return 1
-  json_table "${@:3}" <<<"$json"
+  while true; do
+    json=$("$api" GET "$path&limit=$PAGE_SIZE${token:+&continue=$token}&pretty=true" 2>/dev/null) ||
+      return 1
+    # A response that was cut off must not pass for a shorter list.
+    [[ $json == *$'\n}' ]] || return 1
+    rows=$(json_table "${@:3}" <<<"$json") || return 1
+    if [[ -n $rows ]]; then
+      table+=$rows$'\n'
+    fi
+    token=$(sed -nE "s/$token_line/\1/p" <<<"$json") || return 1
+    if [[ -z $token ]]; then
+      break
+    fi
+  done
+  printf '%s' "$table"
 }
 
 # json_table FIELD...
