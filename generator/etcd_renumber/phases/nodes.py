@@ -148,5 +148,5 @@ VERIFY_CLUSTER = Phase(
     "verify-cluster",
     template="node/verify_cluster",
     hosts="first member",
-    description="Checks Nodes, DaemonSets, the pod network and Services against what worked before. Changes nothing.",
+    description="Compares Nodes, the pod network, workloads and Services with the baseline. Changes nothing.",
 )

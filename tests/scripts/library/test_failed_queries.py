@@ -65,8 +65,8 @@ API_CHECKS = {
     "note_ready_pods": "/pods",
     "require 3 leases_are_renewed $NEW": "kube-scheduler",
     "stage_node_ip_flag $OLD $NEW": "/nodes",
-    "confirmed=yes; require_working_cluster": "/daemonsets",
-    "save_baseline cluster": "/services",
+    "has_address() { :; }; recovery; confirmed=yes; require_working_cluster": "/daemonsets",
+    "has_address() { :; }; save_baseline cluster": "/services",
 }
 # Each check, and a program or function that it depends on.
 HOST_CHECKS = [

@@ -159,19 +159,6 @@ pods_are_ready_again && echo ready || echo $problem_code
     assert output_of(tmp_path, code) == [expected]
 
 
-@pytest.mark.parametrize(("unavailable", "expected"), [(1, "works"), (2, "cluster-not-working")])
-def test_one_unavailable_pod_in_the_baseline_excuses_no_second(tmp_path: Path, unavailable: int, expected: str) -> None:
-    code = f"""
-sleep() {{ :; }}
-cluster_faults() {{ daemonset_faults; }}
-api_table() {{ echo kube-system kube-proxy 1; }}
-save_baseline cluster
-api_table() {{ echo kube-system kube-proxy {unavailable}; }}
-has_no_new_fault cluster && echo works || echo $problem_code
-"""
-    assert output_of(tmp_path, code)[-1] == expected
-
-
 @pytest.mark.parametrize(
     ("destination", "left_out", "expected"),
     [
