@@ -215,5 +215,5 @@ VERIFY_CLUSTER = Phase(
     "verify-cluster",
     template="recovery/verify_cluster",
     hosts="first member",
-    description="Checks all Nodes, the DaemonSets, the pod network and Services. Changes nothing.",
+    description="Checks Nodes, kubelets and the pod network, and lists unavailable workloads. Changes nothing.",
 )
