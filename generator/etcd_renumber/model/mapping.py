@@ -15,6 +15,7 @@ from pydantic import ConfigDict, Field, StrictBool, StrictInt, TypeAdapter, with
 from typing_extensions import TypedDict
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.check_url import CheckUrl
 from etcd_renumber.model.mapping_keys import Section, key
 from etcd_renumber.model.mapping_types import (
     NOT_EMPTY,
@@ -172,6 +173,7 @@ class Mapping(Section):
         "manual",
     )
     batch_size: Annotated[StrictInt, Field(ge=1)] | None = key("How many hosts run a step at the same time.", None)
+    checks: tuple[CheckUrl, ...] = key("URLs of applications that must still answer: http, https or tcp.", ())
 
     # Not a key. The reader records `FILE:LINE:COLUMN` here for each path, such as `members.0.new`.
     places: Dict[str, str] = field(default_factory=dict, compare=False)
