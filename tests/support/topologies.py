@@ -16,6 +16,7 @@ from harness.scenario import Host, Scenario, hosts, make_scenario, manifests, re
 from tests.support import cluster_moves, moved_cluster
 from tests.support.etcd_services import SERVICE_LAYOUTS, service_facts
 from tests.support.external_etcd import etcd_only_facts, external_etcd_scenario, members
+from tests.support.whole_cluster import plan_complete_move
 
 THREE = hosts(3)
 MEMBER_METHODS = [name for name, method in METHODS.items() if not method.recovers]
@@ -86,6 +87,9 @@ TOPOLOGIES: dict[str, Callable[[Path], Scenario]] = {
     "an old address that stays": partial(make_scenario, members=THREE, old_stays=["master1"]),
     "a member that stays": partial(make_scenario, members=[*THREE[:2], Host("master3", THREE[2].old, THREE[2].old)]),
     "one member": partial(make_scenario, members=hosts(1)),
+    "application checks": partial(
+        write_scenario, partial(plan_complete_move, checks=("https://shop.example/a%20b", "tcp://192.168.110.200:80"))
+    ),
     "five members with IPv6": partial(make_scenario, members=hosts(5, "fd00:100::{}", "fd00:110::{}")),
     "members named like folders": partial(
         make_scenario,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.application_checks import application_checks
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member, Worker
@@ -57,6 +58,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "accepted_ids": accepted_ids(change),
         "node_ports": change.node_ports,
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
+        "application_checks": application_checks(change.cluster.mapping),
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
         "plugin_labels": list(PLUGINS_BY_LABEL),

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.application_checks import ApplicationCheck, application_checks
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.render.markdown import join_names
@@ -50,6 +51,7 @@ class ClusterMove:
     plugin: str
     plugin_ports: str
     pods: str
+    checks: list[ApplicationCheck]
     kinds: set[str]  # of the nodes' files
     router_id: int  # of the new VIP
     files: list[ShownFile]
@@ -81,6 +83,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         plugin=PLUGINS[addons.plugin][0],
         plugin_ports=PLUGINS[addons.plugin][1],
         pods=join_names(addons.pods_with_node_address, MAX_PODS),
+        checks=application_checks(mapping),
         kinds={file.kind for node in nodes for file in node.files},
         router_id=change.new_vip.router_id,
         files=files,

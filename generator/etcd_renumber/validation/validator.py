@@ -9,6 +9,7 @@ from etcd_renumber.planning.reconnect import check_reconnect
 from etcd_renumber.validation.address_ranges import check_address_ranges
 from etcd_renumber.validation.addresses import check_address_basics, check_address_typos, check_addresses
 from etcd_renumber.validation.apiservers import check_apiservers
+from etcd_renumber.validation.application_checks import check_application_checks
 from etcd_renumber.validation.certificates import check_etcd_ca, check_peer_certificates
 from etcd_renumber.validation.change_methods import check_availability, check_restore
 from etcd_renumber.validation.etcd import check_etcd
@@ -46,6 +47,7 @@ def validate_mapping(cluster: Cluster) -> list[Problem]:
         *check_addresses(cluster),
         *check_address_typos(mapping),
         *check_subnets(cluster),
+        *check_application_checks(mapping),
         *check_workers(cluster),
     ]
 
