@@ -51,6 +51,7 @@ class ApiServer:
     advertise_address: str
     port: int = 0
     etcd_port: int = 0
+    flags: dict[str, object] = field(default_factory=dict)
     running: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
     @property
@@ -83,6 +84,7 @@ class ApiServer:
             "token-auth-file": self.folder / "tokens.csv", "service-cluster-ip-range": "10.96.0.0/12",
             "service-account-key-file": key, "service-account-signing-key-file": key,
             "service-account-issuer": "https://kubernetes.default.svc", "disable-admission-plugins": "ServiceAccount",
+            **self.flags,
         }  # fmt: skip
         self._start("kube-apiserver", [self.programs / "kube-apiserver", *(f"--{k}={v}" for k, v in flags.items())])
         deadline = time.monotonic() + 120
@@ -143,12 +145,15 @@ def free_port() -> int:
 
 
 @contextmanager
-def api_server(folder: Path, version: str, advertise_address: str) -> Iterator[ApiServer]:
+def api_server(
+    folder: Path, version: str, advertise_address: str, flags: dict[str, object] | None = None
+) -> Iterator[ApiServer]:
     """Run kube-apiserver and etcd until the block ends. `version` is a Kubernetes version such as "1.34.3"."""
     folder.mkdir(parents=True, exist_ok=True)
     api = ApiServer(
         folder, kubernetes_folder(version), etcd_folder(ETCD_VERSIONS[version.rpartition(".")[0]]), advertise_address
     )
+    api.flags = flags or {}
     try:
         api.start_etcd()
         api.start()

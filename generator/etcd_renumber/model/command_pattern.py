@@ -81,6 +81,8 @@ PLACEHOLDERS = {
     # For a recovery. The sed script replaces a former address in a kubeconfig or in kubelet's settings.
     "FORMER_SCRIPT": r"(?:s#[^#\t]*{any_former_in_sed}[^#\t]*#(?:\\1{at_new_server}\\2#I|\\1\\4{new}\\6#gI);?)+",
     "ENDPOINT_KIND": "haproxy|nginx|keepalived|kube-vip",
+    "WEBHOOK_CONFIGURATION": r"(?:Validating|Mutating)WebhookConfiguration/[a-z0-9.-]+",
+    "WEBHOOK_PATH": r"/webhooks/[0-9]+",
     "IPTABLES": "ip6?tables",
     "NAT_NAME": "etcd_renumber(?:_peers)?",
     "NAT_RULE": r"[A-Z]+\t(?:[^\t]+\t)+--comment\tetcd_renumber(?:_peers)?\t-j\t[DS]NAT\t--to-[a-z]+\t[^\t]+",
