@@ -246,8 +246,10 @@ print_pods() {
   local -a options=(-A '--field-selector=status.phase!=Succeeded,status.phase!=Failed')
   # shellcheck disable=SC2016 # These are awk variables.
   local filter='
-    NF != 6 || $2 == "" { next }
+    NF < 6 || $2 == "" { next }
     { on_host = $3 == "true" }
+    # The change restarts the speakers of MetalLB itself.
+    on_host && $7 == "DaemonSet" && ($8 == "speaker" || $9 == "speaker") { next }
     ($5 $6) ~ /status.hostIP/ || (on_host && ($5 $6) ~ /status.podIP/) {
       print "pod-with-node-address", $1, $2
     }
@@ -266,5 +268,8 @@ print_pods() {
     .spec.hostNetwork \
     .metadata.labels.app \
     ".spec.containers[*].$fields" \
-    ".spec.initContainers[?(@.restartPolicy==\"Always\")].$fields")"
+    ".spec.initContainers[?(@.restartPolicy==\"Always\")].$fields" \
+    '.metadata.ownerReferences[*].kind' \
+    .metadata.labels.component \
+    '.metadata.labels.app\.kubernetes\.io/component')"
 }

@@ -37,6 +37,7 @@ admin_api() {{
   fi
 }}
 require_programs() {{ :; }}
+new_pod_is_admitted() {{ :; }}
 # Every wait ends after three attempts.
 clock={root}/clock
 echo 0 >"$clock"

@@ -29,6 +29,8 @@ SET_CALICO_METHOD = _commands(
     lambda topology: topology.moves_calico,
     KUBECTL + " set env daemonset/calico-node --namespace=NAMESPACE --containers=calico-node CALICO_METHOD",
     KUBECTL + " patch installations.operator.tigera.io default --type=json --patch=OPERATOR_METHOD",
+    # Only with the update strategy OnDelete.
+    "admin_api DELETE /api/v1/namespaces/NAMESPACE/pods/calico-node-OBJECT",
 )
 APPROVE = Command(KUBECTL + " certificate approve -- OBJECT")
 

@@ -8,7 +8,7 @@ from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases import addresses
-from etcd_renumber.phases.shared_commands import DELETE_OWN_POD, REMOVE_ROUTE, stage_config
+from etcd_renumber.phases.shared_commands import REMOVE_ROUTE, STOP_PROCESSES, stage_config
 
 
 def _is_automatic(topology: Topology) -> bool:
@@ -86,7 +86,7 @@ ADD_ADDRESS = Phase(
         Command("ip address del {new_cidr} dev {new_interface}"),
         Command("ip route prepend SUBNET dev {new_interface} proto static src {old}"),
         Command("ss -Kt state established src {at_new}"),
-        DELETE_OWN_POD,
+        *STOP_PROCESSES,
         *RELOAD_MANAGER,
     ),
     when=_is_automatic,

@@ -10,8 +10,8 @@ from etcd_renumber.phases import cluster, finish, host_network, move, preflight,
 from etcd_renumber.phases.shared_commands import (
     DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
-    DELETE_OWN_POD,
     STAGE_HOST_ENTRIES,
+    STOP_PROCESSES,
     UNSTAGE_HOST_ENTRIES,
     annotate_node,
     stage_and_install,
@@ -25,7 +25,7 @@ PREFLIGHT = replace(
     hosts="all nodes",
     description="Checks the node and the cluster, and notes what works today. Changes nothing.",
     rollback="`bash runbook.sh undo preflight`, which removes what was temporary and checks that the node works",
-    undo_commands=(DELETE_OWN_POD, UNPIN_FLANNEL, *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
+    undo_commands=(*STOP_PROCESSES, UNPIN_FLANNEL, *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
 )
 
 PREPARE = replace(
@@ -84,13 +84,11 @@ SWITCH_COMMANDS = (
     *stage_and_install("sed -E SERVER_SCRIPT DIR/FILE", "sed -E SCRIPT DIR/FILE"),
     Command("systemctl daemon-reload"),
     Command("systemctl restart kubelet"),
-    Command("kill -TERM PIDS", members_only=True),
-    Command("kill -KILL PIDS", members_only=True),
     annotate_node("FLANNEL_ADDRESS", '"{new}"'),
     annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
     Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
     DELETE_ENDPOINT_CHAIN,
-    DELETE_OWN_POD,
+    *STOP_PROCESSES,
 )
 
 SWITCH = Phase(
@@ -124,7 +122,7 @@ RELEASE = Phase(
     rollback="Continue with the step before this one.",
     commands=(
         Command("ss -Kt state established src {at_old}"),
-        DELETE_OWN_POD,
+        *STOP_PROCESSES,
         Command("systemctl restart kubelet", members_only=True),
         *host_network.CONFIRM_REMOVAL,
     ),

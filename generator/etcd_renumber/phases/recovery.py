@@ -13,6 +13,7 @@ from etcd_renumber.phases.shared_commands import (
     REISSUE_CERTIFICATES,
     REMOVE_ROUTE,
     STAGED,
+    STOP_PROCESSES,
     UNMASK_MANIFEST,
     annotate_node,
     stage_and_install,
@@ -58,8 +59,7 @@ RESTORE_FILES = (
 )
 RESTART_CONTROL_PLANE = (
     Command("systemctl stop kubelet"),
-    Command("kill -TERM PIDS"),
-    Command("kill -KILL PIDS"),
+    *STOP_PROCESSES,
     Command("systemctl start kubelet"),
     *(
         Command(f"systemctl {verb} {{unit}}", when=lambda topology: topology.etcd_service)
@@ -174,7 +174,8 @@ SWITCH = Phase(
     template="recovery/switch",
     hosts="all nodes",
     description=(
-        "Repairs a worker's files. If the node was cut off, it restarts kubelet, kube-proxy and the network plugin."
+        "Repairs a worker's files. If the node was cut off, it restarts kubelet, kube-proxy and the network plugin. "
+        "On a node with a new address, it also restarts MetalLB's speaker."
     ),
     rollback="`bash runbook.sh undo switch`",
     commands=(
@@ -186,7 +187,7 @@ SWITCH = Phase(
         annotate_node("FLANNEL_ADDRESS", '"{new}"'),
         annotate_node("CALICO_ADDRESS", '"{new_cidr}"'),
         DELETE_ENDPOINT_CHAIN,
-        Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT?gracePeriodSeconds=2"),
+        *STOP_PROCESSES,
     ),
     undo_commands=(
         annotate_node("FLANNEL_ADDRESS", '"{former}"'),

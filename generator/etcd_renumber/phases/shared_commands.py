@@ -46,13 +46,13 @@ UNSTAGE_HOST_ENTRIES = (*_edit_hosts_file("old"), *stage_and_install("cat {state
 
 DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system/pods/OBJECT")
 DELETE_ENDPOINT_CHAIN = Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN")
-DELETE_OWN_POD = Command("node_api DELETE /api/v1/namespaces/NAMESPACE/pods/OBJECT")
+STOP_PROCESSES = (Command("kill -TERM PIDS"), Command("kill -KILL PIDS"))
 
 
 def annotate_node(name: str, json_value: str) -> Command:
     """Return the command that sets an annotation of this host's Node."""
     patch = '{"metadata":{"annotations":{"' + name + '":' + json_value + "}}}"
-    return Command("node_api PATCH /api/v1/nodes/{node} " + patch)
+    return Command("node_api PATCH /api/v1/nodes/{node}/status " + patch)
 
 
 REWRITE_ADDRESS = ("sed -E SCRIPT DIR/FILE", "cat FOLDER/manifests/FILE")

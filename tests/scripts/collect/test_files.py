@@ -253,6 +253,8 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
         "pods": facts(
             "a/agent | w1 |  |  | metadata.name status.hostIP | ",
             "a/sidecar | w1 |  |  |  | status.hostIPs",
+            "a/speaker | w1 | true | metallb | status.podIP |  | DaemonSet | speaker | ",
+            "a/helm-speaker | w1 | true |  | status.podIP |  | DaemonSet |  | speaker",
             "a/pending |  |  |  | status.hostIP | ",
             "a/ordinary | w1 |  | rook-ceph-mon | status.podIP | ",
             "a/mon | w2 | true | rook-ceph-mon | status.podIP | ",

@@ -120,13 +120,13 @@ def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
     result = lib_call.call(
         tmp_path,
         f"""own_node() {{ echo {published}; }}
-        pods_on_node() {{ echo kube-system calico-node-x7k2p 1 true; }}
+        restart_own_pod() {{ echo restarted; }}
         node_api() {{ :; }}
         ip() {{ echo '2: eth0    inet 192.168.110.10/23 scope global eth0'; }}
         switch_calico 192.168.100.10 192.168.110.10""",
     )
-    *patches, deletion = commands_of(result)
-    assert result.returncode == 0 and deletion.endswith("/pods/calico-node-x7k2p")
+    patches = commands_of(result)
+    assert result.returncode == 0 and result.stdout.endswith("restarted\n")
     assert ['IPv4Address":"192.168.110.10/23"' in line for line in patches] == [True] * count
     member = change.cluster.mapping.members[0]
     assert all(is_allowed(change, member, "apply", "switch", line, completed=True) for line in commands_of(result))
@@ -138,3 +138,12 @@ def test_calicos_own_api_address_blocks_the_removal(tmp_path: Path, change: Chan
     cluster = FakeCluster(tmp_path, change, {}, check)
     cluster.serve("configmaps", [{"metadata": {"namespace": "calico"}, "data": {"KUBERNETES_SERVICE_HOST": server}}])
     assert cluster.run("apply", "check").returncode == status
+
+
+def test_with_on_delete_the_pods_are_replaced_to_get_the_new_method(tmp_path: Path, change: Change) -> None:
+    cluster = cluster_with(tmp_path, change)
+    cluster.fakes = 'replace_pods() { echo "replaced $*"; }\n'
+    calico = cluster.objects["daemonset/calico-node"]
+    calico["spec"]["updateStrategy"]["type"] = "OnDelete"
+    del calico["status"]["updatedNumberScheduled"]
+    assert "replaced kube-system k8s-app=calico-node" in cluster.run("apply", "widen-addons").stdout

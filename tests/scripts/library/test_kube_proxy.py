@@ -53,13 +53,14 @@ def test_only_the_unused_empty_chain_is_deleted(tmp_path: Path) -> None:
 
 
 def test_a_recovery_deletes_the_chain_before_the_pod_and_leaves_a_workload_alone(tmp_path: Path) -> None:
-    code = """own_pods() { echo true DaemonSet kube-proxy - - -; }
-pods_on_node() { echo kube-system kube-proxy-a 1 true; echo shop same-label 2 -; }
-node_api() { :; }
+    code = """find_daemonset_labels() { daemonset_labels=$1; }
+own_pods() { printf '%s\\n' 'DaemonSet true proxy' 'DaemonSet - workload' 'Job true job'; }
+stop_containers() { run : "$1"; }
+own_pod_is() { :; }
 wait_for() { :; }
 recover_kube_proxy"""
     chain, pod = (line for line in output_of(tmp_path, code) if line.startswith("    # "))
-    assert chain.endswith(UNUSED) and "/kube-system/pods/kube-proxy-a?" in pod
+    assert chain.endswith(UNUSED) and pod.endswith("proxy")
 
 
 def test_an_empty_chain_in_use_is_a_fault(tmp_path: Path) -> None:

@@ -44,7 +44,12 @@ def cluster_with(root: Path, change: Change, text: str) -> FakeCluster:
 
 def kube_proxy_pod(node: str, ready: str = "True") -> dict[str, object]:
     return {
-        "metadata": {"name": f"kube-proxy-{node}", "namespace": "kube-system", "uid": f"uid-of-kube-proxy-{node}"},
+        "metadata": {
+            "name": f"kube-proxy-{node}",
+            "namespace": "kube-system",
+            "uid": f"uid-of-kube-proxy-{node}",
+            "ownerReferences": [{"kind": "DaemonSet", "name": "kube-proxy"}],
+        },
         "spec": {"nodeName": node, "hostNetwork": True},
         "status": {"conditions": [{"type": "Ready", "status": ready}]},
     }

@@ -87,9 +87,10 @@ def test_an_undo_does_not_overwrite_a_later_edit(tmp_path: Path) -> None:
 
 
 def test_only_a_host_network_daemonset_counts_as_the_plugin(tmp_path: Path) -> None:
-    pods = "true DaemonSet flannel flannel - -\n- DaemonSet cilium - - -\ntrue ReplicaSet canal - - -\n"
+    pods = "DaemonSet true flannel flannel - -\nDaemonSet - cilium - - -\nReplicaSet true canal - - -\n"
     labels = "app=flannel k8s-app=flannel k8s-app=cilium k8s-app=canal"
-    assert output_of(tmp_path, f"first_matching_labels {labels} <FILE", pods) == "k8s-app=flannel\n"
+    code = f"own_pods() {{ cat FILE; }}; find_daemonset_labels {labels}; echo $daemonset_labels"
+    assert output_of(tmp_path, code, pods) == "k8s-app=flannel\n"
 
 
 def test_a_server_is_not_stale_if_no_address_has_departed(tmp_path: Path) -> None:
@@ -99,17 +100,6 @@ def test_a_server_is_not_stale_if_no_address_has_departed(tmp_path: Path) -> Non
 def test_a_vip_that_was_a_workers_address_stays(tmp_path: Path) -> None:
     code = "api_address 192.168.100.5 192.168.100.21; repaired_config keepalived - FILE"
     assert output_of(tmp_path, code, "192.168.100.21/24\n") == "192.168.100.21/24\n"
-
-
-@pytest.mark.parametrize(
-    ("pods", "answer"), [("new true Running", "yes"), ("new true Pending", "no"), ("old true Running", "no")]
-)
-def test_a_restarted_pod_need_not_be_ready(tmp_path: Path, pods: str, answer: str) -> None:
-    fakes = f"pods_on_node() {{ echo {pods} False; }}; node_name() {{ echo master1; }}; deleted_pods=' old '"
-    assert (
-        output_of(tmp_path, f"{fakes}; has_new_pod node_api master1 a=b running && echo yes || echo no")
-        == f"{answer}\n"
-    )
 
 
 @pytest.mark.parametrize(("answers", "checked"), [("true", ""), ("false", "checked\n")])

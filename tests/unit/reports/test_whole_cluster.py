@@ -177,7 +177,7 @@ def test_the_last_step_of_a_rollback_may_remove_what_switch_has_added(tmp_path: 
     assert [allows(change, "master1", "undo", "preflight", line) for line in lines] == [True, True], result.stderr
 
 
-PIN = """node_api PATCH /api/v1/nodes/{} '{{"metadata":{{"annotations":{{"{}":"192.168.110.51"}}}}}}'"""
+PIN = """node_api PATCH /api/v1/nodes/{}/status '{{"metadata":{{"annotations":{{"{}":"192.168.110.51"}}}}}}'"""
 FLANNEL = "flannel.alpha.coreos.com/node-public-ip"
 COMMANDS = [
     ("worker1", "switch", PIN.format("worker1", FLANNEL), True),
@@ -185,9 +185,9 @@ COMMANDS = [
     ("worker1", "switch", PIN.format("worker1", "example.com/other"), False),
     ("worker1", "switch", "ip link set flannel.1 type vxlan local 192.168.110.51", True),
     ("worker1", "switch", "ip link set flannel.1 type vxlan local 192.168.110.52", False),
-    ("worker1", "switch", "node_api DELETE /api/v1/namespaces/kube-system/pods/kube-proxy-x7k2p", True),
+    ("worker1", "switch", "node_api DELETE /api/v1/namespaces/kube-system/pods/kube-proxy-x7k2p", False),
     ("worker1", "switch", "node_api DELETE /api/v1/nodes/worker1", False),
-    ("worker1", "switch", "kill -TERM 479", False),
+    ("worker1", "switch", "kill -TERM 479", True),
     ("master1", "switch", "kill -TERM 479", True),
     ("master1", "move", "install -D -m 0600 /etc/hosts STATE/config/etc/hosts.part", True),
     ("master1", "move", "install -D -m 0600 /etc/shadow STATE/config/etc/shadow.part", False),
