@@ -78,7 +78,7 @@ operator_confirms() {
   for step in "$@"; do
     names+=" ${STEP_HOST[step]}"
   done
-  [[ $assume_yes == no ]] && operator_agrees "This cannot be checked. Is it done for$names?"
+  [[ $assume_yes == no ]] && operator_agrees "Do you confirm what is described above, for$names?"
 }
 
 # require_manual_steps_before STEP

@@ -46,7 +46,14 @@ from etcd_renumber.recovery.addresses import possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, write_input
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
-from etcd_renumber.recovery.overrides import EXIT_NOT_READY, PHASE_NAMES, REFERENCE_ID, STEP_NUMBER, Overrides
+from etcd_renumber.recovery.overrides import (
+    EXIT_NOT_READY,
+    PHASE_NAMES,
+    REFERENCE_ID,
+    STEP_NUMBER,
+    Overrides,
+    step_that_needs_consent,
+)
 from etcd_renumber.recovery.survey import survey_cluster
 from etcd_renumber.recovery.unfinished import (
     ABANDON_HINT,
@@ -209,6 +216,7 @@ class RecoverySession:
             is_first = False
             self._warn(ssh_problems)
             survey = self._exclude_blocked_workers(survey)
+            survey = replace(survey, deferred=frozenset(old for each in self.applied for old in each.api_moves))
             # Without the Leases, every node seems to be cut off, and every address of the API seems to be dead.
             if "leases" in failed_queries.unanswered_cluster_queries(survey):
                 _fail(failed_queries.cluster_query_error(survey, "leases"))
@@ -298,10 +306,22 @@ class RecoverySession:
     def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
         """Run the steps before the final checks, and return the exit status of run.sh."""
         self.applied.append(recovery)
-        exit_status = _run_steps(recovery, survey, 1, recovery.first_check - 1, *self.overrides.options_for(recovery))
+        exit_status = self._run_with_consent(
+            recovery, survey, 1, recovery.first_check - 1, *self.overrides.options_for(recovery)
+        )
         # The user needs a working kubectl even if a later recovery fails or is declined.
         if exit_status == 0:
             self._update_kubeconfig(survey, recovery.api_moves)
+        return exit_status
+
+    def _run_with_consent(
+        self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *options: str
+    ) -> int:
+        """Run these steps. If one stops because a webhook is down, ask whether to relax it, and continue."""
+        exit_status = _run_steps(recovery, survey, first, last, *options)
+        step = step_that_needs_consent(recovery) if exit_status == EXIT_NOT_READY else None
+        if step and self.questions.consents_to_relax_webhooks():
+            return _run_steps(recovery, survey, step, last, *options, "--confirm", str(step))
         return exit_status
 
     def _all_api_moves(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> dict[Address, Address]:
@@ -359,7 +379,8 @@ class RecoverySession:
             # A worker that is not in an earlier recovery may have a member's old address. The last one checks that.
             options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
             options += self.overrides.options_for(recovery)
-            _require_success(recovery, _run_steps(recovery, survey, recovery.first_check, recovery.last_step, *options))
+            exit_status = self._run_with_consent(recovery, survey, recovery.first_check, recovery.last_step, *options)
+            _require_success(recovery, exit_status)
         problems = [*obstacles.find_other_faults(survey), *failed_queries.find_failed_queries(survey)]
         self._warn(problem for problem in problems if problem.severity == "warning")
         faults = [problem for problem in problems if problem.severity == "error"]

@@ -33,6 +33,13 @@ class Questions:
         """Return whether the user agrees. Without a terminal, only --yes counts as agreement."""
         return self.assume_yes or (self._can_ask and typer.confirm(question))
 
+    def consents_to_relax_webhooks(self) -> bool:
+        """Return whether the user agrees at the terminal. --yes is not that consent."""
+        return self._can_ask and typer.confirm(
+            "Relax the webhook named above, and any other that is down and blocks the recovery? "
+            "Writes of all users pass them unchecked until the recovery restores them."
+        )
+
     def choose_addresses(self, survey: RecoverySurvey) -> dict[str, Address]:
         """Return the address that each node will use. Raises Refused with every node for which that is unclear."""
         survey = replace(survey, chosen=frozenset(self.chosen_addresses))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.method import InBatches, Method
-from etcd_renumber.phases import recovery
+from etcd_renumber.phases import recovery, webhooks
 
 
 def describe_availability(size: int) -> str:
@@ -19,9 +19,12 @@ RECOVER = Method(
         InBatches((recovery.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
         recovery.REGISTER,
+        webhooks.RELAX,
         recovery.CLUSTER,
         InBatches((recovery.SWITCH,)),
         recovery.APPROVE_CERTIFICATES,
+        # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
+        webhooks.RESTORE,
         # These only check. They fail while a Node outside the mapping is cut off.
         InBatches((recovery.FINISH,)),
         recovery.VERIFY_CLUSTER,

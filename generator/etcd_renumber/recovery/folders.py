@@ -19,6 +19,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.mapping import Mapping, Member, Worker, from_json_data
 from etcd_renumber.model.problem import refuse_os_errors
+from etcd_renumber.phases import webhooks
 from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
 
@@ -34,7 +35,7 @@ class Recovery:
     digest: str
     mapping: Mapping
     ca_fingerprint: str
-    # The number of the first step of the final checks. They change nothing.
+    # The number of the first step of the final checks, which need the pod network of all nodes.
     first_check: int
     # The phase of each step, in order.
     phases: tuple[str, ...]
@@ -126,7 +127,9 @@ def read_recovery(folder: Path) -> Recovery:
     data = json.loads(text)
     phases = tuple(step["phase"] for step in data["order"])
     mapping = from_json_data(data["mapping"])
-    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], phases.index(FINISH.name) + 1, phases)
+    # A folder of release 0.4.0 has no steps for webhooks.
+    first_check = phases.index(webhooks.RESTORE.name if webhooks.RESTORE.name in phases else FINISH.name) + 1
+    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], first_check, phases)
 
 
 def read_events(recovery: Recovery) -> list[RunEvent]:

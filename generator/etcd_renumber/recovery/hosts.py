@@ -72,11 +72,13 @@ class MissingNode:
 class RecoverySurvey:
     """The hosts of one cluster. There is at least one member, and the members come first.
 
-    `chosen` are the addresses that the user has chosen for nodes with several.
+    `chosen` are the addresses that the user has chosen for nodes with several. `deferred` are former addresses of the
+    API that a running recovery still has to replace in cluster-info and kubeadm-config.
     """
 
     hosts: tuple[SurveyedHost, ...]
     chosen: frozenset[Address] = frozenset()
+    deferred: frozenset[Address] = frozenset()
 
     @cached_property
     def members(self) -> tuple[SurveyedHost, ...]:

@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 
 from etcd_renumber.methods.recover import RECOVER
+from etcd_renumber.phases import webhooks
 from etcd_renumber.recovery.folders import Recovery, RunEvent, read_events
 
 PHASE_NAMES = tuple(step.name for step in RECOVER.all_steps())
@@ -34,6 +35,19 @@ class Overrides:
             if phase in self.confirmations or (str(step) in self.confirmations and _has_stopped_at(recovery, step)):
                 options += ["--confirm", str(step)]
         return options
+
+
+def step_that_needs_consent(recovery: Recovery) -> int | None:
+    """Return the step at which run.sh has just stopped, if that step asks to relax a webhook."""
+    try:
+        ends = [event for event in read_events(recovery) if event.name == "end"]
+    except FileNotFoundError:
+        return None
+    for step, phase in enumerate(recovery.phases, start=1):
+        is_latest = ends[-1:] == [RunEvent("end", step, EXIT_NOT_READY)]
+        if is_latest and phase in (webhooks.RELAX.name, webhooks.RESTORE.name):
+            return step
+    return None
 
 
 def _has_stopped_at(recovery: Recovery, step: int) -> bool:

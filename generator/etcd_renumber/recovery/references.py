@@ -29,9 +29,10 @@ def server_references(survey: RecoverySurvey) -> Iterator[Reference]:
 
 def _configmap_servers(survey: RecoverySurvey) -> Iterator[Address]:
     api = survey.api
-    urls = (api.kube_proxy and api.kube_proxy.server, api.cluster_info_server, f"//{api.control_plane_endpoint or ''}")
-    for url in urls:
-        if url and (address := url_of(url).address):
+    if api.kube_proxy and (address := url_of(api.kube_proxy.server).address):
+        yield address
+    for url in (api.cluster_info_server, f"//{api.control_plane_endpoint or ''}"):
+        if url and (address := url_of(url).address) and address not in survey.deferred:
             yield address
 
 
