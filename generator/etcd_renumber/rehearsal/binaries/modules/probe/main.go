@@ -155,7 +155,8 @@ func resolve(address string) (netip.AddrPort, error) {
 	host, port, _ := net.SplitHostPort(address)
 	limit, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(limit, "ip", host)
+	// A shared resolver merges concurrent lookups, so one lost query would fail several attempts.
+	found, err := new(net.Resolver).LookupNetIP(limit, "ip", host)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
