@@ -111,6 +111,11 @@ for name in show_references save_baseline require_place_for_node_ip_flag wait_fo
   require_no_reference_due require_api_servers_on_new_addresses require_endpoint; do
   eval "$name() { :; }"
 done
+# `switch` restarts kubelet, so it cannot run on this node.
+eval "real_$(declare -f require_completed_if_planned)"
+require_completed_if_planned() {
+  if [[ $1 != switch ]]; then real_require_completed_if_planned "$@"; fi
+}
 ROLLBACK_SECONDS=${TIMER:-120}
 eval "real_$(declare -f journal_command)"
 journal_command() {
