@@ -61,7 +61,9 @@ remote_has_address() {
   local address=$1 ignored_device=$2
   local devices
 
-  devices=$(ip -o address show to "$address" 2>/dev/null | awk '{ print $2 }') || return
+  # kube-ipvs0 has the addresses of Services.
+  devices=$(ip -o address show to "$address" 2>/dev/null |
+    awk '$2 != "kube-ipvs0" { print $2 }') || return
   [[ -n $devices && $devices != "$ignored_device" ]]
 }
 

@@ -145,7 +145,9 @@ def parse_host_facts(text: str) -> HostFacts:
     lines = FactLines(text)
     space = next(reversed(lines.all_fields("space")), [])
     sizes = [int(size) if size.isdecimal() and len(size) < 16 else 0 for size in (*space, "", "")]
-    addresses = [(own, fields) for fields in lines.all_fields("address") if (own := _interface(fields[0]))]
+    # In IPVS mode, kube-proxy adds the addresses of Services to kube-ipvs0. One can be a node's former address.
+    of_host = (fields for fields in lines.all_fields("address") if "kube-ipvs0" not in fields)
+    addresses = [(own, fields) for fields in of_host if (own := _interface(fields[0]))]
     files = tuple(_files(lines))
     in_use = {file.path for file in files}
     node_ips = tuple(address for address in addresses_of(lines.value("node-ip")) if not address.is_unspecified)

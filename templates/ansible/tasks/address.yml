@@ -7,8 +7,10 @@
   vars:
     old: "{{ hostvars[node].old_address }}"
     new: "{{ hostvars[node].new_address }}"
-    address_test: test -n "$(/sbin/ip -o address show to {{ new }})"{{ '' if line.what == 'add' else old_is_gone }}
-    old_is_gone: ' && test -z "$(/sbin/ip -o address show to {{ old }})"'
+    # kube-ipvs0 has the addresses of Services.
+    new_is_there: test -n "$(/sbin/ip -o address show to {{ new }} | grep -v kube-ipvs0)"
+    address_test: "{{ new_is_there }}{{ '' if line.what == 'add' else old_is_gone }}"
+    old_is_gone: ' && test -z "$(/sbin/ip -o address show to {{ old }} | grep -v kube-ipvs0)"'
     verified_phase: "{{ verify_before_remove if line.what == 'remove' else 'leave' }}"
   block:
     - name: Check step {{ title }}

@@ -8,7 +8,7 @@ require_editable_network() {
   fi
   require_programs systemd-run xargs
   require_network_versions both new-gateway new-only
-  if [[ $(query ip -o address show to "$OLD") == *' dynamic '* ]]; then
+  if [[ $(address_lines "$OLD") == *' dynamic '* ]]; then
     problem network-not-editable "$OLD comes from DHCP or from a router advertisement"
     hint 'Set "host_network: manual" in the mapping, and render again.'
     refuse 4
@@ -37,7 +37,7 @@ add_live_address() {
   local cidr=$1 interface=$2
   local address=${cidr%/*}
 
-  if [[ -z $(query ip -o address show to "$address") ]]; then
+  if [[ -z $(address_lines "$address") ]]; then
     # shellcheck disable=SC2046 # One option per word.
     run ip address add "$cidr" dev "$interface" $(broadcast_option)
   fi
@@ -58,7 +58,7 @@ delete_live_address() {
   local cidr=$1 interface=$2 remaining=$3
   local address=${cidr%/*}
 
-  if [[ -n $(query ip -o address show to "$address") ]]; then
+  if [[ -n $(address_lines "$address") ]]; then
     promote_secondary_addresses
     switch_routes - - "$address" "$remaining"
     run ip address del "$cidr" dev "$interface"

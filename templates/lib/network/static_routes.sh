@@ -86,10 +86,10 @@ pin_source_address() {
   local address=$1
   local cidr primary route
 
-  if [[ $(query ip -o address show to "$address") != *' secondary '* ]]; then
+  if [[ $(address_lines "$address") != *' secondary '* ]]; then
     return 0
   fi
-  cidr=$(query ip -o address show to "$address" | awk 'NR == 1 { print $4 }')
+  cidr=$(address_lines "$address" | awk 'NR == 1 { print $4 }')
   primary=$(query ip -o address show dev "$NEW_INTERFACE" to "$cidr" primary | awk '{ print $4 }')
   primary=${primary%%/*}
 

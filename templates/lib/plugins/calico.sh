@@ -302,7 +302,7 @@ switch_calico() {
   # Calico may use another network, which this change does not touch.
   if [[ ${published%/*} == "$from" ]]; then
     heading "Make Calico use $to"
-    cidr=$(query ip -o address show to "$to" | awk 'NR == 1 { print $4 }')
+    cidr=$(address_lines "$to" | awk 'NR == 1 { print $4 }')
     annotate_node "$(calico_address_annotation)" "${cidr:-$to}"
   fi
   restart_network_plugin
