@@ -95,6 +95,10 @@ def check_missing_addresses(data: Data, places: Places) -> Iterator[Problem]:
     for number, network in enumerate(data.get("networks", ())):
         hint = "write the subnets after `old:` and `new:`, such as 192.168.110.0/24, or remove the entry"
         yield from missing(f"networks.{number}", network, "this network", "subnet", hint, "network-subnet-missing")
+        for position, server in enumerate(network.get("name_servers", ())):
+            path = f"networks.{number}.name_servers.{position}"
+            hint = "write the addresses after `old:` and `new:`, or remove the entry"
+            yield from missing(path, server, "this name server", "address", hint, "name-server-address-missing")
     if "api_address" in data:
         hint = "write the addresses after `old:` and `new:`. If the API keeps its address, remove `api_address`"
         yield from missing("api_address", data["api_address"], "api_address", "address", hint, "api-address-missing")

@@ -92,6 +92,10 @@ PLACEHOLDERS = {
     "STATIC_ROUTE": r"[a-z0-9.:/]+(?:\t[A-Za-z0-9.:/@_-]+)+",
     "SUBNET": r"[0-9.]+/[0-9]+",
     "NETWORK_KIND": "netplan|networkd|networkmanager|ifupdown",
+    "NETWORK_VERSION": "original|both|new-gateway|new-only",
+    # systemd-resolved also accepts a port, an interface and a name. Example: 192.0.2.1:853#dns.example
+    "NAME_SERVERS": r"[][0-9a-f.:]+(?:[%#][^\t]+)?(?:\t[][0-9a-f.:]+(?:[%#][^\t]+)?)*",
+    "TEMPLATE_HASH": r"[a-z0-9]+",
     "ROLLBACK_SCRIPT": (
         r"exec 9>>{state}/lock; flock -w 60 9; mv (?P<armed>/run/etcd-renumber-rollback-[a-z-]+) (?P=armed)\.fired"
         r" && xargs -rL 1 ip -[46] <(?P=armed)\.fired; exit 0"

@@ -69,12 +69,21 @@ class Worker(Section):
 
 
 @dataclass(frozen=True)
+class NameServer(Section):
+    """A name server that the nodes use, and the one that replaces it."""
+
+    old: IpAddress = key(OLD)
+    new: IpAddress = key(NEW)
+
+
+@dataclass(frozen=True)
 class Network(Section):
     """An old subnet, the one that replaces it, and the gateway of the new one."""
 
     old: Subnet = key("The subnet before the change, such as 192.168.100.0/24.")
     new: Subnet = key("The subnet after the change. It gives the new addresses their prefix length.")
     gateway: IpAddress | None = key("The default gateway in the new subnet.", None)
+    name_servers: tuple[NameServer, ...] = key("The name servers that change with this subnet.", ())
 
 
 @dataclass(frozen=True)
@@ -198,6 +207,10 @@ class Mapping(Section):
         pairs = [(entry.old, entry.new) for entry in (*self.workers, self.api_address) if entry]
         pairs += [(address, worker.new) for worker in self.workers for address in worker.earlier]
         return {old: new for old, new in pairs if old and new and old != new} | self.moves()
+
+    def name_server_moves(self) -> dict[Address, Address]:
+        """Return the new name server for each old one."""
+        return {server.old: server.new for network in self.networks for server in network.name_servers}
 
     def is_worker(self, host: str) -> bool:
         """Return whether this host is one of the workers."""

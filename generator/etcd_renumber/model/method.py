@@ -25,6 +25,7 @@ NodeHosts = Literal[
     "nodes that gain an address",
     "nodes that lose an address",
     "nodes with a new gateway",
+    "nodes with a new name server",
     "nodes with a load balancer or VIP",
     "nodes whose VRRP source moves",
 ]

@@ -13,7 +13,7 @@ from etcd_renumber.model.host_facts import Link
 
 EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 NetworkKind = Literal["netplan", "networkd", "networkmanager", "ifupdown"]
-FileKind = Literal["hosts"] | EndpointKind | NetworkKind
+FileKind = Literal["hosts", "resolver"] | EndpointKind | NetworkKind
 
 BALANCER_KINDS = ("haproxy", "nginx")
 VIP_KINDS = ("keepalived", "kube-vip")
@@ -64,6 +64,7 @@ class Node:
     has_new_address: bool = False  # the host had it before the change
     old_stays: bool = False
     files: tuple[ConfigFile, ...] = ()
+    name_servers: tuple[Address, ...] = ()  # before the change
 
     @property
     def moves(self) -> bool:
