@@ -16,11 +16,14 @@ readonly KEYWORDS=(
   'address[0-9]*|addresses|gateway[0-9]*|nameservers|dns[0-9]*|dns-nameservers|ntp|routes?[0-9]*'
   'ipaddr[0-9]*|netmask[0-9]*|network|broadcast|destination|preferredsource|ipv6addr|ipv6_defaultgw'
   'to|via|from|src|default|up|down|post-up|pre-down|add|del'
+  # Resolvers
+  'nameserver|dns-nameserver|fallbackdns|name_servers'
 )
 
 print_configuration() {
   {
     record_failure network print_network_configuration
+    record_failure name-servers print_name_servers
     print_endpoint_files
     print_keepalived_addresses
     print_file hosts /etc/hosts

@@ -34,6 +34,7 @@ from etcd_renumber.methods.rolling import WRITE_PAUSE_DURATION
 from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.method import Action
+from etcd_renumber.model.name_servers import affected_name_servers
 from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, VIP_KINDS, Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
@@ -169,6 +170,9 @@ def _format_cluster_summary(change: Change) -> str:
 
     if not mapping.recovers:
         nodes = change.cluster.nodes.values()
+        for use in affected_name_servers(nodes, mapping):
+            outcome = f"-> {use.new}" if use.new else "stays"
+            rows.append(("Name server:", f"{use.old} {outcome} on {len(use.nodes)} of {len(nodes)} nodes"))
         if any(node.moves for node in nodes):
             rows.append(("Network plugin:", change.cluster.addons.plugin or "none"))
         if any(node.gains_address or node.loses_address for node in nodes):

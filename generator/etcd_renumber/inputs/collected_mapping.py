@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Network, IPv6Network
 
 from etcd_renumber.inputs.discovery import FoundCluster, FoundHost, as_same_user
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost
 from etcd_renumber.model.addresses import Address, addresses_in, url_of
-from etcd_renumber.model.mapping import Network
+from etcd_renumber.model.mapping import NameServer, Network
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -68,11 +68,23 @@ def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Dest
         change,
         members=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.members),
         workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.workers),
-        networks=(network,),
+        networks=(replace(network, name_servers=_proposed_name_servers(moving, network, moves)),),
         api_address=DraftAddress(api, moves[api]) if api else None,
         settings={"objects": "all", "hosts_file": True, "host_network": "manual" if reason else "auto"},
         comments={"host_network": reason} if reason else {},
     )
+
+
+def _proposed_name_servers(
+    hosts: Sequence[FoundHost], network: Network, moves: dict[Address, Address]
+) -> tuple[NameServer, ...]:
+    """Return a replacement for each name server that is the old gateway, or is at an address that moves."""
+    known = dict(moves)
+    for host in hosts:
+        if network.gateway and (gateway := host.about.gateway_behind(host.address)) and gateway != network.gateway:
+            known[gateway] = network.gateway
+    in_use = dict.fromkeys(server for host in hosts for server in host.about.name_servers)
+    return tuple(NameServer(server, known[server]) for server in in_use if server in known)
 
 
 def _other_addresses(host: FoundHost) -> str:

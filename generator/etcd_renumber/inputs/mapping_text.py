@@ -98,7 +98,7 @@ def _paragraphs(draft: Draft) -> Iterator[str]:
     def paragraph(key: str, *lines: str) -> str:
         comments = (keys[key].description, HINTS.get(key, ""), _printable(draft.comments.get(key, "")))
         prefix = "# " if key in draft.as_comments else ""
-        return "\n".join([*_comment("\n".join(comments)), *(prefix + line for line in lines)])
+        return "\n".join([*_comment("\n".join(comments)), *(textwrap.indent(line, prefix) for line in lines)])
 
     todo = "" if draft.change else " # TODO: the ID of the change ticket (letters, digits, dots, hyphens, underscores)"
     yield f"{SCHEMA_LINE}\ncluster: {_scalar(draft.cluster)}\nchange: {_scalar(draft.change)}{todo}"
@@ -137,6 +137,15 @@ def _host(host: DraftHost, has_addresses: bool = True) -> str:
 
 
 def _network(network: Network) -> str:
+    if network.name_servers:
+        lines = [
+            f"  - old: {_scalar(network.old)}",
+            f"new: {_scalar(network.new)}",
+            *([f"gateway: {_scalar(network.gateway)}"] if network.gateway else []),
+            "name_servers:  # a proposal: check that each new address will answer DNS queries",
+            *(f"  - {_braces(old=server.old, new=server.new)}" for server in network.name_servers),
+        ]
+        return "\n    ".join(lines)
     if network.gateway:
         return f"  - {_braces(old=network.old, new=network.new, gateway=network.gateway)}"
     return f"  - {_braces(old=network.old, new=network.new)}  # add `gateway: ADDRESS` if the default route changes"

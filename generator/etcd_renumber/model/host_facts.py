@@ -90,6 +90,7 @@ class HostFacts:
     cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
     runs_kube_proxy: bool = False
     default_routes: tuple[DefaultRoute, ...] = ()  # the preferred one first
+    name_servers: tuple[Address, ...] = ()  # without a resolver on a loopback address
     # (interface, manager). The manager is a NetworkKind of model/nodes.py, "network-scripts", "wicked" or "unknown".
     managers: tuple[tuple[str, str], ...] = ()
     cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
@@ -155,6 +156,7 @@ def parse_host_facts(text: str) -> HostFacts:
         (path, addresses_of(" ".join(IP_SAN.findall(names)))) for path, names in lines.pairs("certificate") if names
     )
     vips = (*lines.pairs("virtual"), *lines.pairs("kube-vip"))
+    name_servers = addresses_of(" ".join(lines.values("name-server")))
     return HostFacts(
         collected=time_or_none(lines.value("collected")),
         kubelet=lines.value("kubelet").removeprefix("v"),
@@ -185,6 +187,7 @@ def parse_host_facts(text: str) -> HostFacts:
         cni=lines.value("cni"),
         runs_kube_proxy=lines.value("kube-proxy-runs") == "true",
         default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
+        name_servers=tuple(dict.fromkeys(server for server in name_servers if not server.is_loopback)),
         managers=lines.pairs("manager"),
         cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),
         cloud_init_hosts=any(subject == "hosts" for subject, _ in lines.pairs("cloud-init")),

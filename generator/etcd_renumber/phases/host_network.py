@@ -58,6 +58,8 @@ def _forget_rollback(phase: str) -> tuple[Command, ...]:
 PROMOTE_SECONDARIES = Command("sysctl -qw net.ipv4.conf.all.promote_secondaries=1")
 REPLACE_ROUTE = Command("ip IP_VERSION route replace STATIC_ROUTE")
 
+REFRESH_FILES = _write_files("NETWORK_VERSION")
+
 # The commands that `release`, its undo and `finish` run for `host_network: auto`.
 CONFIRM_REMOVAL = (*_stop_timer("remove-address"), *_write_files("new-only"))
 UNDO_RELEASE = _write_files("new-gateway")

@@ -10,6 +10,7 @@ from typing import cast
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.host_facts import HostFacts, HostFile
 from etcd_renumber.model.mapping import Mapping
+from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, ConfigFile, FileKind, Node
 
 # The lines that identify a VRRP instance. Example: virtual_router_id 51
@@ -36,7 +37,9 @@ class FileSelector:
         if file.kind in NETWORK_KINDS:
             if mapping.host_network != "auto" or not node.moves or file.kind != about.manager_of(node.old):
                 return ()
-            return _lines_with(file.lines, (node.old, node.new, node.old_gateway))
+            return _lines_with(file.lines, (node.old, node.new, node.old_gateway, *new_name_servers_of(node, mapping)))
+        if file.kind == "resolver" and mapping.host_network == "auto":
+            return _lines_with(file.lines, new_name_servers_of(node, mapping))
         if file.kind == "keepalived":
             changing = self._with_moving_address(file.lines)
             if not (changing or node.moves or api):

@@ -39,7 +39,7 @@ def nodes_of(cluster: Cluster) -> dict[str, Node]:
         if host.old and host.new:
             about = facts.get(host.name, NO_FACTS)
             node = Node(host.name, about.node_name or host.name, host.old, host.new, old_stays=host.old_stays)
-            node = _with_network(node, about, mapping.networks)
+            node = _with_network(replace(node, name_servers=about.name_servers), about, mapping.networks)
             nodes[host.name] = replace(node, files=tuple(selector.files_of(node, about)))
     return nodes
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcd_renumber.model.change import Cluster, PlanStep
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
+from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases import addresses, manual
@@ -78,6 +79,8 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
             return [node.name for node in nodes if node.loses_address]
         case "nodes with a new gateway":
             return [node.name for node in nodes if node.new_gateway]
+        case "nodes with a new name server":
+            return [node.name for node in nodes if new_name_servers_of(node, mapping)]
         case "nodes with a load balancer or VIP":
             return [node.name for node in nodes if node.files_of(*BALANCER_KINDS, *VIP_KINDS)]
         case "nodes whose VRRP source moves":

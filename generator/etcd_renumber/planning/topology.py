@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.model.change import Cluster, Facts
+from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.host_layout import api_flags
 
@@ -15,6 +16,7 @@ def topology_of(cluster: Cluster) -> Topology:
     addons = cluster.addons
     nodes_move = any(node.moves for node in cluster.nodes.values())
     api_moves = bool(mapping.moves() or mapping.api_address)
+    has_new_name_servers = any(new_name_servers_of(node, mapping) for node in cluster.nodes.values())
     all_facts = cluster.facts.values()
     return Topology(
         mapping=mapping,
@@ -31,6 +33,8 @@ def topology_of(cluster: Cluster) -> Topology:
         moves_api=api_moves,
         automates_network=mapping.host_network == "auto",
         phases_with_edits=frozenset(edit.phase for edit in cluster.references.edits),
+        has_name_servers=any(node.name_servers for node in cluster.nodes.values()),
+        switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         moves_calico=nodes_move and addons.plugin == "calico",

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.application_checks import ApplicationCheck, application_checks
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.name_servers import NameServerUse, affected_name_servers
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.render.markdown import join_names
 from etcd_renumber.render.page_batches import batches_of
@@ -47,6 +48,7 @@ class ClusterMove:
     leaving: list[Node]  # lose their old address
     shown_nodes: list[Node]
     gateways: list[tuple[Address | None, Address | None, int]]  # old, new, and the number of nodes
+    name_servers: list[NameServerUse]
     addons: Addons
     plugin: str
     plugin_ports: str
@@ -79,6 +81,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         leaving=[node for node in nodes if node.loses_address],
         shown_nodes=nodes[:size] + _shown_workers(nodes[size:]),
         gateways=[(old, new, count) for (old, new), count in gateways.items()],
+        name_servers=affected_name_servers(nodes, mapping),
         addons=addons,
         plugin=PLUGINS[addons.plugin][0],
         plugin_ports=PLUGINS[addons.plugin][1],

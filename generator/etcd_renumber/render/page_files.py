@@ -9,11 +9,14 @@ from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address, renumber
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.nodes import NETWORK_KINDS, ConfigFile, Node
 from etcd_renumber.render.markdown import code, join_names, verbatim
 
 MAX_FILES = 30
 MAX_LINES = 20
+# A line of a network file that sets name servers. Examples: "DNS=192.0.2.1", and "- 192.0.2.1" in netplan
+NAME_SERVER_LINE = re.compile(r"(?:dns|nameservers|addresses:|- [\"']?[0-9a-f]*[.:])[^/]*", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -55,9 +58,17 @@ def _group_key(file: ConfigFile, node: Node, is_unique: bool) -> object:
 def _show_file(change: Change, file: ConfigFile, nodes: list[Node], moves: Mapping[Address, Address]) -> ShownFile:
     mapping = change.cluster.mapping
     node = nodes[0]
+    name_servers = new_name_servers_of(node, mapping)
     lines = []
     for before in file.lines[:MAX_LINES]:
-        after = _in_new_network(before, node) if file.kind in NETWORK_KINDS else renumber(before, moves)
+        if file.kind == "resolver":
+            after = renumber(before, name_servers)
+        elif file.kind not in NETWORK_KINDS:
+            after = renumber(before, moves)
+        elif NAME_SERVER_LINE.fullmatch(before):
+            after = renumber(before, {node.old: node.new} | name_servers)
+        else:
+            after = _in_new_network(before, node)
         if file.kind == "keepalived" and mapping.api_address:
             after = _with_vip_prefix(after, mapping.api_address.new, change.new_vip.prefix)
         if after != before:

@@ -8,6 +8,7 @@ require_editable_network() {
   fi
   require_programs systemd-run xargs
   require_network_versions both new-gateway new-only
+  require_writable_resolver_files
   if [[ $(address_lines "$OLD") == *' dynamic '* ]]; then
     problem network-not-editable "$OLD comes from DHCP or from a router advertisement"
     hint 'Set "host_network: manual" in the mapping, and render again.'
@@ -17,7 +18,7 @@ require_editable_network() {
     require_known_default_route
   fi
   if has_own_phase remove-address; then
-    warn_about_name_servers
+    check_name_servers
     find_stranded_routes
     refuse_blocking_references 'Change or remove it, then collect and render again.'
   fi
@@ -94,7 +95,6 @@ require_nothing_needs_old_subnet() {
     require_completed confirm-gateway
     require 3 default_route_is_via "$NEW_GATEWAY"
   fi
-  warn_about_name_servers
   find_stranded_routes
   find_routes_of_daemons_from_old_address
   refuse_blocking_references 'Change or remove it.'

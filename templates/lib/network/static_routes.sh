@@ -160,23 +160,6 @@ find_routes_of_daemons_from_old_address() {
   done < <(all_routes)
 }
 
-warn_about_name_servers() {
-  # Matches an address of the cluster's IP version without a zone, such as 192.0.2.1 or fd00::1.
-  local -a usable=([4]='^[0-9.]+$' [6]='^[0-9a-fA-F:]+$')
-  local server
-  while read -r server; do
-    [[ $server =~ ${usable[FAMILY]} ]] || continue
-    if [[ $server == "$OLD" ]] || leaves_link "$server"; then
-      note "WARNING: the name server $server is in the old subnet. This change does not replace" \
-        'it. Make sure that it stays reachable, or configure another one. [old-name-server]'
-    fi
-  done < <(
-    cat /etc/resolv.conf /run/systemd/resolve/resolv.conf \
-      /run/NetworkManager/no-stub-resolv.conf 2>/dev/null |
-      awk '$1 == "nameserver" && !seen[$2]++ { print $2 }'
-  )
-}
-
 # Without a default route, the host is cut off from everything outside its own networks.
 require_default_route_without_old_address() {
   if default_route_needs_old_address; then

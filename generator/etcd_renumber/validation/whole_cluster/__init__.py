@@ -14,6 +14,7 @@ from etcd_renumber.validation.whole_cluster.addons import check_addons
 from etcd_renumber.validation.whole_cluster.api_address import check_api_address
 from etcd_renumber.validation.whole_cluster.config_files import check_config_files
 from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
+from etcd_renumber.validation.whole_cluster.name_servers import check_name_servers
 from etcd_renumber.validation.whole_cluster.nodes import check_nodes
 from etcd_renumber.validation.whole_cluster.references import check_references
 from etcd_renumber.validation.whole_cluster.survey import survey_of
@@ -68,6 +69,7 @@ def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
         check_references,
     ):
         yield from check(survey)
+    yield from check_name_servers(survey)
 
 
 def _check_keys_without_effect(mapping: Mapping) -> Iterator[Problem]:

@@ -65,7 +65,7 @@ def _check_unsupported_paths(survey: NodeSurvey) -> Iterator[Problem]:
         (node.name, path)
         for node, about in survey.hosts
         for kind, path in about.refused_files
-        if ((edits_network and node.moves) if kind in NETWORK_KINDS else api_moves)
+        if ((edits_network and node.moves) if kind in (*NETWORK_KINDS, "resolver") else api_moves)
     ]:
         files = format_list(f"{path} on {name}" for name, path in refused)
         fact = f"the runbook cannot edit files with spaces or control characters in their path: {files}"
