@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.method import InBatches, Method
-from etcd_renumber.phases import recovery, webhooks
+from etcd_renumber.phases import name_servers, recovery, webhooks
 
 
 def describe_availability(size: int) -> str:
@@ -25,8 +25,11 @@ RECOVER = Method(
         recovery.APPROVE_CERTIFICATES,
         # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
         webhooks.RESTORE,
-        # These only check. They fail while a Node outside the mapping is cut off.
+        # This only checks. It fails while a Node outside the mapping is cut off.
         InBatches((recovery.FINISH,)),
+        # A new pod can start on any node, so all of them must work first.
+        InBatches((name_servers.CHECK_IN_RECOVERY,)),
+        name_servers.RESTART_DNS_IN_RECOVERY,
         recovery.VERIFY_CLUSTER,
     ),
     describe_availability=describe_availability,

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.model.method import InBatches, Phase
-from etcd_renumber.phases import addons, endpoint, host_network, nodes, objects
+from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects
 from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
@@ -22,6 +22,8 @@ WHOLE_CLUSTER = replace(
         InBatches((endpoint.OPEN,), disruptive=True),
         endpoint.CHECK_BALANCERS,
         InBatches((nodes.TEST_PATHS,)),
+        # The pods that `move` and `switch` restart copy the host's name servers, so those come first.
+        InBatches((name_servers.SWITCH,)),
         # Switch everything to them. A single API server already answers on its new address, so its clients go first.
         InBatches((endpoint.SWITCH_VRRP,), disruptive=True),
         nodes.CLUSTER,
@@ -32,6 +34,7 @@ WHOLE_CLUSTER = replace(
         addons.APPROVE_CERTIFICATES,
         objects.SWITCH,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
+        name_servers.RESTART_DNS,
         InBatches((nodes.CHECK_REFERENCES,)),
         # Remove the old addresses.
         objects.NARROW,

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
-from etcd_renumber.phases import cluster, finish, host_network, move, preflight, prepare
+from etcd_renumber.phases import cluster, finish, host_network, move, name_servers, preflight, prepare
 from etcd_renumber.phases.shared_commands import (
     DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
@@ -44,6 +44,7 @@ TEST_PATHS = Phase(
         "Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing."
     ),
     rollback="`bash runbook.sh undo test-paths`, which checks that the node has left the new addresses",
+    undo_commands=name_servers.IN_UNDO_TEST_PATHS,
 )
 
 CLUSTER = replace(
@@ -98,7 +99,7 @@ SWITCH = Phase(
     description="Restarts {switched} with the new addresses. Workload pods keep running.",
     rollback="`bash runbook.sh undo switch`",
     commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
-    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES),
+    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES, *name_servers.IN_UNDO_SWITCH),
     undo_swaps_addresses=True,
 )
 
