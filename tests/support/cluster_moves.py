@@ -9,7 +9,7 @@ from pathlib import Path
 
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
-from etcd_renumber.model.mapping import ApiAddress, Network
+from etcd_renumber.model.mapping import ApiAddress, NameServer, Network
 from etcd_renumber.model.nodes import ConfigFile, Node
 from tests.support.references import with_references
 from tests.support.whole_cluster import (
@@ -17,6 +17,7 @@ from tests.support.whole_cluster import (
     FLANNEL,
     HOSTS,
     NETPLAN,
+    NETWORK,
     VIP,
     masters,
     node,
@@ -123,6 +124,13 @@ def with_applications(tmp: Path) -> Change:
     return with_references(change, facts.replace(" ", "\t"))
 
 
+def with_name_servers(tmp: Path) -> Change:
+    server = NameServer(NETWORK.old[1], NETWORK.new[1])
+    member = node("master1", 10, NETPLAN, name_servers=(server.old,))
+    worker = node("worker1", 51, NETPLAN, name_servers=(server.old, NETWORK.old[53]))
+    return plan_move(tmp, [member], [worker], networks=(replace(NETWORK, name_servers=(server,)),))
+
+
 PLANS: dict[str, Callable[[Path], Change]] = {
     "whole cluster": plan_complete_move,
     "whole cluster with one member and add-ons": one_member_with_addons,
@@ -130,6 +138,7 @@ PLANS: dict[str, Callable[[Path], Change]] = {
     "whole cluster by hand": by_hand,
     "whole cluster with IPv6": with_ipv6,
     "only workers, in their subnet": only_workers_in_their_subnet,
+    "whole cluster with name servers": with_name_servers,
     "only the VIP": only_the_vip,
     "only one member": only_one_member,
     "another interface": other_interface,

@@ -137,7 +137,7 @@ def recovered(names: tuple[str, ...] = MovedCluster.names, **options: object) ->
 WITH_VIP = MovedCluster(tuple(NODES), vip=VIP)
 PLANS: dict[str, Callable[[Path], Change]] = {
     "recovery of one member and workers": MovedCluster(
-        extra_facts={"worker1": ("server-tls-bootstrap | true",)}
+        extra_facts={"worker1": ("server-tls-bootstrap | true", "name-server | 192.168.110.1")}
     ).change,
     "recovery of three members and a VIP": WITH_VIP.change,
     "recovery of etcd as a service": MovedCluster(("master1",), etcd_service=True).change,

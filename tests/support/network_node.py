@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import hashlib
 import json
+import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from pathlib import Path
 
 from etcd_renumber.model.host_facts import Link
+from etcd_renumber.model.mapping import NameServer
 from etcd_renumber.model.nodes import Addons, ConfigFile, Node
 from etcd_renumber.planning.command_values import is_allowed
 from etcd_renumber.rehearsal.kubeadm import lab
@@ -22,7 +24,7 @@ from etcd_renumber.rehearsal.lab.network import run_ip
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.change_folder import render
 from tests.support.single_node import generate_host_key
-from tests.support.whole_cluster import masters, plan_move
+from tests.support.whole_cluster import NETWORK, masters, plan_move
 
 
 @dataclass(frozen=True)
@@ -108,7 +110,8 @@ WITHOUT_KUBERNETES = """
 certified_node_name() { echo worker1; }
 for name in show_references save_baseline require_place_for_node_ip_flag wait_for_working_node \\
   test_paths check_references in_kubeconfigs in_connections in_node_and_pods in_network_plugin \\
-  require_no_reference_due require_api_servers_on_new_addresses require_endpoint; do
+  require_no_reference_due require_api_servers_on_new_addresses require_endpoint \\
+  own_pods require_completed_if_planned; do
   eval "$name() { :; }"
 done
 # `switch` restarts kubelet, so it cannot run on this node.
@@ -126,12 +129,49 @@ main "$@"
 """
 
 
+@dataclass(frozen=True)
+class Resolver:
+    """How the node is set up to use its gateway as a name server. The texts can have the fields of Addresses."""
+
+    package: str = ""
+    setting: tuple[str, str] = ("", "")  # a text of the manager's file, and what is inserted before it
+    files: Mapping[str, str] = field(default_factory=dict)
+    link: str = ""  # the target of /etc/resolv.conf
+
+    def reviewed_files(self, addresses: Addresses) -> Iterator[ConfigFile]:
+        for path, template in self.files.items():
+            yield ConfigFile("resolver", path, hashlib.sha256(template.format(**vars(addresses)).encode()).hexdigest())
+
+    def install(self, node: Machine, addresses: Addresses, tmp: Path) -> None:
+        if self.package:
+            install_packages(node, tmp, self.package)
+        if self.link:
+            node.run_or_fail(["ln", "-sf", self.link, "/etc/resolv.conf"])
+        for path, template in self.files.items():
+            node.write_text(path, template.format(**vars(addresses)))
+
+
+def install_packages(node: Machine, tmp: Path, *packages: str) -> None:
+    """Install packages from this machine's Debian mirror. The resolvers conflict, so no image can have them all."""
+    folder = tmp / packages[0]
+    folder.mkdir()
+    subprocess.run(["apt-get", "download", *packages], cwd=folder, check=True, capture_output=True)
+    node.copy_in(folder, "/opt/packages")
+    result = node.run(["dpkg", "--install", "--recursive", "/opt/packages"], {"DEBIAN_FRONTEND": "noninteractive"}, 120)
+    assert result.exit == 0, result.text
+
+
 class BootedWorker:
     """The node, its router, and the rendered runbook on it."""
 
-    def __init__(self, node: Machine, router: Machine, manager: str, addresses: Addresses, tmp: Path) -> None:
+    def __init__(
+        self, node: Machine, router: Machine, manager: str, addresses: Addresses, tmp: Path, resolver: Resolver | None
+    ) -> None:
         self.node, self.router, self.addresses = node, router, addresses
         kind, self.path, template, service = MANAGERS[manager]
+        if resolver:
+            anchor, setting = resolver.setting
+            template = template.replace(anchor, setting + anchor, 1)
         is_ipv4 = addresses.version == 4
         self.original = template.format(
             **vars(addresses),
@@ -154,7 +194,11 @@ class BootedWorker:
         member = masters(1, moves=False)[0]
         if not is_ipv4:
             member = replace(member, old=ip_address("fd00:1::64"), new=ip_address("fd00:1::64"))
-        self.change = plan_move(tmp, [member], [replace(worker, files=(file,))], Addons(), hosts_file=False)
+        worker, network = replace(worker, files=(file,)), NETWORK
+        if resolver:
+            worker = replace(worker, files=(file, *resolver.reviewed_files(addresses)), name_servers=(gateways[0],))
+            network = replace(NETWORK, name_servers=(NameServer(*gateways),))
+        self.change = plan_move(tmp, [member], [worker], Addons(), hosts_file=False, networks=(network,))
         for name, text in render(self.change).items():
             if name.startswith("workers/"):
                 node.write_text(f"/opt/{name}", text)
@@ -252,7 +296,9 @@ def _select_service(node: Machine, service: str) -> None:
 
 
 @contextmanager
-def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[BootedWorker]:
+def booted_worker(
+    manager: str, addresses: Addresses, tmp: Path, resolver: Resolver | None = None
+) -> Iterator[BootedWorker]:
     """Provide a worker with its old address. The router has both gateways."""
     image = node_image(docker=False, report=lambda line: None, more_packages=("ifupdown", "network-manager"))
     with closing(lab.create()) as namespaces:
@@ -267,8 +313,12 @@ def booted_worker(manager: str, addresses: Addresses, tmp: Path) -> Iterator[Boo
             router.run_or_fail(["ip", "address", "add", address, "dev", "lo"])
 
         worker = BootedWorker(
-            Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp
+            Machine(HostSpec("node"), namespaces, 2, image.root, Path()), router, manager, addresses, tmp, resolver
         )
         worker.node.up()
+        if resolver:
+            install_packages(router, tmp, "dnsmasq-base")
+            resolver.install(worker.node, addresses, tmp)
+            worker.reboot()
         worker.expect({addresses.old}, addresses.old_gateway, addresses.old)
         yield worker

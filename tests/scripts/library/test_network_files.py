@@ -239,6 +239,23 @@ def test_each_version_is_derived_from_the_original(tmp_path: Path, name: str) ->
         assert all("eth0" in yaml.safe_load(version_of(name, letter))["network"]["ethernets"] for letter in VERSIONS)
 
 
+@pytest.mark.parametrize(
+    "name",
+    ["block.yaml", "flow.yaml", "plain.network", "eth0.nmconnection", "sysconfig/ifcfg-eth0", "netmask.interfaces"],
+)
+def test_a_name_server_changes_independently_of_the_gateway_at_its_address(tmp_path: Path, name: str) -> None:
+    write_reviewed_files(tmp_path, {name: version_of(name, "O")})
+    pair = "192.168.100.1 192.168.110.53"
+    steps = (f"write_name_server_files '{pair}'", "save_network_files new-gateway", "write_name_server_files ''")
+    code = "".join(f"; {step}; cp {tmp_path / name} {tmp_path}/{number}" for number, step in enumerate(steps))
+    result = run(tmp_path, f"sync() {{ :; }}; unit_is_active() {{ false; }}; name_server {pair}{code}")
+    assert result.returncode == 0, result.stderr
+    switched, with_gateway, restored = ((tmp_path / str(number)).read_text() for number in range(3))
+    assert switched.count("110.53") == with_gateway.count("110.53") == (2 if name == "flow.yaml" else 1)
+    assert switched.replace("110.53", "100.1") == version_of(name, "O")
+    assert with_gateway.replace("110.53", "100.1") == restored == version_of(name, "G")
+
+
 @pytest.mark.parametrize("name", NOT_EDITABLE)
 def test_a_form_that_is_not_understood_is_refused_without_its_text(tmp_path: Path, name: str) -> None:
     write_reviewed_files(tmp_path, {name: NOT_EDITABLE[name]})

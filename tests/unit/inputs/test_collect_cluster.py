@@ -88,6 +88,15 @@ def test_one_host_is_enough_for_a_complete_mapping(site: FakeSite) -> None:
     assert "confirm-gateway" in {line.phase for line in plan(load(site.folder)).order if line.host == "worker2"}
 
 
+def test_a_name_server_on_the_gateway_or_on_a_node_follows_it(site: FakeSite) -> None:
+    following = ("192.168.100.1", WORKERS["worker1"])
+    servers = facts(*(f"name-server | {server}" for server in (*following, "192.168.100.53", "127.0.0.53")))
+    site.replace("cni\t", servers + "cni\t")
+    (network,) = site.collect(ONE_HOST, *TO)["networks"]
+    assert network["name_servers"] == [{"old": old, "new": moved(old)} for old in following]
+    assert site.errors() == []
+
+
 def test_without_the_option_to_only_members_move_in_the_order_of_earlier_releases(site: FakeSite) -> None:
     data = site.collect(*(f"--host=admin@{address}" for address in MEMBERS.values()), "--change=CHG-1")
     assert not {"workers", "api_address", "networks", "host_network"} & data.keys()
