@@ -58,9 +58,9 @@ class Move:
     def steps_of(self, phase: str) -> list[PlanStep]:
         return [step for step in self.change.order if step.phase == phase]
 
-    def run_sh(self, *arguments: object, expect: int = 0) -> CommandResult:
+    def run_sh(self, *arguments: object, wait: int = 120, expect: int = 0) -> CommandResult:
         result = self.cluster.workstation.run(
-            ["bash", self.folder / "run.sh", *arguments, "--yes", "--wait", "120"], timeout=1800
+            ["bash", self.folder / "run.sh", *arguments, "--yes", "--wait", wait], timeout=1800
         )
         print(result.text)
         assert result.exit == expect, f"run.sh {arguments}: exit {result.exit}\n{result.text[-6000:]}"

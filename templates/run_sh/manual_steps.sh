@@ -6,9 +6,11 @@ run_manual_step() {
   local host=${STEP_HOST[step]} phase=${STEP_NAME[step]}
   local deadline=$(($(uptime_seconds) + operator_seconds))
   local output=all reported=''
+  local began seconds
   local -a confirmation=()
 
   while true; do
+    began=$(uptime_seconds)
     run_runbook "$host" "$output" apply "$phase" ${confirmation[@]+"${confirmation[@]}"}
     output=progress
     case $runbook_status in
@@ -37,7 +39,9 @@ run_manual_step() {
         "step $phase: $runbook_error [$runbook_code]"
       fail_step 3
     fi
-    sleep 3
+    # A slow check searches a large cluster, and must not keep its API busy all the time.
+    seconds=$(($(uptime_seconds) - began))
+    sleep $((seconds > 3 ? seconds : 3))
   done
 }
 

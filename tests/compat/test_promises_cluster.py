@@ -61,7 +61,9 @@ def test_collect_writes_the_mapping_that_the_release_wrote(site: Path) -> None:
     released = unpack("0.4.0", "moved", site)
     serve_facts(released / "facts", site / "facts", OLD_SUBNET)
     run_command(0, *COLLECT)
-    assert read_mapping(released).items() <= read_mapping(site / "prod").items()
+    # `all` does everything that `kubeadm` does.
+    expected = read_mapping(released) | {"objects": "all"}
+    assert expected.items() <= read_mapping(site / "prod").items()
     assert (site / "prod/facts/worker1/host.txt").is_file()
 
 

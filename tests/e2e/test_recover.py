@@ -6,8 +6,6 @@ import re
 import time
 from pathlib import Path
 
-import pytest
-
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.kubeadm import acceptance, configs
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
@@ -79,7 +77,6 @@ def test_workers_are_recovered_and_then_one_gets_the_control_plane_nodes_address
         assert (len(change_folders(tmp_path)), file_checksums(cluster)) == (2, before)
 
 
-@pytest.mark.smoke
 def test_three_members_two_workers_and_a_vip_are_found_from_one_host(tmp_path: Path) -> None:
     with lab_cluster(WHOLE) as cluster:
         load = cut_power_under_load(cluster)

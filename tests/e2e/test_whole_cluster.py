@@ -40,7 +40,6 @@ listen api
 """
 
 
-@pytest.mark.smoke
 def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
     with lab_cluster(WHOLE) as cluster:
         move = collect(cluster, tmp_path)

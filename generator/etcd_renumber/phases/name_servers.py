@@ -14,9 +14,9 @@ HASH_LABEL = "pod-template-hash"
 DETACHED_LABEL = "etcd-renumber/pod-template-hash"
 
 
-def _mark(json_value: str) -> Command:
+def _mark(json_value: str, api: str = "node_api") -> Command:
     patch = '{"metadata":{"annotations":{"etcd-renumber/stale-resolv-conf":' + json_value + "}}}"
-    return Command(f"node_api PATCH {POD}/status {patch}")
+    return Command(f"{api} PATCH {POD}/status {patch}")
 
 
 def _rename_label(before: str, after: str) -> Command:
@@ -27,6 +27,7 @@ def _rename_label(before: str, after: str) -> Command:
 MARK_PODS = (_mark('"true"'), _mark("null"))
 ATTACH_POD = _rename_label(DETACHED_LABEL, HASH_LABEL)
 REPLACE_PODS = (_rename_label(HASH_LABEL, DETACHED_LABEL), ATTACH_POD, Command(f"admin_api DELETE {POD}"))
+LOAD_COREFILE = (_mark('"true"', "admin_api"), *REPLACE_PODS)
 CHANGE_HOST = (
     *REFRESH_FILES,
     *stage_config("with_switched_name_servers resolver"),

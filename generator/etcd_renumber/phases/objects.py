@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
+from etcd_renumber.phases.name_servers import LOAD_COREFILE
 
 PATCH = Command("patch_object {object_patch}")
 
 
-def _phase(name: str, description: str) -> Phase:
+def _phase(name: str, description: str, *more_commands: Command) -> Phase:
     return Phase(
         name,
         template="parts/edit_objects",
@@ -16,14 +17,18 @@ def _phase(name: str, description: str) -> Phase:
         needs_kubectl=True,
         description=description,
         rollback=f"`bash runbook.sh undo {name}`",
-        commands=(PATCH,),
-        undo_commands=(PATCH,),
+        commands=(PATCH, *more_commands),
+        undo_commands=(PATCH, *more_commands),
         when=lambda topology: name in topology.phases_with_edits,
     )
 
 
 WIDEN = _phase("widen-objects", "Adds the new addresses to policies, Services and address pools. The old ones stay.")
-SWITCH = _phase("switch-objects", "Points Endpoints and CoreDNS's configuration to the new addresses.")
+SWITCH = _phase(
+    "switch-objects",
+    "Points Endpoints to the new addresses. If it edits CoreDNS's ConfigMap, it also replaces CoreDNS's pods.",
+    *LOAD_COREFILE,
+)
 NARROW = _phase(
     "narrow-objects",
     "Gives LoadBalancer Services their new addresses, and removes the old ones from policies, Services and pools.",

@@ -44,11 +44,11 @@ def scope_of(cluster: Cluster, edits: Iterable[Edit]) -> Scope:
     if mapping.api_address:
         present.add(mapping.api_address.new)
     moves = {ip_address(edit.old): ip_address(edit.new) for edit in edits if edit.action == "assign"}
-    moves |= mapping.all_moves()
+    moves |= mapping.name_server_moves() | mapping.all_moves()
     in_use = present | kept
     return Scope(
-        # After DHCP, a node may have the former address of another. Nothing shows which of them a reference means.
         moves=moves,
+        # After DHCP, a node may have the former address of another. Nothing shows which of them a reference means.
         kept=kept | (present & moves.keys()),
         left_networks=tuple(
             network for network in mapping.networks if not any(address in network.old for address in in_use)

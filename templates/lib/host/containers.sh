@@ -57,7 +57,8 @@ has_running_container() {
 # CRI-O's monitor in crio-conmon-ID.scope must keep running, and does not match.
 processes_of_pod() {
   local uid=$1
-  local uuid='^[0-9a-f-]{36}$'
+  # The UID of a static pod has no hyphens.
+  local uuid='^[0-9a-f-]{32,36}$'
   local cgroup="pod${uid//-/[-_]}([.]slice)?[/:]((cri-containerd|crio|docker)[-:])?([0-9a-f]{64})"
 
   if [[ $uid =~ $uuid ]]; then

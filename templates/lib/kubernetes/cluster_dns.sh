@@ -38,6 +38,26 @@ replace_stale_dns_pods() {
   done <<<"$pods"
 }
 
+# load_corefile DIRECTION
+# A running pod needs up to two minutes to load an edited ConfigMap. The address may be gone sooner.
+load_corefile() {
+  local direction=$1
+  local pods name
+
+  if [[ $(remembered corefile old) != "$direction" ]]; then
+    if ! pods=$(with_retries dns_pods); then
+      api_has_failed 'the DNS pods'
+      refuse 5
+    fi
+    for name in $pods; do
+      run admin_api PATCH "$DNS_PODS/$name/status" \
+        "{\"metadata\":{\"annotations\":{\"$STALE_DNS_MARK\":\"true\"}}}"
+    done
+    remember corefile "$direction"
+  fi
+  replace_stale_dns_pods
+}
+
 # Gives a pod that a killed run has detached back to its ReplicaSet, which deletes any surplus pod.
 attach_dns_pods() {
   local pods name hash

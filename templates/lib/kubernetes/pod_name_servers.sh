@@ -105,14 +105,13 @@ name_servers_for_new_pod() {
 # Reads the file through one of the pod's processes, which works with any container runtime.
 name_servers_of_pod() {
   local uid=$1
-  local cgroup servers
+  local pid servers
 
-  # The name of a systemd slice has underscores instead of hyphens.
-  while IFS= read -r cgroup; do
-    servers=$(name_servers_in "${cgroup%/cgroup}/root/etc/resolv.conf" | sort | paste -sd ' ')
+  for pid in $(processes_of_pod "$uid" | cut -d ' ' -f 1); do
+    servers=$(name_servers_in "/proc/$pid/root/etc/resolv.conf" | sort | paste -sd ' ')
     if [[ -n $servers ]]; then
       printf '%s\n' "$servers"
       return 0
     fi
-  done < <(grep -slF -e "pod$uid" -e "pod${uid//-/_}" /proc/[0-9]*/cgroup)
+  done
 }

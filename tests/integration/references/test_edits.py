@@ -1,6 +1,6 @@
 """The search, the edits of `objects: all` and their rollback, on a real kube-apiserver.
 
-MetalLB does not run here. tests/e2e has it.
+MetalLB and CoreDNS do not run here. tests/e2e has them.
 """
 
 import json
@@ -28,7 +28,7 @@ POOL_DEFINITION = api_object(
 )
 # This host is in no cluster, and connects only to the API server of the test.
 FAKES = """
-for name in require_programs require_completed require_all_nodes_switched; do eval "$name() { :; }"; done
+for name in require_programs require_completed require_all_nodes_switched load_corefile; do eval "$name() { :; }"; done
 port_state() { echo open; }
 """
 APPLY = "widen_objects; switch_objects; narrow_objects"

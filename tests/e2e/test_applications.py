@@ -1,0 +1,157 @@
+"""A move, its rollback and a recovery of the lab cluster with applications. docs/lab.md describes them."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.driver import KILL_SCRIPT, KILL_SCRIPT_ON_HOST
+from etcd_renumber.rehearsal.kubeadm import acceptance
+from etcd_renumber.rehearsal.kubeadm.applications import webhook, workloads
+from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from harness.lab_move import (
+    NEW_SUBNET,
+    SINGLE_WITH_APPLICATIONS,
+    WHOLE_WITH_APPLICATIONS,
+    accept_without_old_subnet,
+    assert_cluster_is_on,
+    collect,
+    without_disruption,
+)
+from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_new_subnet, change_folders, recover
+from tests.support.lab_cluster import lab_cluster
+
+MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
+ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
+ON_THE_PAGE = (
+    "Endpoints apps/database",
+    "Service apps/web-external",
+    "Service apps/web-pinned",
+    "Service apps/web-unpinned",
+    "IPAddressPool metallb-system/lan",
+    "NetworkPolicy apps/shop",
+    "PersistentVolume uploads",
+    "Deployment apps/reports",
+    "### Name servers",
+)
+
+
+def ids_in(text: str) -> set[str]:
+    return set(re.findall(r"object:[\w./-]*\w", text))
+
+
+def follow_procedures(cluster: LabCluster, folder: Path) -> None:
+    """Run the commands that RUNBOOK.md gives for the user's references. sed takes the place of the editor."""
+    section = (folder / "RUNBOOK.md").read_text().partition("#### References that you must change")[2]
+    editor = "sed -i s/192.168.100.51/192.168.110.51/"
+    for commands in re.findall(r"(?m)(?:^    .*\n)+", section.partition("\n#")[0]):
+        environment = ["env", "--chdir=/tmp", f"KUBECONFIG={ADMIN_CONF}", f"KUBE_EDITOR={editor}"]
+        print(cluster["master1"].run_or_fail([*environment, "bash", "-ec", commands], timeout=180))
+
+
+def rewritable_objects(cluster: LabCluster) -> list[dict]:
+    """Return the objects without the fields that every write changes."""
+    items = [
+        *cluster.get("services,networkpolicies,ipaddresspools", "--all-namespaces")["items"],
+        cluster.get("endpoints", "database", "--namespace=apps"),
+        cluster.get("configmap", "coredns", "--namespace=kube-system"),
+    ]
+    for item in items:
+        for field in ("resourceVersion", "generation"):
+            item["metadata"].pop(field, None)
+    return items
+
+
+def forward_dns_to_gateway(cluster: LabCluster) -> None:
+    corefile = cluster.get("configmap", "coredns", "--namespace=kube-system")["data"]["Corefile"]
+    patch = {"data": {"Corefile": corefile.replace("/etc/resolv.conf", "192.168.100.1")}}
+    cluster.kubectl_or_fail("patch", "configmap", "coredns", "--namespace=kube-system", "--patch", json.dumps(patch))
+
+
+@pytest.mark.smoke
+def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_applications_survive(tmp_path: Path) -> None:
+    with lab_cluster(WHOLE_WITH_APPLICATIONS) as cluster:
+        move = collect(cluster, tmp_path)
+        page = (move.folder / "RUNBOOK.md").read_text()
+        assert [text for text in ON_THE_PAGE if text not in page] == []
+
+        # A LoadBalancer Service has no address for a moment.
+        with without_disruption(cluster, may_fail=("loadbalancer",), may_restart=("apps/reports",)) as (probes, _):
+            move.run_sh("apply", "--to", move.steps_of("check-references")[0].line - 1)
+            assert ids_in(move.run_sh("apply", wait=1, expect=3).text) == MANUAL_IDS
+            assert workloads.availability_problems(cluster) == []
+            assert probes.wait_until_working(10) == {}
+            follow_procedures(cluster, move.folder)
+            move.run_sh("apply")
+        move.report()
+        accept_without_old_subnet(cluster)
+
+
+@pytest.mark.smoke
+def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fixed(tmp_path: Path) -> None:
+    with lab_cluster(WHOLE_WITH_APPLICATIONS) as cluster:
+        first_member = cluster.spec.nodes[:1]
+        with ApiLoad(cluster) as load:
+            load.wait_for(200)
+            boot_in_new_subnet(cluster)
+
+        result = recover(cluster, tmp_path, first_member, expect=1)
+        assert ids_in(result.text.rpartition("Kubernetes is back")[2]) == MANUAL_IDS
+        assert (load.lost(), webhook.problems(cluster)) == ([], [])
+
+        follow_procedures(cluster, change_folders(tmp_path)[-1])
+        recover(cluster, tmp_path, first_member)
+        assert_reports_pass(cluster, tmp_path)
+        assert_recovered(cluster)
+
+
+def test_references_are_found_on_a_cluster_that_has_no_record_of_its_repair(tmp_path: Path) -> None:
+    """Without its folders, a recovered cluster is like one that somebody has repaired by hand."""
+    with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
+        boot_in_new_subnet(cluster)
+        recover(cluster, tmp_path, cluster.spec.nodes, expect=1)
+        recover(cluster, tmp_path, cluster.spec.nodes, *ALLOW_MANUAL)
+
+        for node in cluster.kubernetes_nodes():
+            cluster[node.name].run_or_fail(["rm", "-r", "/var/lib/etcd-renumber"])
+        (tmp_path / "elsewhere").mkdir()
+        assert ids_in(recover(cluster, tmp_path / "elsewhere", cluster.spec.nodes, expect=1).text) == MANUAL_IDS
+
+
+def test_a_rollback_after_a_kill_in_a_rewrite_restores_every_object(tmp_path: Path) -> None:
+    with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
+        forward_dns_to_gateway(cluster)
+        before = rewritable_objects(cluster)
+        move = collect(cluster, tmp_path)
+        move.run_sh("apply", "--to", move.steps_of("narrow-objects")[0].line - 1, *ALLOW_MANUAL)
+        assert "forward . 192.168.110.1" in rewritable_objects(cluster)[-1]["data"]["Corefile"]
+
+        # At this command, web-unpinned has its new address and a temporary request for it.
+        cluster["master1"].write_text(KILL_SCRIPT_ON_HOST, KILL_SCRIPT.read_text())
+        kill = {"BASH_ENV": KILL_SCRIPT_ON_HOST, "KILL_AFTER": "100", "KILL_BEFORE": "patch_object unset"}
+        runbook = ["bash", f"{move.change.state_directory}/folder/runbook.sh", "apply", "narrow-objects"]
+        assert cluster["master1"].run(runbook, kill, timeout=180).exit == 137
+        assert cluster.get("service", "web-unpinned", "--namespace=apps")["spec"]["loadBalancerIP"] == "192.168.110.203"
+
+        move.run_sh("undo", "--confirm", "check-references")
+        assert rewritable_objects(cluster) == before
+        assert_cluster_is_on(cluster, "old")
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
+
+
+def test_a_workload_with_an_address_in_a_secret_fails_the_verdict(tmp_path: Path) -> None:
+    with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
+        workloads.add_hidden_reference(cluster)
+        move = collect(cluster, tmp_path)
+        assert workloads.HIDDEN_CLIENT not in (move.folder / "RUNBOOK.md").read_text()
+        move.run_sh("apply", "--to", move.steps_of("check-references")[0].line - 1)
+        follow_procedures(cluster, move.folder)
+
+        result = move.run_sh("apply", expect=5)
+
+        assert set(re.findall(r"\(ID (\S+)\)", result.err)) == {"deployment:apps/billing"}
