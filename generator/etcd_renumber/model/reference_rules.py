@@ -223,6 +223,22 @@ SERVICE_ADDRESS_RULES = (
     ),
 )
 
+# Rook writes this ConfigMap, but cannot change the address of a monitor.
+CEPH_MONITOR = Rule(
+    "ceph-monitor",
+    "check-references",
+    STORAGE,
+    "configmaps",
+    ".*/rook-ceph-mon-endpoints",
+    "/data/data",
+    advice=(
+        "A Ceph monitor's address is its identity, so editing this ConfigMap is not enough. If Ceph has a quorum, "
+        "fail the monitor over as Rook's manual describes. Otherwise, first give the monitors' nodes their old "
+        "addresses in addition, or write the new ones into the monmap as Ceph's manual describes."
+    ),
+    commands=(),
+)
+
 HARMLESS_PLACES = (
     Rule("status", "ignored", field="/status/.*|/spec/clusterIPs?(/.*)?"),
     Rule(
@@ -441,7 +457,7 @@ OBJECT_RULES = (
     Rule("other-object", "check-references", WORKLOADS, advice=REPLACE),
 )
 
-RULES = (*FILE_RULES, *UNREAD_RESOURCES, *SERVICE_ADDRESS_RULES, *HARMLESS_PLACES, *OBJECT_RULES)
+RULES = (*FILE_RULES, *UNREAD_RESOURCES, *SERVICE_ADDRESS_RULES, CEPH_MONITOR, *HARMLESS_PLACES, *OBJECT_RULES)
 RULES_BY_NAME = {rule.name: rule for rule in RULES}
 
 

@@ -19,6 +19,7 @@ from tests.support.references import NEW_NODE, NODE, SearchedCluster
 SUBNET = "192.168.100.0/24"
 FILER = "192.168.100.60"
 URL = {"url": f"https://{NODE}:8443/check"}
+MONITORS = {"data": f"a={NODE}:6789,b=10.96.3.4:6789"}
 LAST_APPLIED = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": f'{{"a":"{NODE}"}}'}}
 
 # The rule, the treatment, and the object. Each object has its own name. None means that it is not listed.
@@ -38,6 +39,7 @@ OBJECTS = [
     ("copy", None, workload("a/old", "ReplicaSet", CONTROLLED, HOST=NODE)),
     ("copy", None, endpoints("a/of-pods", NODE, targetRef={"kind": "Pod", "uid": "1"})),
     ("generated", "information", workload("a/generated", metadata=CONTROLLED, HOST=NODE)),
+    ("ceph-monitor", "manual", api_object("ConfigMap", "a/rook-ceph-mon-endpoints", CONTROLLED, data=MONITORS)),
     ("lvscare", "information", api_object("Pod", "kube-system/lvscare-w", CONTROLLED, spec=URL)),
     ("kubeadm-configmap", "information", api_object("ConfigMap", "kube-system/kube-proxy", data=URL)),
     ("calico-configmap", "information", api_object("ConfigMap", "a/kubernetes-services-endpoint", data=URL)),
