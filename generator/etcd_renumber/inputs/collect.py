@@ -37,7 +37,9 @@ from etcd_renumber.model.reference_rules import rules_text
 SCRIPT = "collect.sh"
 CA = "pki/etcd/ca.crt"
 # With "LogLevel QUIET" in the user's configuration, ssh would not report a rejected host key.
-SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oConnectTimeout=10", "-oLogLevel=ERROR")
+SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oLogLevel=ERROR")
+CONNECT_TIMEOUT = "-oConnectTimeout=10"
+PROBE_OPTIONS = ("-oConnectTimeout=2",)
 # In place of an SSH target. No target has this form.
 THIS_MACHINE = "(this machine)"
 AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
@@ -207,38 +209,53 @@ def about_of(files: Files) -> HostFacts:
 
 def _collect_known_host(name: str, target: str, known_as: str) -> Files:
     """Return the files of a host. Its key must be known for `where` or for the target `known_as`. Raises Refused."""
-    result = _run_script(name, target, [])
+    seconds = TIMEOUT_SECONDS + SEARCH_SECONDS
+    result = _run_script(name, target, [], collect_script_text(), seconds)
     if target != known_as and _has_rejected_key(result) and SSH_TARGET.fullmatch(known_as):
-        result = _run_script(name, target, key_alias(known_as))
+        result = _run_script(name, target, key_alias(known_as), collect_script_text(), seconds)
     return unpack_archive(_archive(result, name, target), name, target)
 
 
-def collect_at_new_address(target: str, with_references: bool = False) -> Files:
-    """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused."""
-    name = "this machine" if target == THIS_MACHINE else target
-    result = _run_script(name, target, [], with_references)
+def collect_at_new_address(target: str, with_references: bool = False, is_probe: bool = False) -> Files:
+    """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused.
+
+    A probe gives up sooner, because no host is expected at that address.
+    """
+    arguments = "" if with_references else 'set -- "${1-}" --no-references\n'
+    seconds = TIMEOUT_SECONDS + (SEARCH_SECONDS if with_references else 0)
+    archive = run_at_new_address(target, arguments + collect_script_text(), seconds, PROBE_OPTIONS if is_probe else ())
+    return unpack_archive(archive, _name_of(target), target)
+
+
+def run_at_new_address(target: str, script: str, seconds: int, options: Sequence[str] = ()) -> bytes:
+    """Run a script as root on such a host, and return its output. Raises Refused."""
+    name = _name_of(target)
+    result = _run_script(name, target, options, script, seconds)
     if _has_rejected_key(result):
-        with any_known_key(target) as options:
-            retry = _run_script(name, target, options, with_references)
+        with any_known_key(target) as key_options:
+            retry = _run_script(name, target, [*options, *key_options], script, seconds)
         # The first error shows whether the key is unknown or has changed.
         result = result if _has_rejected_key(retry) else retry
-    return unpack_archive(_archive(result, name, target), name, target)
+    return _archive(result, name, target)
+
+
+def _name_of(target: str) -> str:
+    return "this machine" if target == THIS_MACHINE else target
 
 
 def _run_script(
-    name: str, target: str, options: Sequence[str], with_references: bool = True
+    name: str, target: str, options: Sequence[str], script: str, seconds: int
 ) -> subprocess.CompletedProcess[bytes]:
     if target == THIS_MACHINE:
         command = ["sh", "-c", AS_ROOT]
     elif SSH_TARGET.fullmatch(target):
         custom_ssh = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
-        command = [*(custom_ssh or [*SSH, *options]), target, f"sh -c {shlex.quote(AS_ROOT)}"]
+        # ssh uses the first value of each option.
+        command = [*(custom_ssh or [*SSH, *options, CONNECT_TIMEOUT]), target, f"sh -c {shlex.quote(AS_ROOT)}"]
     else:
         fact = f"{target!r} is not a valid SSH target"
         raise Refused(Problem(fact, key=name, hint="write [USER@]HOST", code="invalid-ssh-target"))
-    arguments = "" if with_references else 'set -- "${1-}" --no-references\n'
-    seconds = TIMEOUT_SECONDS + (SEARCH_SECONDS if with_references else 0)
-    stdin = f"echo '{OUTPUT_MARKER}'\n{arguments}{collect_script_text()}".encode()
+    stdin = f"echo '{OUTPUT_MARKER}'\n{script}".encode()
     try:
         return subprocess.run(command, input=stdin, capture_output=True, timeout=seconds, check=False)
     except subprocess.TimeoutExpired:

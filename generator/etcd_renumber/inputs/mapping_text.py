@@ -61,7 +61,7 @@ class DraftAddress:
 class Draft:
     """What is known for a new mapping.
 
-    `settings` has any keys with a single value. `comments` has a sentence to write above a key, such as the reason for
+    `settings` has any keys that fit one line. `comments` has a sentence to write above a key, such as the reason for
     its value. `suggested_networks` are guesses, and are written as a comment. So are the keys in `as_comments`.
     """
 
@@ -71,7 +71,7 @@ class Draft:
     workers: tuple[DraftHost, ...] = ()
     networks: tuple[Network, ...] = ()
     api_address: DraftAddress | None = None
-    settings: Dict[str, str | bool | int] = field(default_factory=dict)
+    settings: Dict[str, str | bool | int | tuple[str, ...]] = field(default_factory=dict)
     comments: Dict[str, str] = field(default_factory=dict)
     suggested_networks: tuple[Network, ...] = ()
     as_comments: tuple[str, ...] = ()

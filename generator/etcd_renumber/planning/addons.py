@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable
-from ipaddress import ip_network
 from typing import Literal
 
 from etcd_renumber.model.addresses import Address, is_loopback, url_of
@@ -14,7 +13,7 @@ from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Addons, Plugin
-from etcd_renumber.planning.host_layout import api_flags
+from etcd_renumber.planning.host_layout import api_flags, service_address_of
 
 KUBE_PROXY = "k8s-app=kube-proxy"
 FIRST_FLANNEL_WITH_ANNOTATION = (0, 25, 3)
@@ -135,11 +134,7 @@ def _address_in_hosts_file(about: HostFacts, name: str) -> Address | None:
 
 
 def _service_address(cluster: Cluster) -> Address | None:
-    """Return the address of the Service `kubernetes`, which is the first one of the first range."""
     for facts in cluster.facts.values():
-        first_range = api_flags(facts).get("service-cluster-ip-range", "").partition(",")[0]
-        try:
-            return ip_network(first_range, strict=False)[1]
-        except (ValueError, IndexError):
-            continue
+        if address := service_address_of(api_flags(facts)):
+            return address
     return None

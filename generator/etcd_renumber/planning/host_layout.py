@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
+from ipaddress import ip_network
 from pathlib import PurePosixPath
 
 from etcd_renumber.manifests.apiserver import flags_of
 from etcd_renumber.manifests.etcd import program_flags
 from etcd_renumber.manifests.static_pod import process_of_pod
-from etcd_renumber.model.addresses import url_of
+from etcd_renumber.model.addresses import Address, url_of
 from etcd_renumber.model.change import ApiServerPlan, Facts
 from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.host_layout import CertificatePaths, HostLayout
@@ -45,7 +46,7 @@ def layout_of(etcd: Etcd, api: Mapping[str, str], ip_version: int) -> HostLayout
         wal_dir=etcd.wal_dir or "",
         peer_port=etcd.peer_port,
         client_port=etcd.client_port,
-        api_port=_secure_port(api) if api else etcd.client_port,
+        api_port=secure_port_of(api) if api else etcd.client_port,
         certificates=certificates,
         peer_tls=peer_tls,
         client_tls=client_tls,
@@ -58,7 +59,7 @@ def plan_api_server(manifest: str) -> ApiServerPlan:
     """Return the settings in the manifest of a kube-apiserver that connects to external etcd."""
     flags = flags_of(manifest)
     etcd_tls = (flags.get("etcd-certfile", ""), flags.get("etcd-keyfile", ""), flags.get("etcd-cafile", ""))
-    return ApiServerPlan(_secure_port(flags), etcd_tls)
+    return ApiServerPlan(secure_port_of(flags), etcd_tls)
 
 
 def api_flags(facts: Facts) -> Mapping[str, str]:
@@ -69,7 +70,16 @@ def api_flags(facts: Facts) -> Mapping[str, str]:
     return {}
 
 
-def _secure_port(api: Mapping[str, str]) -> int:
+def service_address_of(api: Mapping[str, str]) -> Address | None:
+    """Return the address of the Service `kubernetes`, which is the first one of the first range in these flags."""
+    try:
+        return ip_network(api.get("service-cluster-ip-range", "").partition(",")[0], strict=False)[1]
+    except (ValueError, IndexError):
+        return None
+
+
+def secure_port_of(api: Mapping[str, str]) -> int:
+    """Return the port of the kube-apiserver with these flags."""
     port = api.get("secure-port", "")
     return int(port) if port.isdecimal() else DEFAULT_API_PORT
 

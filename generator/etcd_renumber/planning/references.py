@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from ipaddress import ip_address
 
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.reference_rules import FILE, KUBEADM_CONFIGMAP, MOUNT
@@ -17,13 +18,14 @@ from etcd_renumber.planning.ranges import all_pod_ranges
 from etcd_renumber.planning.rewrites import Rewriter, new_value_of
 
 
-def references_of(cluster: Cluster) -> References:
-    """Return the references in the facts, with the edits that the mapping allows."""
+def references_of(cluster: Cluster, other_moves: Collection[tuple[Address, Address]] = ()) -> References:
+    """Return the references in the facts, with the edits that the mapping allows.
+
+    `other_moves` are old and new addresses that are not in the mapping. References to them are never rewritten.
+    """
     mapping = cluster.mapping
     facts = {name: about.references for name, about in host_facts_of(cluster).items()}
-    # Every control plane node has searched the same API.
-    api_searches = (search for search in facts.values() if "objects" in search.searched)
-    api = min(api_searches, key=lambda search: len(search.unread), default=ReferenceFacts())
+    api = best_api_search(facts.values())
     objects = [candidate for candidate in api.candidates if candidate.is_object and candidate.rule != KUBEADM_CONFIGMAP]
 
     scope = scope_of(cluster, ())
@@ -31,8 +33,15 @@ def references_of(cluster: Cluster) -> References:
     edits = rewriter.plan(list(_judge(objects, scope, mapping)))
     # The Services that get a new address leave further old addresses behind.
     scope = scope_of(cluster, edits)
+    scope = replace(scope, moves={**dict(other_moves), **scope.moves})
     found = [rewriter.outcome_of(reference) for reference in _judge(objects, scope, mapping)]
     return References((*found, *_on_hosts(facts, scope, mapping)), edits, tuple(_unchecked(api, facts)))
+
+
+def best_api_search(searches: Iterable[ReferenceFacts]) -> ReferenceFacts:
+    """Return the most complete search of the API. Every control plane node has searched the same objects."""
+    api_searches = (search for search in searches if "objects" in search.searched)
+    return min(api_searches, key=lambda search: len(search.unread), default=ReferenceFacts())
 
 
 def scope_of(cluster: Cluster, edits: Iterable[Edit]) -> Scope:
