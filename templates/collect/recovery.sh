@@ -17,6 +17,46 @@ print_node_state() {
   print_distribution
   print_expired_certificates
   record_failure reconnect print_reconnect_state
+  record_failure earlier-changes print_earlier_changes /var/lib/etcd-renumber
+  print_advertised_addresses /etc/kubernetes
+}
+
+# print_earlier_changes STATE_ROOT
+# Prints "NODE OLD NEW" for each address in the folders that run.sh has copied to this host. NODE
+# is "(api)" for the API's own address, and "(service)" for that of a LoadBalancer Service.
+print_earlier_changes() {
+  local runbook
+  # shellcheck disable=SC2016 # This is awk.
+  local program='
+    sub(/\\$/, "") { start = start $0; next }
+    { $0 = start $0; start = ""; gsub(/\047/, "") }
+    $1 == "etcd_member" || $1 == "cluster_worker" { new_of[$2] = $4; report($2, $3, $4) }
+    $1 == "earlier_addresses" { for (n = 3; n <= NF; n++) report($2, $n, new_of[$2]) }
+    $1 == "api_address" { report("(api)", $2, $3) }
+    $1 == "edit_object" && $2 == "assign" { report("(service)", $6, $7) }
+
+    function report(owner, old, new) {
+      if (old != new) print "earlier-change", owner, old, new
+    }
+  '
+
+  for runbook in "$1"/*/*/folder/runbook.sh; do
+    if [[ -f $runbook ]]; then
+      awk -v OFS='\t' "$program" "$runbook" || return
+    fi
+  done | sort -u
+}
+
+# print_advertised_addresses DIRECTORY
+# After a repair by hand, kubeadm's backups and copies of this directory still have the old address.
+print_advertised_addresses() {
+  local address
+  # Examples: "--advertise-address=192.0.2.1" and "advertiseAddress: 192.0.2.1"
+  local setting='(--advertise-address=|advertiseAddress: "?)[0-9A-Fa-f.:]+'
+
+  while read -r address; do
+    print_fact advertised "${address##*[= \"]}"
+  done < <(timeout 5 grep -rhoIsE --include='*.y*ml*' -e "$setting" "$1"* | sort -u)
 }
 
 # configured_kubelet_flag FLAG

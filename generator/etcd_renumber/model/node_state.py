@@ -3,13 +3,25 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address
-from etcd_renumber.model.fact_lines import FactLines, addresses_of
+from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of
 
 # Example: ssh-ed25519 AAAAC3Nza
 SSH_KEY = re.compile(r"[a-z][a-z0-9@.-]* [A-Za-z0-9+/=]+")
+# In place of a node's name.
+API = "(api)"
+
+
+@dataclass(frozen=True)
+class Move:
+    """An address that a change has replaced, or was to replace."""
+
+    owner: str  # the name of a node, "(api)" or "(service)"
+    old: Address
+    new: Address
 
 
 @dataclass(frozen=True)
@@ -26,6 +38,8 @@ class NodeState:
     reconnect_addresses: tuple[Address, ...] = ()  # the old addresses that reconnect.sh has added to lo
     # (name, peer URL) in the database of an etcd that is down. A member can also appear with its earlier URLs.
     stored_members: tuple[tuple[str, str], ...] = ()
+    earlier_changes: tuple[Move, ...] = ()  # from the folders in its state directory
+    advertised: tuple[Address, ...] = ()  # of kube-apiserver, also in backups and in kubeadm's configuration
 
 
 def parse_node_state(lines: FactLines) -> NodeState:
@@ -41,4 +55,13 @@ def parse_node_state(lines: FactLines) -> NodeState:
         is_reconnected=lines.value("reconnect") == "on",
         reconnect_addresses=addresses_of(" ".join(lines.values("reconnect-address"))),
         stored_members=lines.pairs("stored-member"),
+        earlier_changes=tuple(_earlier_changes(lines)),
+        advertised=addresses_of(" ".join(lines.values("advertised"))),
     )
+
+
+def _earlier_changes(lines: FactLines) -> Iterator[Move]:
+    for owner, *texts in lines.rows("earlier-change", 3):
+        old, new = map(address_or_none, texts)
+        if old and new and old.version == new.version:
+            yield Move(owner, old, new)
