@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcd_renumber.model.method import InBatches, Method
-from etcd_renumber.phases import name_servers, recovery, webhooks
+from etcd_renumber.phases import name_servers, objects, recovery, webhooks
 
 
 def describe_availability(size: int) -> str:
@@ -37,4 +39,18 @@ RECOVER = Method(
     begins_down=True,
     recovers=True,
     page="recover",
+)
+
+# With `objects: all`. The objects can be read only once the API is back, so this is a change of its own.
+RECOVER_OBJECTS = replace(
+    RECOVER,
+    order=(
+        InBatches((recovery.PREFLIGHT_FOR_OBJECTS,)),
+        objects.WIDEN,
+        objects.NARROW,
+        # This stops if a server does not listen on its new address, which must not delay the other edits.
+        objects.SWITCH,
+    ),
+    describe_availability=lambda size: "Only API objects change. The control plane does not restart.",
+    page="recover_objects",
 )

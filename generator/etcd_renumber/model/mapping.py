@@ -197,6 +197,11 @@ class Mapping(Section):
         return self.method == RECOVERY_METHOD
 
     @property
+    def recovers_objects(self) -> bool:
+        """Whether this is the last part of a recovery, which only rewrites the applications' objects."""
+        return self.recovers and self.objects == "all"
+
+    @property
     def moves_cluster(self) -> bool:
         """Whether the change covers the whole cluster, with its workers, the API's address and the pod network."""
         has_addresses = any(worker.old for worker in self.workers)

@@ -97,6 +97,12 @@ PREFLIGHT = Phase(
     description="Checks that the node is as it was collected. Changes nothing.",
 )
 
+PREFLIGHT_FOR_OBJECTS = replace(
+    PREFLIGHT,
+    template="recovery_objects/preflight",
+    description="Checks that the node still has its new address. Changes nothing.",
+)
+
 REPAIR = Phase(
     "repair",
     template="recovery/repair",

@@ -16,8 +16,7 @@ from etcd_renumber.manifests.etcd import etcd_of, is_etcd
 from etcd_renumber.manifests.kept_values import describe_positions, explain_kept_values
 from etcd_renumber.manifests.secrets import PLACEHOLDER
 from etcd_renumber.manifests.systemd_service import etcd_of_unit, is_unit_file
-from etcd_renumber.methods import METHODS
-from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
+from etcd_renumber.methods import method_of
 from etcd_renumber.model.change import (
     ApiManifests,
     Change,
@@ -62,7 +61,7 @@ def plan(cluster: Cluster) -> Change:
         for member in mapping.members
     }
     api_manifests = {name: apiserver.rewrite_etcd_servers(text, moves) for name, text in cluster.apiservers.items()}
-    method = WHOLE_CLUSTER if mapping.moves_cluster and not mapping.recovers else METHODS[mapping.method]
+    method = method_of(mapping)
     topology = topology_of(cluster)
     order = order_of(cluster, method, topology)
     fingerprint_of_ca = ca_fingerprint(cluster)

@@ -29,7 +29,7 @@ def reconnect_plan_of(cluster: Cluster) -> ReconnectPlan | None:
     """Return the plan for the script in a change folder, or None if the script cannot work."""
     mapping = cluster.mapping
     etcd = cluster.facts[mapping.members[0].name].etcd
-    if etcd is None or any(check_reconnect(mapping)):
+    if etcd is None or mapping.recovers_objects or any(check_reconnect(mapping)):
         return None
     services: set[str] = set()
     files: set[str] = set()

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.host_layout import api_flags
-from etcd_renumber.planning.nodes import host_facts_of
+from etcd_renumber.planning.nodes import cluster_facts_of, host_facts_of
+from etcd_renumber.validation.address_ranges import check_address_ranges
 from etcd_renumber.validation.entries import AddressEntry, entries_of, format_list, host_facts_path, location_of
 from etcd_renumber.validation.hosts import check_node_state
 from etcd_renumber.validation.whole_cluster.config_files import check_cloud_init_hosts_file
@@ -20,7 +22,7 @@ RENDER_ONLY_HINT = "`etcd-renumber recover --render-only` writes a complete mapp
 def check_recovery_keys(mapping: Mapping) -> Iterator[Problem]:
     """Yield the problems of a recovery that need no facts."""
     needed = {
-        "objects": (mapping.objects == "kubeadm", "`objects: kubeadm`"),
+        "objects": (mapping.objects != "list", "`objects: kubeadm`"),
         "hosts_file": (mapping.hosts_file, "`hosts_file: true`"),
         "workers": (all(worker.old for worker in mapping.workers), "the addresses of every worker"),
     }
@@ -29,7 +31,7 @@ def check_recovery_keys(mapping: Mapping) -> Iterator[Problem]:
             fact = f"a recovery needs {text}"
             yield Problem(fact, *location_of(mapping, key), RENDER_ONLY_HINT, code="recovery-needs-key")
     without_effect = {
-        "networks": mapping.networks,
+        "networks": mapping.networks and not mapping.recovers_objects,
         "host_network": mapping.host_network != "manual",
         "address_command": mapping.address_command,
         "certificates": mapping.certificates != "wide",
@@ -38,7 +40,8 @@ def check_recovery_keys(mapping: Mapping) -> Iterator[Problem]:
     for key in (key for key, is_given in without_effect.items() if is_given):
         fact = f"`{key}` has no effect with `method: {mapping.method}`"
         yield Problem(fact, *location_of(mapping, key), "remove the key", code="key-of-other-method")
-    yield from _check_reused_addresses(mapping)
+    if not mapping.recovers_objects:
+        yield from _check_reused_addresses(mapping)
 
 
 def check_earlier_addresses(mapping: Mapping) -> Iterator[Problem]:
@@ -82,8 +85,23 @@ def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
             fact = f"{entry.new} on {entry.name} is a DHCP lease, so it can change again"
             hint = "reserve the address on the DHCP server, or configure it statically"
             yield Problem(fact, place, entry.name, hint, "warning", code="address-from-dhcp")
+    if mapping.recovers_objects:
+        yield from _check_repair_is_complete(cluster)
+        return
     if mapping.hosts_file:
         yield from check_cloud_init_hosts_file(survey_of(cluster))
+    # The cluster is down, so these must not prevent the repair. `recover` checks no_proxy again at the end.
+    yield from (replace(problem, severity="warning") for problem in check_address_ranges(cluster))
+
+
+def _check_repair_is_complete(cluster: Cluster) -> Iterator[Problem]:
+    """Report `objects: all` for nodes that still need their repair, which such a change does not have."""
+    mapping = cluster.mapping
+    registered = {address for node in cluster_facts_of(cluster).nodes or () for address in node.addresses}
+    former = mapping.all_moves().keys() - {entry.new for entry in entries_of(mapping)}
+    if not registered or registered & former:
+        fact = "a recovery needs `objects: kubeadm` until the API answers and the Nodes have their new addresses"
+        yield Problem(fact, *location_of(mapping, "objects"), RENDER_ONLY_HINT, code="recovery-needs-key")
 
 
 def _check_reused_addresses(mapping: Mapping) -> Iterator[Problem]:

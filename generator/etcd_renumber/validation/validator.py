@@ -80,6 +80,8 @@ def _check_change(cluster: Cluster) -> list[Problem]:
 
 def _check_recovery(cluster: Cluster) -> list[Problem]:
     """Run the checks for a recovery. It needs none that compare a running cluster with its future addresses."""
+    if cluster.mapping.recovers_objects:
+        return [*validate_mapping(cluster), *check_secrets(cluster), *check_recovery_facts(cluster)]
     return [
         *validate_mapping(cluster),
         *check_etcd(cluster),
