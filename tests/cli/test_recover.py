@@ -48,7 +48,7 @@ def test_the_workers_are_found_once_the_api_is_back(environment: FakeEnvironment
         (all_nodes, "check"),
     ]
     # Only the last recovery can check whether a worker has an old address of the control plane.
-    assert ["--allow-reference" in command for command in environment.commands] == [False, False, True, False]
+    assert ["--allow-reference" in command for command in environment.commands] == [False, False, True] + [False] * 3
 
 
 def test_the_other_members_are_found_in_etcds_data(environment: FakeEnvironment) -> None:
@@ -201,9 +201,15 @@ def test_a_clone_does_not_take_the_nodes_of_its_running_original(
 
     original = MovedCluster(THREE_MEMBERS, present=dict(NODES))
     monkeypatch.setattr(
-        survey, "collect_at_new_address", lambda to: original.at(to) if to.endswith(OLD) else environment.collect(to)
+        survey,
+        "collect_at_new_address",
+        lambda to, *_, **__: original.at(to) if to.endswith(OLD) else environment.collect(to),
     )
     assert environment.recover(MASTER, "--render-only") == {"node-on-two-hosts"}
+
+    # A complete clone takes no node, but shares the original's volumes.
+    environment.states = [MovedCluster(THREE_MEMBERS)]
+    assert environment.recover(MASTER, "--render-only") == 0 and "[original-still-runs]" in environment.output
 
 
 def test_a_wrong_host_does_not_select_this_machines_cluster(environment: FakeEnvironment) -> None:

@@ -92,5 +92,5 @@ def test_a_folder_of_another_release_runs_its_own_files(
 
     assert environment.recover("--yes") == 0
 
-    assert calls.read_text().split() == ["apply", "apply"] and environment.folders == [folder]
+    assert calls.read_text().split() == ["apply"] * 3 and environment.folders == [folder]
     assert {path: path.read_bytes() for path in before} == before

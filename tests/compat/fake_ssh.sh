@@ -22,6 +22,9 @@ if [[ ! -d $facts/$target ]]; then
   exit 255
 fi
 if [[ $command != *"'run.sh' "* ]]; then
+  if [[ $(tail -n 1) == 'check_cluster '* ]]; then
+    exec echo checked
+  fi
   exec tar -C "$facts/$target" -cf - .
 fi
 

@@ -51,6 +51,9 @@ def serve_facts(facts: Path, directory: Path, subnet: str = NEW_SUBNET) -> None:
     """Make each node's facts available under its ssh target."""
     for name, part in HOST_PARTS.items():
         shutil.copytree(facts / name, directory / f"admin@{subnet}.{part}")
+        # The hosts run the present collect.sh, whose search finds no reference in this cluster.
+        with (directory / f"admin@{subnet}.{part}/host.txt").open("a") as file:
+            file.write("searched\tfiles\nsearched\tobjects\n")
 
 
 def read_mapping(folder: Path) -> dict[str, Any]:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import ssl
+import subprocess
 from contextlib import closing
 from http.client import HTTPSConnection
 from pathlib import Path
 
+from etcd_renumber.recovery.cluster_check import script_text
 from tests.support import tls_server
 from tests.support.api_server import TOKEN, ApiServer
 from tests.support.workload_cases import AFTER, BEFORE, BROKEN_IDS, CONTAINER, Object
@@ -55,6 +57,23 @@ def test_exactly_the_broken_workloads_are_found(tmp_path: Path, server: ApiServe
     server.kubectl("delete", "--wait=false", "-f", "-", stdin="\n".join(map(json.dumps, BEFORE)))
     create(server, AFTER)
     assert set(first_words(tmp_path, server, "workload_faults")) == BROKEN_IDS
+
+
+def test_the_check_without_a_folder_reports_and_leaves_nothing(tmp_path: Path, server: ApiServer) -> None:
+    certificate = server.folder / "certs/apiserver.crt"
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "worker1"}}
+    server.kubectl("create", "-f", "-", stdin=json.dumps(node))
+    server.kubectl("create", "deployment", "report", "--image=report")
+    start, call, _ = script_text(["master1", "127.0.0.1", str(server.port), str(certificate)]).rsplit("\n", 2)
+    credential = f"admin_credential() {{ cat {certificate} {certificate.with_suffix('.key')}; }}"
+    temporary = tmp_path / "temporary"
+    temporary.mkdir()
+    script = "\n".join([f"export TMPDIR={temporary}", start, WITH_TOKEN, credential, call])
+    result = subprocess.run(["bash", "-s"], input=script, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    lines = {" ".join(line.split()[:2]) for line in result.stdout.splitlines()}
+    assert {"fault node:worker1", "fault kubelet:worker1", "unavailable deployment:default/report", "checked"} <= lines
+    assert list(temporary.iterdir()) == []
 
 
 def test_a_probe_on_the_last_page_is_found(tmp_path: Path, server: ApiServer) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files
 from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.problem import Refused
-from etcd_renumber.recovery import survey
+from etcd_renumber.recovery import cluster_check, survey
 from etcd_renumber.recovery.folders import Recovery
 from etcd_renumber.recovery.hosts import RecoverySurvey
 from harness.paths import EXAMPLE
@@ -38,8 +39,17 @@ class FakeEnvironment:
     runs: list[tuple[list[str], str]] = field(default_factory=list)
     commands: list[list[str]] = field(default_factory=list)
     output: str = ""
+    # The exit status of the checks of the nodes. `runs` and `statuses` have only the check of the cluster.
+    finish_status: int = 0
+    cluster_check: str = "checked\n"
 
-    def collect(self, target: str) -> Files:
+    def collect(self, target: str, with_references: bool = False, is_probe: bool = False) -> Files:
+        files = self._files_at(target)
+        if not with_references:
+            files["host.txt"] = re.sub(rb"(?m)^(reference|(un)?searched)\t.*\n", b"", files["host.txt"])
+        return files
+
+    def _files_at(self, target: str) -> Files:
         if target == THIS_MACHINE:
             return self.states[0].files("master1")
         if target.endswith(self.without_ssh):
@@ -48,8 +58,12 @@ class FakeEnvironment:
 
     def apply(self, recovery: Recovery, recovery_survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
-        self.runs.append((hosts, "repair" if first == 1 else "check"))
         self.commands.append([*recover._run_sh_command(recovery, recovery_survey), *options])
+        if first == recovery.first_check:
+            return self.finish_status
+        self.runs.append(
+            (hosts, "rewrite" if recovery.mapping.recovers_objects else "repair" if first == 1 else "check")
+        )
         status = self.statuses.pop(0) if self.statuses else 0
         log = recovery.folder / "evidence" / recovery.digest / "run.jsonl"
         log.parent.mkdir(parents=True, exist_ok=True)
@@ -82,6 +96,8 @@ def fake_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeEnv
     monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
     monkeypatch.setattr(recover, "SURVEY_PAUSE_SECONDS", (0, 0))
+    monkeypatch.setattr(recover, "SEARCH_PAUSE_SECONDS", (0, 0))
+    monkeypatch.setattr(cluster_check, "run_at_new_address", lambda *arguments: fake.cluster_check.encode())
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SUDO_USER", raising=False)
     return fake

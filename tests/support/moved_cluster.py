@@ -11,8 +11,10 @@ from etcd_renumber.inputs.collect import Files
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import candidate_addresses
+from etcd_renumber.recovery.applications import assess
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import write_input
+from etcd_renumber.recovery.history import History
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 from harness import scenario
 from tests.support.cluster_facts import HAPROXY, KEEPALIVED, NODES, VIP, facts, file_facts, moved
@@ -99,6 +101,7 @@ class MovedCluster:
             f"route | default via {self.address(name).rpartition('.')[0]}.1 dev eth0",
             f"server | /etc/kubernetes/kubelet.conf | https://{server}",
             "cni | flannel",
+            "searched | files",
         )
         text += file_facts("hosts", "/etc/hosts", *(f"{self.in_files(node)} {node}" for node in self.names))
         return text + (self._member_text(name, server) if name in self.members else "")
@@ -119,6 +122,7 @@ class MovedCluster:
         return text + facts(
             *(f"node | {item} | {self.in_files(item)} | True | worker |  | linux" for item in self.names),
             *(f"lease | {item} | {TIME}" for item in self.names),
+            "searched | objects",
             f"leases-read | {TIME}",
             f"kube-proxy-server | https://{server}",
             *(f"checked | {query}" for query in API_QUERIES),
@@ -134,6 +138,25 @@ def recovered(names: tuple[str, ...] = MovedCluster.names, **options: object) ->
     return MovedCluster(names, configured={name: moved(NODES[name]) for name in names}, is_up=True, **options)
 
 
+# What the search finds in a cluster with applications, and what an earlier recovery has left on a host.
+ENDPOINT = "reference | endpoint | Endpoints | endpoints | shop/db | /subsets/0/addresses/0/ip | 192.168.100.20 | -"
+POOL = (
+    "reference | metallb-pool | IPAddressPool | ipaddresspools.metallb.io | lb/front | /spec/addresses/0 | "
+    "192.168.100.240-192.168.100.250 | Helm"
+)
+SERVICE = (
+    "reference | service-address | Service | services | shop/web | /status/loadBalancer/ingress/0/ip | "
+    "192.168.100.243 | -"
+)
+RECORDS = tuple(f"earlier-change | {name} | {NODES[name]} | {moved(NODES[name])}" for name in MovedCluster.names)
+
+
+def plan_rewrite(directory: Path) -> Change:
+    cluster = recovered(extra_facts={"master1": (*RECORDS, ENDPOINT, POOL, SERVICE)})
+    assessment = assess(cluster.survey(), cluster.diagnosis(), (), History(), ())
+    return load_validated_change(write_input(directory, assessment.diagnosis, assessment.mapping), None)[0]
+
+
 WITH_VIP = MovedCluster(tuple(NODES), vip=VIP)
 PLANS: dict[str, Callable[[Path], Change]] = {
     "recovery of one member and workers": MovedCluster(
@@ -144,6 +167,7 @@ PLANS: dict[str, Callable[[Path], Change]] = {
     "recovery of edited manifests and an earlier address": MovedCluster(
         edit=lambda node, path, text: text.replace("192.168.100.10", "192.168.105.10") if "manifests" in path else text
     ).change,
+    "recovery of objects": plan_rewrite,
     "recovery of a worker": MovedCluster(present={"master1": NODES["master1"]}).change,
     "recovery after kubeadm init": MovedCluster(
         edit=lambda node, path, text: text.replace("192.168.100.10", "192.168.110.10") if "manifests" in path else text

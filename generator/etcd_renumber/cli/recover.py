@@ -1,7 +1,8 @@
 """`etcd-renumber recover`: repairs a cluster whose addresses have already changed.
 
 The API lists the workers only once the control plane is back. The command therefore surveys the cluster again
-after each recovery, and may render a second one. The final checks of all recoveries run at the end.
+after each recovery, and may render a second one. When all nodes work, it searches for references, and may render one
+more folder that rewrites API objects. The checks of the cluster run last, because they may depend on those objects.
 """
 
 from __future__ import annotations
@@ -11,8 +12,9 @@ import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from ipaddress import ip_address, ip_network
 from itertools import chain
 from pathlib import Path
 from typing import Annotated, NoReturn
@@ -30,6 +32,13 @@ from etcd_renumber.cli.recover_messages import (
     worker_repair_commands,
 )
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
+from etcd_renumber.cli.recover_references import (
+    format_rewrites,
+    format_search_scope,
+    open_references_error,
+    print_open_references,
+    reference_warnings,
+)
 from etcd_renumber.cli.terminal import (
     format_names,
     print_problems,
@@ -39,12 +48,17 @@ from etcd_renumber.cli.terminal import (
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import THIS_MACHINE
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.change import Change
 from etcd_renumber.model.fact_lines import address_or_none
+from etcd_renumber.model.mapping import Network
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.recovery import failed_queries, kubeconfig, obstacles
+from etcd_renumber.recovery import failed_queries, history, kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
-from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
+from etcd_renumber.recovery.applications import Assessment, assess
+from etcd_renumber.recovery.cluster_check import check_cluster
+from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding, diagnose
 from etcd_renumber.recovery.folders import Recovery, read_recovery, write_input
+from etcd_renumber.recovery.history import History
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 from etcd_renumber.recovery.overrides import (
     EXIT_NOT_READY,
@@ -54,9 +68,11 @@ from etcd_renumber.recovery.overrides import (
     Overrides,
     step_that_needs_consent,
 )
-from etcd_renumber.recovery.survey import survey_cluster
+from etcd_renumber.recovery.survey import search_hosts, survey_cluster
 from etcd_renumber.recovery.unfinished import (
     ABANDON_HINT,
+    contradicts_options,
+    find_begun_recoveries,
     find_unfinished_recoveries,
     not_continued_warning,
     unfinished_error,
@@ -70,8 +86,10 @@ MAX_RECOVERIES = 3
 WAIT_SECONDS = 120
 # After a repair, the API can fail briefly, for example while the VIP moves. These are the pauses between surveys.
 SURVEY_PAUSE_SECONDS = (2, 4, 8, 16, 30)
+SEARCH_PAUSE_SECONDS = (15, 45)
 # The exit status of run.sh if a host is not in the state for which the change was rendered.
 EXIT_NOT_AS_REVIEWED = 4
+EXIT_CHECK_FAILED = 5
 
 
 def recover_command(
@@ -95,6 +113,14 @@ def recover_command(
     api_address: Annotated[
         str | None,
         typer.Option("--api-address", metavar="IP", help="The new address of the API's VIP or load balancer."),
+    ] = None,
+    moved: Annotated[
+        list[str] | None,
+        typer.Option(
+            history.OPTION,
+            metavar="OLD=NEW",
+            help="A former address or subnet, and its present one, for the search for references. Repeatable.",
+        ),
     ] = None,
     without: Annotated[
         list[str] | None,
@@ -126,13 +152,14 @@ def recover_command(
     steps and checks the cluster. After an interruption, run it again in the same directory.
     """
     overrides = _parse_overrides(allowed_references or (), confirmations or ())
+    stated = _parse_moves(moved or ())
     targets = list(hosts or ())
     if not targets or os.path.lexists(KUBELET_CONF):
         authenticate_sudo()
         targets.insert(0, THIS_MACHINE)
     questions = Questions(assume_yes, [_parse_address(text, "--address") for text in addresses or ()])
     new_api_address = _parse_address(api_address, "--api-address") if api_address else None
-    RecoverySession(targets, questions, new_api_address, without or [], out, render_only, overrides).run()
+    RecoverySession(targets, questions, new_api_address, without or [], out, render_only, overrides, stated).run()
 
 
 def _parse_address(text: str, option: str) -> Address:
@@ -140,6 +167,26 @@ def _parse_address(text: str, option: str) -> Address:
     if address is None or "/" in text:
         raise typer.BadParameter(f"{text!r} is not an IP address", param_hint=option)
     return address
+
+
+def _parse_moves(texts: Sequence[str]) -> History:
+    moves = {}
+    networks = []
+    for text in texts:
+        old, _, new = (part.strip() for part in text.partition("="))
+        try:
+            if ("/" in old, ":" in old) != ("/" in new, ":" in new) or "%" in text:
+                raise ValueError(text)
+            if "/" in old:
+                networks.append(Network(ip_network(old), ip_network(new)))
+            else:
+                moves[ip_address(old)] = ip_address(new)
+        except ValueError:
+            message = f"{text!r} is not a pair such as 192.0.2.7=198.51.100.7 or 192.0.2.0/24=198.51.100.0/24"
+            raise typer.BadParameter(message, param_hint=history.OPTION) from None
+    if len(moves) + len({network.old for network in networks}) < len(set(texts)):
+        raise typer.BadParameter("an old value has two new ones", param_hint=history.OPTION)
+    return History(moves, tuple(dict.fromkeys(networks)))
 
 
 def _parse_overrides(references: Sequence[str], confirmations: Sequence[str]) -> Overrides:
@@ -165,8 +212,12 @@ class RecoverySession:
     out: Path
     render_only: bool
     overrides: Overrides
+    # The values of --moved.
+    stated: History
     # The recoveries whose repair steps have been started. Their final checks run at the end.
     applied: list[Recovery] = field(default_factory=list)
+    # The changes of API objects that have been started.
+    rewrites: list[Recovery] = field(default_factory=list)
     # The workers that were found after the first repair and cannot be recovered, each with the reasons.
     blocked_workers: dict[str, list[Problem]] = field(default_factory=dict)
     # The errors for unfinished recoveries that this run cannot continue. They must not delay a new recovery.
@@ -190,19 +241,18 @@ class RecoverySession:
                 _fail(Problem(message, hint="replace them manually", code="old-address-remains"))
             recovery = self._render(survey, diagnosis)
             if self.render_only:
-                command = shlex.join([*_run_sh_command(recovery, survey), *self.overrides.options_for(recovery)])
-                print_text(f"next: read {recovery.folder}/RUNBOOK.md, then run {command}")
+                self._print_next_command(recovery, survey)
                 return
             self._confirm("Recover the cluster?")
-            _require_success(recovery, self._repair(recovery, survey))
+            self._require_success(recovery, survey, self._repair(recovery, survey))
             survey = self._survey()
 
         # The kubeconfig may have an address that no recovery has replaced, because no node used it any more.
         api_moves = self._all_api_moves(survey, diagnosis)
         self._update_kubeconfig(survey, api_moves)
         self._require_all_nodes(survey, diagnosis, api_moves)
-        self._run_final_checks(survey)
-        self._print_success(survey)
+        self._check_nodes(survey)
+        self._conclude(survey, diagnosis)
 
     def _survey(self, is_first: bool = False) -> RecoverySurvey:
         """Collect the facts, and ask the user for the nodes that are not found. Raises Refused."""
@@ -284,24 +334,32 @@ class RecoverySession:
                 self._warn([not_continued_warning(recovery, "the hosts have changed since it was rendered")])
                 self.applied.remove(recovery)
             else:
-                _require_success(recovery, exit_status)
+                self._require_success(recovery, survey, exit_status)
 
     def _render(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Recovery:
         """Write the mapping, the facts and the change folder. Raises Refused."""
         problems = list(obstacles.find_recovery_obstacles(survey, diagnosis, self.removed_members))
         if any(problem.severity == "error" for problem in problems):
             raise Refused(*problems)
-        input_folder = write_input(self.out, diagnosis)
+        self._warn(problem for problem in problems if problem.severity == "warning")
+        return self._write_change_folder(write_input(self.out, diagnosis), format_impact)
+
+    def _write_change_folder(self, input_folder: Path, describe: Callable[[Change], str]) -> Recovery:
+        """Render the mapping in this folder, and print what the change does. Raises Refused."""
         change, warnings = load_validated_change(input_folder, None)
-        self._warn(problem for problem in (*problems, *warnings) if problem.severity == "warning")
+        self._warn(problem for problem in warnings if problem.severity == "warning")
         files = render(change)
         # ShellCheck would prolong the outage by seconds. It has checked the templates, and `review` runs it.
         if unsafe := find_unsafe_values(files):
             raise Refused(*unsafe)
         folder = input_folder / "out" / change.cluster.mapping.cluster
         write_folder(folder, files, change.digest)
-        print_text(f"{format_impact(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
+        print_text(f"{describe(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
         return read_recovery(folder)
+
+    def _print_next_command(self, recovery: Recovery, survey: RecoverySurvey) -> None:
+        command = shlex.join([*_run_sh_command(recovery, survey), *self.overrides.options_for(recovery)])
+        print_text(f"next: read {recovery.folder}/RUNBOOK.md, then run {command}")
 
     def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
         """Run the steps before the final checks, and return the exit status of run.sh."""
@@ -373,27 +431,145 @@ class RecoverySession:
         print_text("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
         raise typer.Exit(1)
 
-    def _run_final_checks(self, survey: RecoverySurvey) -> None:
-        """Run the last steps of each recovery, and search for other faults. Exit with status 1 if there is one."""
+    def _check_nodes(self, survey: RecoverySurvey) -> None:
+        """Run the final checks of each recovery, except for the last step, which checks the whole cluster."""
         for recovery in self.applied:
             # A worker that is not in an earlier recovery may have a member's old address. The last one checks that.
             options = [] if recovery is self.applied[-1] else ["--allow-reference", "hosts"]
             options += self.overrides.options_for(recovery)
-            exit_status = self._run_with_consent(recovery, survey, recovery.first_check, recovery.last_step, *options)
-            _require_success(recovery, exit_status)
+            exit_status = self._run_with_consent(
+                recovery, survey, recovery.first_check, recovery.last_step - 1, *options
+            )
+            self._require_success(recovery, survey, exit_status)
+
+    def _require_success(self, recovery: Recovery, survey: RecoverySurvey, exit_status: int) -> None:
+        """Exit with status 1 if a step has failed. If the API answers, first list the references, which may be why."""
+        if exit_status == 0:
+            return
+        if exit_status in (EXIT_NOT_READY, EXIT_CHECK_FAILED):
+            survey = self._search(survey)
+            if survey.api.nodes is not None:
+                addresses = recovery.new_addresses
+                nodes = (NodeFinding(host, addresses[host.name], ()) for host in survey.hosts if host.name in addresses)
+                print_open_references(self._assess(survey, Diagnosis(tuple(nodes), None)))
+        _fail(_step_error(recovery, exit_status))
+
+    def _conclude(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> None:
+        """Rewrite the objects, check the cluster, and print the verdict. Exit with status 1 if something is left."""
+        faults = self._find_faults(survey)
+        if survey.api.nodes is None:
+            _fail(*faults)
+        history.require_possible(survey, self.stated)
+        assessment, errors = self._rewrite_objects(survey, diagnosis)
+        if self.applied and assessment.open_ids:
+            print_text(f"Still to do: {format_names(assessment.open_ids)}. The details follow the last check.")
+        faults += self._check_cluster(survey, diagnosis)
+
+        self._warn(reference_warnings(assessment))
+        if assessment.open_ids:
+            errors.append(open_references_error(assessment))
+        if not faults and not errors:
+            self._print_success(survey, assessment)
+            return
+        if not faults:
+            print_text("\nKubernetes is back, but the recovery is not complete.")
+        print_open_references(assessment)
+        _fail(*faults, *errors)
+
+    def _rewrite_objects(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> tuple[Assessment, list[Problem]]:
+        """Rewrite what the user agrees to. Return what is left, and the errors. With --render-only, this can exit."""
+        errors = self._resume_rewrites(survey)
+        assessment = self._search_and_assess(survey, diagnosis)
+        if errors or not assessment.rewritable:
+            return assessment, errors
+        try:
+            input_folder = write_input(self.out, assessment.diagnosis, assessment.mapping)
+            rewrite = self._write_change_folder(input_folder, format_rewrites)
+        except Refused as refused:
+            return assessment, list(refused.problems)
+        if self.render_only:
+            print_open_references(replace(assessment, rewritable=[]))
+            self._print_next_command(rewrite, survey)
+            raise typer.Exit(0)
+        if not self.questions.confirm("Rewrite these objects?"):
+            print_text("No object was changed. To rewrite them without this question, add --yes.")
+            return assessment, []
+        if exit_status := self._run_rewrite(rewrite, survey):
+            errors.append(_step_error(rewrite, exit_status))
+        return self._search_and_assess(survey, diagnosis), errors
+
+    def _resume_rewrites(self, survey: RecoverySurvey) -> list[Problem]:
+        """Continue the unfinished changes of API objects. Return an error if one remains unfinished."""
+        found = find_unfinished_recoveries(self.out, survey, None, of_objects=True)
+        # The search shows whatever such a folder has left undone.
+        self._warn(problem for problem in found.problems if problem not in self.unfinished_errors)
+        # A later folder replaces the earlier ones, because it was rendered from what they had left.
+        for rewrite in found.recoveries[-1:]:
+            if contradicts_options(rewrite, self.stated, self.overrides.allowed_references):
+                self._warn([not_continued_warning(rewrite, "--allow-reference or --moved contradicts its edits")])
+                continue
+            print_text(f"{rewrite.folder} is unfinished. {ABANDON_HINT}.")
+            if self.render_only or not self.questions.confirm("Continue it?"):
+                return [unfinished_error(rewrite, "run this command without --render-only, and agree")]
+            exit_status = self._run_rewrite(rewrite, survey)
+            if exit_status == EXIT_NOT_AS_REVIEWED:
+                self._warn([not_continued_warning(rewrite, "the hosts have changed since it was rendered")])
+            elif exit_status:
+                return [_step_error(rewrite, exit_status)]
+        return []
+
+    def _run_rewrite(self, rewrite: Recovery, survey: RecoverySurvey) -> int:
+        self.rewrites.append(rewrite)
+        return _run_steps(rewrite, survey, 1, rewrite.last_step, *self.overrides.options_for(rewrite))
+
+    def _search_and_assess(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Assessment:
+        """Search for references. After a repair, allow aggregated APIs and conversion webhooks some time to return."""
+        assessment = self._assess(self._search(survey), diagnosis)
+        for pause in SEARCH_PAUSE_SECONDS if self.applied and not self.rewrites else ():
+            if not assessment.gaps:
+                break
+            print_text(f"The search for references is incomplete. Trying again in {pause} s.")
+            time.sleep(pause)
+            assessment = self._assess(self._search(survey), diagnosis)
+        return assessment
+
+    def _search(self, survey: RecoverySurvey) -> RecoverySurvey:
+        with show_status("searching for references"):
+            survey, ssh_problems = search_hosts(survey)
+        self._warn(ssh_problems)
+        return survey
+
+    def _assess(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> Assessment:
+        mappings = [recovery.mapping for recovery in (*find_begun_recoveries(self.out, survey), *self.applied)]
+        return assess(survey, diagnosis, mappings, self.stated, self.overrides.allowed_references)
+
+    def _check_cluster(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> list[Problem]:
+        """Run the last step of each recovery, or else the same checks without a folder. Return the errors."""
+        if not self.applied:
+            with show_status("checking the cluster"):
+                problems = list(check_cluster(survey, diagnosis.nodes[0], self.overrides))
+            self._warn(problem for problem in problems if problem.severity == "warning")
+            return [problem for problem in problems if problem.severity == "error"]
+        for recovery in self.applied:
+            step = recovery.last_step
+            if exit_status := _run_steps(recovery, survey, step, step, *self.overrides.options_for(recovery)):
+                return [_step_error(recovery, exit_status)]
+        return []
+
+    def _find_faults(self, survey: RecoverySurvey) -> list[Problem]:
+        """Return the faults that the facts show, and print their warnings."""
         problems = [*obstacles.find_other_faults(survey), *failed_queries.find_failed_queries(survey)]
         self._warn(problem for problem in problems if problem.severity == "warning")
         faults = [problem for problem in problems if problem.severity == "error"]
-        # The survey is older than the steps above, which have waited for the Nodes.
+        # The survey is older than the final checks, which have waited for the Nodes.
         if self.applied:
             faults = [fault for fault in faults if fault.code not in obstacles.TRANSIENT_CODES]
             self._warn(self.unfinished_errors)
         else:
             faults += self.unfinished_errors
-        if faults:
-            _fail(*faults)
+        return faults
 
-    def _print_success(self, survey: RecoverySurvey) -> None:
+    def _print_success(self, survey: RecoverySurvey, assessment: Assessment) -> None:
         """Print that the cluster works, with warnings for the nodes that were left out or not checked."""
         left_out = [node for node in survey.missing if not node.is_connected]
         self._warn(map(left_out_warning, left_out))
@@ -403,16 +579,16 @@ class RecoverySession:
             message = f"these nodes are connected, but their files were not checked: {format_names(unchecked, 5)}"
             hint = "add --host for each of them, to check their files and that reconnect.sh is off"
             self._warn([Problem(message, hint=hint, severity="warning", code="node-not-checked")])
-        if not self.applied:
-            scope = " on the nodes that were checked" if survey.missing else ""
+        if not self.applied and not self.rewrites:
+            scope = " that were checked" if survey.missing else ""
             nodes = "Every other Node" if left_out else "Every Node"
             print_text(
                 f"The cluster is healthy{exception}. {nodes} is Ready, reconnect.sh is off, "
-                f"and no old address is in use{scope}."
+                f"and Kubernetes uses the present addresses of the nodes{scope}.\n{format_search_scope(assessment)}"
             )
             return
-        print_text(f"\nThe cluster is recovered{exception}.")
-        for recovery in self.applied:
+        print_text(f"\nThe cluster is recovered{exception}.\n{format_search_scope(assessment)}")
+        for recovery in (*self.applied, *self.rewrites):
             print_text(f'See "After the change" in {recovery.folder}/RUNBOOK.md. That folder also has the evidence.')
 
     def _confirm(self, question: str) -> None:
@@ -428,14 +604,13 @@ class RecoverySession:
         print_problems(new_problems)
 
 
-def _require_success(recovery: Recovery, exit_status: int) -> None:
-    if exit_status == 0:
-        return
-    message = f"the cluster is not recovered: run.sh exited with status {exit_status}"
+def _step_error(recovery: Recovery, exit_status: int) -> Problem:
+    result = "not all objects are rewritten" if recovery.mapping.recovers_objects else "the cluster is not recovered"
+    message = f"{result}: run.sh exited with status {exit_status}"
     hint = "fix the cause above, then run this command again. It continues where it stopped"
     if exit_status == EXIT_NOT_READY:
         hint += ". If a hint above names --confirm or --allow-reference, you can add that option to this command"
-    _fail(Problem(message, str(recovery.folder), hint=hint, code="recovery-failed"))
+    return Problem(message, str(recovery.folder), hint=hint, code="recovery-failed")
 
 
 def _fail(*problems: Problem) -> NoReturn:

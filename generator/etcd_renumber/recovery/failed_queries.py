@@ -11,7 +11,16 @@ from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 # Without these, it is unknown which cluster a host belongs to, or which addresses it has.
 IDENTITY_QUERIES = ("cluster-ca", "addresses")
 # These can hide an old address on which the cluster depends.
-REFERENCE_QUERIES = ("kubeconfigs", "certificates", "reconnect", "configuration", "hosts", *BALANCER_KINDS, *VIP_KINDS)
+REFERENCE_QUERIES = (
+    "earlier-changes",
+    "kubeconfigs",
+    "certificates",
+    "reconnect",
+    "configuration",
+    "hosts",
+    *BALANCER_KINDS,
+    *VIP_KINDS,
+)
 # These have a second source, or can fail permanently on a healthy host, such as a name in an unused kubeconfig.
 SECONDARY_QUERIES = ("processes", "routes", "server-name", "line")
 

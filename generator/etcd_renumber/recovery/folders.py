@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 import os
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timezone
 from pathlib import Path
+
+from pydantic import TypeAdapter
 
 from etcd_renumber.inputs import collect
 from etcd_renumber.inputs.discovery import as_same_user
@@ -19,6 +21,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.mapping import Mapping, Member, Worker, from_json_data
 from etcd_renumber.model.problem import refuse_os_errors
+from etcd_renumber.model.references import References
 from etcd_renumber.phases import webhooks
 from etcd_renumber.phases.recovery import FINISH
 from etcd_renumber.recovery.diagnosis import Diagnosis, NodeFinding
@@ -39,6 +42,8 @@ class Recovery:
     first_check: int
     # The phase of each step, in order.
     phases: tuple[str, ...]
+    # The IDs of the objects that it edits.
+    rewritten_ids: frozenset[str] = frozenset()
 
     @property
     def last_step(self) -> int:
@@ -57,6 +62,12 @@ class Recovery:
         return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in nodes}
 
     @property
+    def new_addresses(self) -> dict[str, Address]:
+        """The address of each node after the recovery."""
+        nodes: tuple[Member | Worker, ...] = (*self.mapping.members, *self.mapping.workers)
+        return {node.name: node.new for node in nodes if node.new}
+
+    @property
     def api_moves(self) -> dict[Address, Address]:
         """The present address for each former address of the API."""
         api = self.mapping.api_address
@@ -72,8 +83,11 @@ class RunEvent:
     exit_status: int
 
 
-def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
-    """Write the mapping, the facts and the host keys to a new folder in `parent`, and return it. Raises Refused."""
+def write_input(parent: Path, diagnosis: Diagnosis, for_objects: Mapping | None = None) -> Path:
+    """Write the mapping, the facts and the host keys to a new folder in `parent`, and return it. Raises Refused.
+
+    With `for_objects`, the change rewrites API objects, and takes its subnets and accepted references from there.
+    """
     change = f"{PREFIX}{datetime.now(timezone.utc):%Y%m%d-%H%M%S}"
     while os.path.lexists(parent / change):
         change += "a"
@@ -86,6 +100,11 @@ def write_input(parent: Path, diagnosis: Diagnosis) -> Path:
         api_address=DraftAddress(api.old, api.new) if api else None,
         settings={"method": RECOVER.name, "objects": "kubeadm", "hosts_file": True},
     )
+    if for_objects:
+        settings = {**draft.settings, "objects": for_objects.objects}
+        if for_objects.allow_references:
+            settings["allow_references"] = for_objects.allow_references
+        draft = replace(draft, settings=settings, networks=for_objects.networks)
     write_new_files(
         parent / change, {FILE: mapping_text(draft).encode(), KNOWN_HOSTS: _format_known_hosts(diagnosis).encode()}
     )
@@ -127,6 +146,11 @@ def read_recovery(folder: Path) -> Recovery:
     data = json.loads(text)
     phases = tuple(step["phase"] for step in data["order"])
     mapping = from_json_data(data["mapping"])
+    if mapping.recovers_objects:
+        references = TypeAdapter(References).validate_python(data["references"])
+        ids = frozenset(reference.id for reference in references.treated_as("rewritten"))
+        # It has no final checks.
+        return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], len(phases) + 1, phases, ids)
     # A folder of release 0.4.0 has no steps for webhooks.
     first_check = phases.index(webhooks.RESTORE.name if webhooks.RESTORE.name in phases else FINISH.name) + 1
     return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], first_check, phases)

@@ -6,9 +6,11 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
+from pathlib import Path
 
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files, about_of, flags_of_etcd
 from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.change import Facts
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
 from etcd_renumber.model.host_facts import HostFacts, Interface
 
@@ -35,6 +37,13 @@ class SurveyedHost:
     def etcd_flags(self) -> Mapping[str, str]:
         """The flags of its etcd. A worker has none."""
         return flags_of_etcd(self.files)
+
+    @cached_property
+    def facts(self) -> Facts:
+        """Its manifests and host.txt, without the validation that a plan needs."""
+        paths = (path for path in self.files if path.startswith("manifests/"))
+        manifests = {Path(path).name: self.files[path].decode(errors="replace") for path in paths}
+        return Facts(self.name, Path(self.name), manifests, about=self.about)
 
     @property
     def is_member(self) -> bool:
@@ -105,6 +114,12 @@ class RecoverySurvey:
     def vips(self) -> frozenset[Address]:
         """The addresses that keepalived or kube-vip is configured to announce."""
         return frozenset(vip for host in self.hosts for vip, _ in host.about.vips)
+
+    @cached_property
+    def node_addresses(self) -> frozenset[Address]:
+        """Every address that a host has now, and those of the Nodes that were not reached."""
+        on_hosts = (interface.ip for host in self.hosts for interface, _ in self.interfaces_of(host))
+        return frozenset((*on_hosts, *(node.address for node in self.missing if node.address and node.is_connected)))
 
     @cached_property
     def registered(self) -> dict[str, list[Address]]:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from ipaddress import ip_network
 
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.host_layout import api_flags, service_address_of
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
@@ -41,6 +43,7 @@ def find_recovery_obstacles(
     yield from _check_kubelet_networks(survey, diagnosis)
     yield from _check_dns_names(survey, diagnosis)
     yield from _check_network_configuration(diagnosis)
+    yield from (replace(problem, severity="warning") for problem in _check_service_address(survey))
 
 
 def _check_network_configuration(diagnosis: Diagnosis) -> Iterator[Problem]:
@@ -55,30 +58,32 @@ def _check_network_configuration(diagnosis: Diagnosis) -> Iterator[Problem]:
 
 
 def _check_clones(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
-    """Yield an error for each cloned member whose original is still running.
+    """Yield a problem for each cloned member whose original is still running.
 
-    The nodes that have kept their addresses then belong to the original's cluster.
+    It is an error if nodes have kept their addresses, because they belong to the original's cluster.
     """
     unmoved = [
         node.host.name
         for node in diagnosis.nodes
         if not node.stale and not (node.host.is_member and possible_former_addresses(survey, node.host))
     ]
-    if not unmoved:
+    if not unmoved and all(node.host.peer_address in (None, node.address) for node in diagnosis.nodes):
         return
     former_addresses = [address for node in diagnosis.nodes if node.host.is_member for address in node.former]
     if api := diagnosis.api_address:
         former_addresses.append(api.old)
     present = {node.host.about.node_name: node for node in diagnosis.nodes}
-    for original in find_hosts_at(survey, former_addresses):
+    for original in find_hosts_at(survey, former_addresses, is_probe=not unmoved):
         clone = present.get(original.about.node_name)
         if clone and not original.about.interface_of(clone.address):
             message = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
-            hint = (
-                f"a recovery would take {format_list(unmoved)} away from the original's cluster. Switch the original off, "
-                "or give the copy a network from which it cannot reach that cluster"
-            )
-            yield Problem(message, hint=hint, code="node-on-two-hosts")
+            advice = "Switch the original off, or give the copy a network from which it cannot reach that cluster"
+            if unmoved:
+                hint = f"a recovery would take {format_list(unmoved)} away from the original's cluster. {advice}"
+                yield Problem(message, hint=hint, code="node-on-two-hosts")
+            else:
+                hint = f"the copy's pods would mount the original's volumes and announce its Services. {advice}"
+                yield Problem(message, hint=hint, severity="warning", code="original-still-runs")
 
 
 def _check_kubelet_networks(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
@@ -144,6 +149,23 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
         yield Problem(message, hint=hint, code="node-not-ready")
     yield from _check_node_ports(survey)
+    yield from _check_service_address(survey)
+
+
+def _check_service_address(survey: RecoverySurvey) -> Iterator[Problem]:
+    """Yield an error for each API server that pods reject, as after `kubeadm init phase certs` without its options."""
+    for member in survey.members:
+        flags = api_flags(member.facts)
+        address = service_address_of(flags)
+        path = flags.get("tls-cert-file", "")
+        certified = dict(member.about.certificates).get(path)
+        if address and certified is not None and address not in certified and "tls-sni-cert-key" not in flags:
+            message = f"pods cannot use the API on {member.name}: {path} lacks {address}, the address of its Service"
+            hint = (
+                "move that file and its key away, and run `kubeadm init phase certs apiserver --config FILE` with the "
+                f"cluster's certSANs and `serviceSubnet: {flags['service-cluster-ip-range']}`"
+            )
+            yield Problem(message, member.place, hint=hint, code="service-address-not-certified")
 
 
 def _check_node_ports(survey: RecoverySurvey) -> Iterator[Problem]:

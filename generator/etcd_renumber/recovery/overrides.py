@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from etcd_renumber.methods.recover import RECOVER
+from etcd_renumber.methods.recover import RECOVER, RECOVER_OBJECTS
 from etcd_renumber.phases import webhooks
 from etcd_renumber.recovery.folders import Recovery, RunEvent, read_events
 
-PHASE_NAMES = tuple(step.name for step in RECOVER.all_steps())
+PHASE_NAMES = tuple(dict.fromkeys(step.name for method in (RECOVER, RECOVER_OBJECTS) for step in method.all_steps()))
 # Example: 14
 STEP_NUMBER = re.compile(r"[1-9][0-9]*")
 # The IDs that run.sh accepts. Example: pod:monitoring/agent-x7k2p

@@ -38,17 +38,27 @@ def survey_cluster(targets: Sequence[str], chosen: Iterable[Address] = ()) -> tu
     return survey, unreached
 
 
-def find_hosts_at(survey: RecoverySurvey, addresses: Iterable[Address]) -> list[SurveyedHost]:
+def find_hosts_at(survey: RecoverySurvey, addresses: Iterable[Address], is_probe: bool) -> list[SurveyedHost]:
     """Return the nodes of this cluster that answer at these addresses."""
     with ThreadPoolExecutor(CONNECTIONS) as pool:
-        futures = [pool.submit(_collect_node_at, survey, address) for address in addresses]
+        futures = [pool.submit(_collect_node_at, survey, address, is_probe) for address in addresses]
     return [host for future in futures if (host := future.result())]
 
 
-def _collect_hosts(targets: Sequence[str]) -> tuple[list[SurveyedHost], list[Problem]]:
+def search_hosts(survey: RecoverySurvey) -> tuple[RecoverySurvey, list[Problem]]:
+    """Collect the facts again, with references. A host that does not answer keeps its facts, which have no search."""
+    hosts, unreached = _collect_hosts([host.target for host in survey.hosts], with_references=True)
+    # A target can be a VIP, which may have moved to another host.
+    by_name = {host.name: host for host in hosts}
+    return replace(survey, hosts=tuple(by_name.get(host.name, host) for host in survey.hosts)), unreached
+
+
+def _collect_hosts(targets: Sequence[str], with_references: bool = False) -> tuple[list[SurveyedHost], list[Problem]]:
     """Return the hosts that were reached, and the problems of the others."""
     with ThreadPoolExecutor(CONNECTIONS) as pool:
-        futures = {target: pool.submit(collect_at_new_address, target) for target in dict.fromkeys(targets)}
+        futures = {
+            target: pool.submit(collect_at_new_address, target, with_references) for target in dict.fromkeys(targets)
+        }
     hosts: list[SurveyedHost] = []
     problems: list[Problem] = []
     for target, future in futures.items():
@@ -131,11 +141,11 @@ def _find_missing_node(survey: RecoverySurvey, node: MissingNode) -> SurveyedHos
     return None
 
 
-def _collect_node_at(survey: RecoverySurvey, location: Address | str) -> SurveyedHost | None:
+def _collect_node_at(survey: RecoverySurvey, location: Address | str, is_probe: bool = False) -> SurveyedHost | None:
     """Return the host at this address or name, if it is a supported node of this cluster."""
     target = as_same_user(survey.login, location)
     try:
-        host = SurveyedHost(target, collect_at_new_address(target))
+        host = SurveyedHost(target, collect_at_new_address(target, is_probe=is_probe))
     except Refused:
         return None
     has_same_ca = host.about.state.cluster_ca == survey.members[0].about.state.cluster_ca

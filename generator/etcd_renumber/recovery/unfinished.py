@@ -6,6 +6,8 @@ Only change.json and the log are read. A folder of any release is continued with
 from __future__ import annotations
 
 import os
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -16,6 +18,7 @@ from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.endpoint import find_api_address_move
 from etcd_renumber.recovery.folders import PREFIX, Recovery, RunEvent, read_events, read_recovery
+from etcd_renumber.recovery.history import History
 from etcd_renumber.recovery.hosts import RecoverySurvey
 
 ABANDON_HINT = "To abandon it, move it to another directory"
@@ -33,16 +36,19 @@ class UnfinishedRecoveries:
 
 
 def find_unfinished_recoveries(
-    parent: Path, survey: RecoverySurvey, api_address: Address | None
+    parent: Path, survey: RecoverySurvey, api_address: Address | None, of_objects: bool = False
 ) -> UnfinishedRecoveries:
-    """Return the recoveries of this cluster that have begun since the last one that ended. Raises Refused."""
-    ca = fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
+    """Return the recoveries of this cluster that have begun since the last one that ended. Raises Refused.
+
+    Only those of one kind count: those that repair nodes, or those that rewrite objects.
+    """
+    ca = _ca_fingerprint(survey)
     recoveries: list[Recovery] = []
     problems = []
     for directory in sorted(parent.glob(f"{PREFIX}*"), reverse=True):
         try:
             recovery = _read_begun_recovery(directory)
-            if recovery is None or recovery.ca_fingerprint != ca:
+            if recovery is None or recovery.ca_fingerprint != ca or recovery.mapping.recovers_objects != of_objects:
                 continue
             has_ended = _has_ended(recovery)
             # In a shared directory, somebody else could have put a run.sh there.
@@ -64,6 +70,21 @@ def find_unfinished_recoveries(
     return UnfinishedRecoveries(tuple(recoveries), tuple(problems))
 
 
+def find_begun_recoveries(parent: Path, survey: RecoverySurvey) -> Iterator[Recovery]:
+    """Yield every trusted recovery of this cluster that has begun, whether or not it has ended."""
+    for directory in sorted(parent.glob(f"{PREFIX}*")):
+        # find_unfinished_recoveries reports a folder that cannot be read.
+        with suppress(OSError, ValueError, LookupError, TypeError):
+            recovery = _read_begun_recovery(directory)
+            is_trusted = directory.stat().st_uid in _trusted_users()
+            if recovery and is_trusted and recovery.ca_fingerprint == _ca_fingerprint(survey):
+                yield recovery
+
+
+def _ca_fingerprint(survey: RecoverySurvey) -> str:
+    return fingerprint(survey.members[0].files.get(collect.CA, b"").decode(errors="replace"))
+
+
 def unfinished_error(recovery: Recovery, advice: str) -> Problem:
     """Return the error for a recovery that only another run of the command can continue."""
     hint = f"to continue it, {advice}. {ABANDON_HINT}"
@@ -74,6 +95,17 @@ def not_continued_warning(recovery: Recovery, reason: str) -> Problem:
     """Return the warning for a recovery that no longer fits the cluster."""
     message = f"this unfinished recovery is not continued, because {reason}"
     return Problem(message, str(recovery.folder), severity="warning", code="recovery-not-continued")
+
+
+def contradicts_options(rewrite: Recovery, stated: History, allowed: Collection[str]) -> bool:
+    """Return whether it would edit an object that the user now accepts, or use another value than that of --moved."""
+    mapping = rewrite.mapping
+    subnets = {(network.old, network.new) for network in mapping.networks}
+    return (
+        not rewrite.rewritten_ids.isdisjoint(allowed)
+        or any(mapping.all_moves().get(old, new) != new for old, new in stated.moves.items())
+        or any((network.old, network.new) not in subnets for network in stated.networks)
+    )
 
 
 def _read_begun_recovery(directory: Path) -> Recovery | None:
