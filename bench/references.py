@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from etcd_renumber.model.reference_rules import rules_text
+from harness.api_server import TOKEN, ApiServer, api_server
 from harness.paths import TEMPLATES
-from tests.support.api_server import TOKEN, ApiServer, api_server
 
 SIZES = (0, 5_000, 10_000, 20_000)
 RUNS = int(os.environ.get("RUNS", "3"))

@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=046eb1cf579d
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bfb16a39cb04
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 931a900e4e7d36509292f73b70cd62a90be108c26ffb167141eee035b3fc2403 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 262bfcafb1b3c74056733fdaf1805baa8e83051eeda78e841f82e00088881467 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 ba644f56d2185333bdf7e3921e2c2576ed3734a303795b83328e865f4814629b /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 5ee416176cc97a155fd9fb3dd2b831d925d2d1c9e16015864cc50a869b12205f /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 71c60f488ddd82b24373e6f8a55cd6b8a4a0a19067be592407bcddeaa154e722 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 c665bc3194a924f7226c54c01c40decd62dbfc0f9c2c825f4c130ea8224af8fc /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -934,9 +934,11 @@ run_manual_step() {
   local host=${STEP_HOST[step]} phase=${STEP_NAME[step]}
   local deadline=$(($(uptime_seconds) + operator_seconds))
   local output=all reported=''
+  local began seconds
   local -a confirmation=()
 
   while true; do
+    began=$(uptime_seconds)
     run_runbook "$host" "$output" apply "$phase" ${confirmation[@]+"${confirmation[@]}"}
     output=progress
     case $runbook_status in
@@ -965,7 +967,9 @@ run_manual_step() {
         "step $phase: $runbook_error [$runbook_code]"
       fail_step 3
     fi
-    sleep 3
+    # A slow check searches a large cluster, and must not keep its API busy all the time.
+    seconds=$(($(uptime_seconds) - began))
+    sleep $((seconds > 3 ? seconds : 3))
   done
 }
 
@@ -1006,7 +1010,7 @@ operator_confirms() {
   for step in "$@"; do
     names+=" ${STEP_HOST[step]}"
   done
-  [[ $assume_yes == no ]] && operator_agrees "This cannot be checked. Is it done for$names?"
+  [[ $assume_yes == no ]] && operator_agrees "Do you confirm what is described above, for$names?"
 }
 
 # require_manual_steps_before STEP
@@ -2157,7 +2161,9 @@ remote_has_address() {
   local address=$1 ignored_device=$2
   local devices
 
-  devices=$(ip -o address show to "$address" 2>/dev/null | awk '{ print $2 }') || return
+  # kube-ipvs0 has the addresses of Services.
+  devices=$(ip -o address show to "$address" 2>/dev/null |
+    awk '$2 != "kube-ipvs0" { print $2 }') || return
   [[ -n $devices && $devices != "$ignored_device" ]]
 }
 

@@ -27,6 +27,7 @@ from tests.support.lab_cluster import lab_cluster
 
 MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
 ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
+REPLACED_PODS = ("apps/reports", "kube-system/coredns")
 ON_THE_PAGE = (
     "Endpoints apps/database",
     "Service apps/web-external",
@@ -80,7 +81,7 @@ def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_application
         assert [text for text in ON_THE_PAGE if text not in page] == []
 
         # A LoadBalancer Service has no address for a moment.
-        with without_disruption(cluster, may_fail=("loadbalancer",), may_restart=("apps/reports",)) as (probes, _):
+        with without_disruption(cluster, may_fail=("loadbalancer",), may_restart=REPLACED_PODS) as (probes, _):
             move.run_sh("apply", "--to", move.steps_of("check-references")[0].line - 1)
             assert ids_in(move.run_sh("apply", wait=1, expect=3).text) == MANUAL_IDS
             assert workloads.availability_problems(cluster) == []

@@ -13,8 +13,8 @@ import pytest
 
 from etcd_renumber.model.command_pattern import matches
 from etcd_renumber.phases.name_servers import MARK_PODS, REPLACE_PODS
+from harness.api_server import ApiServer, kubernetes_folder
 from harness.etcd import etcd_folder
-from tests.support.api_server import ApiServer, kubernetes_folder
 from tests.support.lib_call import call
 from tests.support.waiting import wait_for
 

@@ -6,7 +6,7 @@ import json
 import socket
 from pathlib import Path
 
-from tests.support.api_server import ApiServer
+from harness.api_server import ApiServer
 from tests.support.kubeadm_objects import (
     AFTER,
     BEFORE,

@@ -10,8 +10,8 @@ from http.client import HTTPSConnection
 from pathlib import Path
 
 from etcd_renumber.recovery.cluster_check import script_text
+from harness.api_server import TOKEN, ApiServer
 from tests.support import tls_server
-from tests.support.api_server import TOKEN, ApiServer
 from tests.support.workload_cases import AFTER, BEFORE, BROKEN_IDS, CONTAINER, Object
 
 # This server authenticates by a token instead of a certificate.

@@ -13,8 +13,8 @@ from etcd_renumber.rehearsal.driver import KILL_SCRIPT
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.library import library_checksum
 from harness import command_coverage
+from harness.api_server import ApiServer
 from harness.scenario import Scenario
-from tests.support.api_server import ApiServer
 
 # This host is not in a cluster. The members and their registered addresses are tested elsewhere.
 FAKES = r"""

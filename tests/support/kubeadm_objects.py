@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
+from harness.api_server import ApiServer, api_server
 from harness.scenario import hosts, make_scenario
-from tests.support.api_server import ApiServer, api_server
 from tests.support.cluster_phase import FakeMember
 
 VERSIONS = [

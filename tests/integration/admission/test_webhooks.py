@@ -9,9 +9,9 @@ import pytest
 
 from etcd_renumber.model.command_pattern import matches
 from etcd_renumber.phases import webhooks
+from harness.api_server import api_server, free_port
 from tests.support import lib_call, pki
 from tests.support.addon_phases import commands_of
-from tests.support.api_server import api_server, free_port
 
 OLD, NEW = "192.168.100.10", "192.168.110.10"
 WEBHOOK = "down.example.com"

@@ -10,8 +10,8 @@ import subprocess
 import pytest
 
 from etcd_renumber.planning.command_values import is_allowed
+from harness.api_server import api_server
 from tests.support.api_objects import api_object, endpoints, nfs_volume, policy, pool, service
-from tests.support.api_server import api_server
 from tests.support.references import NEW_NODE, NODE, SearchedCluster
 
 PASSWORD = "hunter2"

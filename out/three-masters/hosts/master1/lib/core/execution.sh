@@ -83,12 +83,17 @@ require() {
 # require_within SECONDS CHECK...
 # Like "require 3", for something that may need a moment after an earlier step.
 require_within() {
+  passes_within "$@" || refuse 3
+}
+
+# passes_within SECONDS CHECK...
+# plan and verify try only once.
+passes_within() {
   local deadline=$(($(uptime_seconds) + $1))
 
   until "${@:2}"; do
     if ! is_changing || (($(uptime_seconds) >= deadline)); then
-      refuse 3
-      return 0
+      return 1
     fi
     sleep 1
   done

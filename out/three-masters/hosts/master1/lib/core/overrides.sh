@@ -35,6 +35,14 @@ is_confirmed() {
   [[ $completed_before == *" $PHASE "* ]] && grep -qsF "$entry" "$STATE/journal.jsonl"
 }
 
+# is_allowed ID
+# Succeeds if blocking_reference would only warn about this ID.
+is_allowed() {
+  contains_word "$1" ${accepted_references[@]+"${accepted_references[@]}"} ||
+    contains_word "$1" ${allowed_references[@]+"${allowed_references[@]}"} ||
+    grep -qsFx -- "$1" "$STATE/allowed-references"
+}
+
 # blocking_reference ID TEXT
 blocking_reference() {
   local id=$1 text=$2

@@ -24,40 +24,45 @@ is_running() {
 }
 
 # stop_processes SECONDS NAME...
-# Sends SIGTERM, and SIGKILL after that many seconds.
 stop_processes() {
-  local grace=$1
-  local -a names=("${@:2}")
+  stop_listed_processes "$1" "${*:2}" pids_of "${@:2}"
+}
 
-  signal_processes TERM "${names[@]}"
-  if ! is_changing || processes_exit_within "$grace" "${names[@]}"; then
+# stop_listed_processes SECONDS DESCRIPTION LIST_COMMAND...
+# Sends SIGTERM, and SIGKILL after that many seconds. The command prints the PIDs on one line.
+stop_listed_processes() {
+  local grace=$1 description=$2
+  local -a list_command=("${@:3}")
+
+  signal_processes TERM "${list_command[@]}"
+  if ! is_changing || processes_exit_within "$grace" "${list_command[@]}"; then
     return 0
   fi
-  signal_processes KILL "${names[@]}"
-  if ! processes_exit_within 30 "${names[@]}"; then
-    problem process-stuck "still running 30 s after SIGKILL: ${names[*]} ($(pids_of "${names[@]}"))"
+  signal_processes KILL "${list_command[@]}"
+  if ! processes_exit_within 30 "${list_command[@]}"; then
+    problem process-stuck "still running 30 s after SIGKILL: $description ($("${list_command[@]}"))"
     hint 'The process is probably blocked on a disk: see dmesg. A reboot of this host is safe.'
     fail 5
   fi
 }
 
-# signal_processes SIGNAL NAME...
+# signal_processes SIGNAL LIST_COMMAND...
 signal_processes() {
   local signal=$1
   local -a pids
 
-  read -ra pids <<<"$(pids_of "${@:2}")"
+  read -ra pids <<<"$("${@:2}")"
   if ((${#pids[@]} > 0)); then
     # A process may exit by itself before the signal reaches it.
     run_and_ignore_failure kill "-$signal" "${pids[@]}"
   fi
 }
 
-# processes_exit_within SECONDS NAME...
+# processes_exit_within SECONDS LIST_COMMAND...
 processes_exit_within() {
   local deadline=$(($(uptime_seconds) + $1))
 
-  while is_running "${@:2}"; do
+  while [[ -n $("${@:2}") ]]; do
     if (($(uptime_seconds) >= deadline)); then
       return 1
     fi

@@ -22,7 +22,7 @@ require_no_reference_due() {
     fi
   done <<<"$found_references"
   require_successful_queries
-  refuse_blocking_references 'Change each one as described above, then run the same command again.'
+  refuse_blocking_references 'Change each one as described above, or in RUNBOOK.md.'
 }
 
 # block_on_reference ID NEW RULE KIND RESOURCE NAME FIELD ADDRESS OWNER

@@ -2,9 +2,12 @@
 # Requests to the Kubernetes API from any node, without kubectl.
 #
 # They go straight to the API servers, so they work whatever state the load balancer is in. A node
-# uses its kubelet's certificate, which may annotate its own Node and delete its own pods.
+# uses its kubelet's certificate, which may annotate its own Node and list its own pods.
 
 readonly LEASES=/apis/coordination.k8s.io/v1/namespaces
+
+# The number of objects in one response, as with kubectl.
+readonly PAGE_SIZE=500
 
 # node_api METHOD PATH [JSON]
 # For this host's own Node and pods. If only the members move, they need nothing but admin.conf.
@@ -58,6 +61,10 @@ any_api_server() {
     if ((status == NOT_FOUND || status == FORBIDDEN)); then
       break
     fi
+    # A dry run has failed if any API server cannot reach a webhook.
+    if [[ $path == *dryRun=All && $errors == *webhook* ]]; then
+      break
+    fi
   done
   record_request_error "$method $path has failed$errors"
   printf '%s\n' "$method $path has failed$errors" >&2
@@ -96,8 +103,8 @@ api_request() {
   local request response body
 
   # A list of all nodes or pods can be long, and a write can wait for webhooks.
-  if [[ $credential == admin_credential && ($path == *'?'* || $method != GET) ]]; then
-    seconds=30
+  if [[ $method != GET || ($credential == admin_credential && $path == *'?'*) ]]; then
+    seconds=35
   fi
   # shellcheck disable=SC2059 # The format is the constant above.
   printf -v request "$format" "$method" "$path" "${#json}" "$json"
@@ -118,15 +125,30 @@ api_request() {
 # Prints one line for each object of a list, with one word for each field. See json_table.
 api_table() {
   local api=$1 path=$2
-  local json
+  # Matches the list's own metadata, which is indented less than any value of an object:
+  #     "continue": "eyJ2IjoibWV0YS5rOHMuaW8vdjEi",
+  local token_line='^    "continue": "([^"]*)",?$'
+  local table='' token=''
+  local json rows
 
   if [[ $path != *'?'* ]]; then
     path+='?'
   fi
-  json=$("$api" GET "$path&pretty=true" 2>/dev/null) || return 1
-  # A response that was cut off must not pass for a shorter list.
-  [[ $json == *$'\n}' ]] || return 1
-  json_table "${@:3}" <<<"$json"
+  while true; do
+    json=$("$api" GET "$path&limit=$PAGE_SIZE${token:+&continue=$token}&pretty=true" 2>/dev/null) ||
+      return 1
+    # A response that was cut off must not pass for a shorter list.
+    [[ $json == *$'\n}' ]] || return 1
+    rows=$(json_table "${@:3}" <<<"$json") || return 1
+    if [[ -n $rows ]]; then
+      table+=$rows$'\n'
+    fi
+    token=$(sed -nE "s/$token_line/\1/p" <<<"$json") || return 1
+    if [[ -z $token ]]; then
+      break
+    fi
+  done
+  printf '%s' "$table"
 }
 
 # json_table FIELD...
@@ -208,10 +230,19 @@ api_has_failed() {
 # annotate_node NAME VALUE
 # An empty value removes the annotation.
 annotate_node() {
+  run node_api PATCH "$(node_status_path)" "$(annotation_patch "$@")"
+}
+
+# flannel and Calico write their annotations here too. A webhook for "nodes" is not called.
+node_status_path() {
+  printf '/api/v1/nodes/%s/status\n' "$(node_name)"
+}
+
+# annotation_patch NAME VALUE
+annotation_patch() {
   local name=$1 value=${2:+\"$2\"}
 
-  run node_api PATCH "/api/v1/nodes/$(node_name)" \
-    "{\"metadata\":{\"annotations\":{\"$name\":${value:-null}}}}"
+  printf '{"metadata":{"annotations":{"%s":%s}}}\n' "$name" "${value:-null}"
 }
 
 api_is_ready() {

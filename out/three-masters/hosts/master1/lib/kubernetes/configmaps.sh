@@ -134,6 +134,7 @@ rewrite_configmaps() {
   replace_in_configmaps "$@"
   # kube-proxy reads its ConfigMap only when it starts. The marker is left by a run that was killed.
   if [[ $has_kube_proxy == yes && ($kube_proxy_has_changed == yes || -e $marker) ]]; then
+    require 5 new_pod_is_admitted kube-system kube-proxy
     # Kubernetes does this restart. The plan does not list all nodes, so it cannot wait for each.
     run kubectl "${ADMIN_OPTIONS[@]}" rollout restart daemonset/kube-proxy --namespace=kube-system
     run rm "$marker"
@@ -177,4 +178,40 @@ replace_configmap() {
   write_state_file "$file.new" "$(join_json_strings <<<"$new_text")"$'\n'
   # With validation, kubectl would first download the schema of the whole API.
   run kubectl "${ADMIN_OPTIONS[@]}" replace --validate=false --filename="$file.new"
+}
+
+# ---------------------------------------------------------------------------------------- dry runs
+
+# require_admitted_configmaps NAMESPACE/NAME...
+require_admitted_configmaps() {
+  require_admitted configmaps_are_admitted "$(address_pairs new)" "$@"
+}
+
+# configmaps_are_admitted PAIRS NAMESPACE/NAME...
+configmaps_are_admitted() {
+  local pairs=$1
+  local name
+
+  with_retries read_configmaps "${@:2}" || return 1
+  for name in "${@:2}"; do
+    renumbering_is_admitted "$ADMISSION_SECONDS" "$pairs" "$name" || return 1
+  done
+}
+
+# renumbering_is_admitted SECONDS PAIRS NAMESPACE/NAME
+renumbering_is_admitted() {
+  local seconds=$1 pairs=$2 name=$3
+
+  configmap_is_admitted "$seconds" "$name" \
+    "$(renumbered_configmap "$pairs" <<<"${configmap_text[$name]-}")"
+}
+
+# configmap_is_admitted SECONDS NAMESPACE/NAME NEW_TEXT
+configmap_is_admitted() {
+  local seconds=$1 name=$2 new_text=$3
+
+  if [[ $new_text != "${configmap_text[$name]-}" ]]; then
+    kubectl_is_admitted "$seconds" "the update of the ConfigMap $name" \
+      replace --validate=false --filename=- < <(join_json_strings <<<"$new_text")
+  fi
 }

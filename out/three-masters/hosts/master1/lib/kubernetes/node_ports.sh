@@ -26,6 +26,13 @@ require_reviewed_node_port_addresses() {
   done
 }
 
+# require_admitted_node_port_addresses ENTRY...
+require_admitted_node_port_addresses() {
+  require_readable_configmaps "$KUBE_PROXY"
+  require_admitted configmap_is_admitted "$ADMISSION_SECONDS" "$KUBE_PROXY" \
+    "$(with_node_port_addresses "${configmap_text[$KUBE_PROXY]-}" "$@")"
+}
+
 # Prints the entries of the setting, from what read_configmaps has found.
 node_port_addresses() {
   without_json_marks <<<"${configmap_text[$KUBE_PROXY]-}" |

@@ -35,8 +35,13 @@ network_files_with() {
 }
 
 # network_version VERSION KIND ORIGINAL
-# Prints that version of a file.
+# Prints that version of a file, with the name servers that this host has now.
 network_version() {
+  with_addresses_of_version "$@" | with_switched_name_servers "$2" -
+}
+
+# with_addresses_of_version VERSION KIND ORIGINAL
+with_addresses_of_version() {
   local version=$1 kind=$2 original=$3
   local adds_new=1 drops_old=0 gateway=$NEW_GATEWAY source=$NEW
 
@@ -75,8 +80,14 @@ has_network_setting() {
 }
 
 # file_has_version VERSION KIND FILE
+# A version can have the old or the new name servers.
 file_has_version() {
-  cmp -s "$3" <(network_version "$1" "$2" "$(original_of "$3")")
+  local version=$1 kind=$2 file=$3
+
+  cmp -s <(with_all_new_name_servers "$kind" "$file") <(
+    with_addresses_of_version "$version" "$kind" "$(original_of "$file")" |
+      with_all_new_name_servers "$kind" -
+  )
 }
 
 # file_has_reached forward|back VERSION KIND FILE
@@ -122,17 +133,37 @@ restore_network_files() {
 write_network_files() {
   local direction=$1 version=$2
   local kind file
-  local -a directories=()
 
   while read -r kind file; do
     if ! file_has_reached "$direction" "$version" "$kind" "$file"; then
       stage_config "$file" network_version "$version" "$kind"
-      directories+=("$(dirname "$(readlink -f "$file")")")
     fi
   done < <(network_files)
+  install_network_files
+}
+
+# Writes each file again in the version that it has, after the name servers have changed.
+refresh_network_files() {
+  local kind file version
+
+  while read -r kind file; do
+    for version in "${NETWORK_VERSIONS[@]}"; do
+      if file_has_version "$version" "$kind" "$file"; then
+        stage_config "$file" network_version "$version" "$kind"
+        break
+      fi
+    done
+  done < <(network_files)
+  install_network_files
+}
+
+install_network_files() {
+  local -a directories
+
   if ! has_staged_files; then
     return 0
   fi
+  directories=("${staged_files[@]%/*}")
 
   remember network-manager outdated
   install_staged_files

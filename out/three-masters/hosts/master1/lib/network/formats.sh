@@ -31,7 +31,7 @@ readonly NETWORK_EDITOR='
     return text
   }
 
-  # The old router is often a name server too. The new one may not be.
+  # The old router is often a name server too. name_server_settings.sh decides about that.
   function edit_name_servers(text) {
     gsub(/<GATEWAY>/, old_gateway, text)
     return edit_source(text)

@@ -145,13 +145,20 @@ require_node_ip_flag() {
 
 # Prints the directory from which kubelet reads its static pods.
 static_pod_directory() {
-  local config directory configured
+  kubelet_path pod-manifest-path staticPodPath "$MANIFESTS"
+}
+
+# kubelet_path FLAG KEY DEFAULT
+# Prints a path that kubelet takes from a flag, or else from a key of its configuration.
+kubelet_path() {
+  local flag=$1 key=$2 default=$3
+  local config path configured
   local latest=''
   local -a drop_ins
   # Matches: staticPodPath: "/etc/kubernetes/manifests"
-  local setting="^staticPodPath: *[\"']?([^\"' ]+).*"
+  local setting="^$key: *[\"']?([^\"' ]+).*"
 
-  directory=$(kubelet_flag pod-manifest-path)
+  path=$(kubelet_flag "$flag")
   config=$(kubelet_flag config)
   mapfile -t drop_ins < <(kubelet_drop_ins "$(kubelet_flag config-dir)")
   for config in "${config:-/var/lib/kubelet/config.yaml}" ${drop_ins[@]+"${drop_ins[@]}"}; do
@@ -160,8 +167,8 @@ static_pod_directory() {
       latest=${configured:-$latest}
     fi
   done
-  directory=${directory:-$latest}
-  readlink -m "${directory:-$MANIFESTS}"
+  path=${path:-$latest}
+  readlink -m "${path:-$default}"
 }
 
 # Otherwise `move` would stop etcd for a manifest that kubelet never reads.

@@ -7,6 +7,9 @@
 # What read_faults has found.
 current_faults=''
 
+# The IDs of the faults that the operator has accepted, and that this run has reported.
+accepted_faults=' '
+
 # save_baseline node|cluster
 # A later run of preflight must not excuse a fault that this change has caused.
 save_baseline() {
@@ -15,6 +18,10 @@ save_baseline() {
 
   if ! is_changing || { has_baseline "$scope" && [[ $completed_before != ' preflight ' ]]; }; then
     return 0
+  fi
+  if [[ $scope == cluster ]]; then
+    save_workloads
+    warn_about_unavailable_workloads
   fi
   require 3 read_faults "$scope"
   # A fault counts only if it shows twice.
@@ -35,7 +42,7 @@ save_baseline() {
 read_faults() {
   local scope=$1
 
-  if ! current_faults=$(find_faults "$scope"); then
+  if ! current_faults=$(find_faults "$scope" | sort); then
     api_has_failed "the state of the $scope"
     return 1
   fi
@@ -60,38 +67,116 @@ warn_about_old_faults() {
     if [[ -n $id ]]; then
       note "WARNING: not checked, because it failed before the change: $text [$id]"
     fi
-  done < <(uniq -f 1 "$STATE/$1-faults" 2>/dev/null)
+  done < <(cat "$STATE/$1-faults" 2>/dev/null)
 }
 
 wait_for_working_node() {
   wait_for 120 'the Node is Ready, and reaches Services and other nodes' has_no_new_fault node
 }
 
+# The verdict at the end of a move or a rollback.
 wait_for_working_cluster() {
-  wait_for 180 'Nodes, DaemonSets, the pod network and Services work' has_no_new_fault cluster
+  wait_for 180 "$(describe_verdict)" has_no_new_fault cluster
   warn_about_old_faults cluster
+  warn_about_unavailable_workloads
+}
+
+# The verdict while all old addresses still work. One member is enough.
+require_cluster_as_before() {
+  local failed_before=$failed_checks
+
+  if ! is_first_active_of "${MEMBERS[@]}"; then
+    return 0
+  fi
+  heading 'Compare the cluster with its baseline, and allow it 60 s to recover'
+  require_within 60 has_no_new_fault cluster
+  if ((failed_checks == failed_before)); then
+    note "ok: $(describe_verdict)"
+  fi
+}
+
+describe_verdict() {
+  local subjects='Nodes, kubelets, the pod network, ready pods, APIServices'
+
+  if [[ -n $(due_application_checks) ]]; then
+    subjects+=", the mapping's checks"
+  fi
+  echo "$subjects and Service endpoints show no new fault, apart from any warnings"
 }
 
 # has_no_new_fault node|cluster
 has_no_new_fault() {
   local scope=$1
   local known id text
-  local new=''
+  local new='' override=''
+  local -a ids=()
 
+  if [[ $scope == cluster && $RECOVERS == no ]] && ! has_baseline cluster; then
+    problem not-checked "$HOST has no baseline with which to compare the cluster"
+    hint 'Run first: bash runbook.sh apply preflight'
+    return 1
+  fi
   read_faults "$scope" || return 1
   known=" $(cut -d ' ' -f 1 "$STATE/$scope-faults" 2>/dev/null | paste -sd ' ') " || true
   while read -r id text; do
-    if [[ -n $id && $known != *" $id "* && $new != *"$text" ]]; then
-      new+=${new:+; }$text
+    if [[ -z $id || $known$accepted_faults == *" $id "* ]]; then
+      continue
     fi
+    if can_be_accepted "$id"; then
+      if is_allowed "$id"; then
+        blocking_reference "$id" "$text"
+        accepted_faults+="$id "
+        continue
+      fi
+      text+=" (ID $id)"
+      override=' To accept one fault, add --allow-reference ID to the command.'
+    fi
+    new+=${new:+; }$text
+    ids+=("$id")
   done <<<"$current_faults"
 
   if [[ -n $new ]]; then
     problem "$scope-not-working" "$new"
-    hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned, and that the' \
-      "firewalls allow the plugin's traffic between the new addresses."
+    hint "$(advice_for_faults "${ids[@]}")$override"
+    if [[ $VERB:$scope == undo:cluster ]]; then
+      problem_hint+=' If you have changed an address manually, change it back.'
+    fi
     return 1
   fi
+}
+
+# can_be_accepted ID
+# A Node or a network that does not work cannot be accepted. --without leaves out a lost node.
+can_be_accepted() {
+  contains_word "${1%%:*}" deployment statefulset daemonset apiservice service kubelet check
+}
+
+# advice_for_faults ID...
+advice_for_faults() {
+  local id
+
+  for id in "$@"; do
+    case ${id%%:*} in
+      deployment | statefulset | daemonset | service)
+        echo 'See why pods are not ready with kubectl describe and kubectl logs. An application' \
+          'may have an address in a Secret or a volume, or its server may reject the node.'
+        ;;
+      apiservice)
+        echo 'For an APIService, see: kubectl describe apiservice NAME.'
+        ;;
+      kubelet)
+        echo "kubectl logs and exec need the path to kubelet. Check port $KUBELET_PORT in the" \
+          "firewalls, kubelet's serving certificate, and no_proxy of kube-apiserver."
+        ;;
+      check)
+        echo 'For a URL, check its DNS record, the firewalls, and where its server listens.'
+        ;;
+      *)
+        echo 'Check kubelet, kube-proxy and the network plugin on the nodes concerned, and that' \
+          "the firewalls allow the plugin's traffic between the new addresses."
+        ;;
+    esac
+  done | awk '!seen[$0]++' | paste -sd ' '
 }
 
 # Up to Kubernetes 1.34, a restart of kubelet makes pods with a readiness probe NotReady for some
@@ -139,14 +224,24 @@ node_faults() {
 # test_service NAME ADDRESS PORT
 test_service() {
   if [[ $(port_state "$2" "$3") != open ]]; then
-    echo "service:$1 the Service $1 does not answer on $2"
+    echo "cluster-ip:$1 the Service $1 does not answer on $2"
   fi
 }
 
 # ------------------------------------------------------------------------------- the whole cluster
 
 cluster_faults() {
-  node_object_faults && daemonset_faults && pod_network_faults && service_faults
+  node_object_faults || return
+  kubelet_faults || return
+  pod_network_faults || return
+  service_faults || return
+  application_faults || return
+  if [[ $RECOVERS == yes ]]; then
+    node_agent_faults
+  elif [[ $VERB:$PHASE != apply:preflight ]]; then
+    # Workloads are counted in the baseline, so that one missing pod does not excuse all others.
+    workload_faults
+  fi
 }
 
 node_object_faults() {
@@ -165,17 +260,36 @@ node_object_faults() {
   done <<<"$nodes"
 }
 
-# A lost node takes one pod from every DaemonSet. Each further pod is a fault of its own, so that
-# one in the baseline does not excuse all others.
-daemonset_faults() {
+# kubectl logs and exec use this path. It is tested from this host's API server.
+kubelet_faults() {
+  local address
+
+  address=$(ready_api_address) || return
+  api_table admin_api /api/v1/nodes metadata.name |
+    awk -v address="$address" '{ print address, $1 }' | for_each_line test_kubelet
+}
+
+# test_kubelet API_ADDRESS NODE
+test_kubelet() {
+  local address=$1 node=$2
+
+  if is_left_out "$node"; then
+    return 0
+  fi
+  open_request_log
+  if ! api_get "$address" "/api/v1/nodes/$node/proxy/healthz" >/dev/null; then
+    echo "kubelet:$node the API server on $HOST does not reach kubelet on $node$(request_error)"
+  fi
+}
+
+# A recovery requires only the DaemonSets on the host's network, such as kube-proxy and the network
+# plugin. A lost node takes one pod from each.
+node_agent_faults() {
   api_table admin_api /apis/apps/v1/daemonsets \
-    metadata.namespace metadata.name status.numberUnavailable |
+    metadata.namespace metadata.name status.numberUnavailable spec.template.spec.hostNetwork |
     awk -v lost="${#left_out_hosts[@]}" '
-      {
-        name = $1 "/" $2
-        for (pod = lost + 1; pod <= $3 + 0; pod++) {
-          print "daemonset:" name ":" pod, $3, "pods of", name, "are not available"
-        }
+      $4 == "true" && $3 + 0 > lost {
+        print "daemonset:" $1 "/" $2, $3, "pods of", $1 "/" $2, "are not available"
       }
     '
 }

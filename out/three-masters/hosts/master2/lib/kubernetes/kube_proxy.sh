@@ -3,33 +3,40 @@
 
 readonly KUBE_PROXY_LABEL=k8s-app=kube-proxy
 
-# restart_kube_proxy [GRACE_SECONDS]
 # kube-proxy reads its server, /etc/hosts and the Node's address only when it starts.
 restart_kube_proxy() {
+  # In a rollback, the ConfigMap is restored later, and all pods are replaced then.
+  if [[ $VERB != undo ]]; then
+    wait_for 120 "kube-proxy's volume has the current ConfigMap" kube_proxy_volume_is_current
+  fi
   delete_unused_endpoint_chains
-  restart_own_pod "$KUBE_PROXY_LABEL" "$@"
+  restart_own_pod "$KUBE_PROXY_LABEL"
+}
+
+# kubelet updates a ConfigMap's volume when it starts, and otherwise about once a minute.
+kube_proxy_volume_is_current() {
+  local pid file address
+
+  for pid in $(pids_of kube-proxy); do
+    file=/proc/$pid/root/var/lib/kube-proxy/kubeconfig.conf
+    if address=$(first_mentioned "$(grep -s server: "$file")" "$(addresses_left new)"); then
+      problem volume-not-updated "the kubeconfig in kube-proxy's pod still contains $address"
+      hint "See kubelet's log: journalctl -u kubelet."
+      return 1
+    fi
+  done
 }
 
 wait_for_kube_proxy() {
   wait_for 60 'kube-proxy is connected to the API' client_has_switched kube-proxy new
 }
 
-# One node at a time. "kubectl rollout restart" would never get past a node that is lost.
 restart_kube_proxy_on_all_nodes() {
-  local pods="/api/v1/namespaces/kube-system/pods?labelSelector=${KUBE_PROXY_LABEL/=/%3D}"
-  local nodes node
+  replace_pods kube-system "$KUBE_PROXY_LABEL"
+}
 
-  if ! nodes=$(api_table admin_api "$pods" spec.nodeName | sort -u); then
-    api_has_failed 'the pods of kube-proxy'
-    refuse 5
-    return 0
-  fi
-  for node in $nodes; do
-    if [[ $node != - ]] && ! is_left_out "$node"; then
-      restart_pod admin_api "$node" "$KUBE_PROXY_LABEL"
-      wait_for_new_pod admin_api "$node" "$KUBE_PROXY_LABEL" ready
-    fi
-  done
+require_replaceable_kube_proxy() {
+  require_admitted pods_are_replaceable kube-system "$KUBE_PROXY_LABEL"
 }
 
 # require_node_ports_have_left ADDRESS

@@ -1,72 +1,93 @@
 # shellcheck shell=bash
-# Restarts the pods of DaemonSets, and waits for pods.
+# Restarts this node's pods of add-ons, and waits for its pods.
+#
+# A node never deletes a pod, because kubelet's credential cannot test whether a new one would be
+# admitted. It stops the containers, and kubelet starts them again, which needs no admission.
 
-# The UIDs of the pods that this run has deleted.
-deleted_pods=' '
+# The keys of the labels by which add-ons are recognised.
+readonly -a ADDON_LABEL_KEYS=(k8s-app app component name app.kubernetes.io/component)
 
-# restart_own_pod LABEL [GRACE_SECONDS]
+# What find_daemonset_labels has found.
+daemonset_labels=''
+
+# restart_own_pod LABEL
+# The new containers get the address that the pod reports, so call refresh_node_address first.
 restart_own_pod() {
-  restart_pod node_api "$(node_name)" "$@"
+  local label=$1
+  local uids uid
+
+  if ! uids=$(own_addon_pods "$label" metadata.uid); then
+    api_has_failed 'the pods of this node'
+    refuse 5
+    return 0
+  fi
+  heading "Restart the containers of the pod with the label $label"
+  for uid in $uids; do
+    stop_containers "$uid"
+  done
+}
+
+# own_addon_pods LABEL FIELD...
+# An add-on is a DaemonSet on the host's network, so a workload with the same label is left alone.
+own_addon_pods() {
+  own_pods "$1" metadata.ownerReferences.kind spec.hostNetwork "${@:2}" |
+    sed -n 's/^DaemonSet true //p'
 }
 
 # wait_for_own_pod LABEL ready|running
 wait_for_own_pod() {
-  wait_for_new_pod node_api "$(node_name)" "$@"
+  wait_for 180 "the pod with the label $1 is $2" own_pod_is "$@"
 }
 
-# restart_pod API_FUNCTION NODE LABEL [GRACE_SECONDS]
-# Deletes the node's pod of kube-proxy or of the network plugin. Its DaemonSet creates it again.
-# Both use the host's network, so a workload with the same label is left alone.
-restart_pod() {
-  local api=$1 node=$2 label=$3 options=${4:+?gracePeriodSeconds=$4}
-  local pods namespace name uid host_network
+# own_pod_is LABEL ready|running
+# Just after a restart, the pod's status still describes containers that have exited.
+own_pod_is() {
+  local label=$1 state=$2
+  local pods uid containers ready
 
-  if ! pods=$(pods_on_node "$api" "$node" "$label" metadata.{namespace,name,uid} \
-    spec.hostNetwork); then
-    api_has_failed "the pods of $node"
-    refuse 5
-    return 0
-  fi
-  heading "Restart the pod with the label $label on $node"
-  while read -r namespace name uid host_network; do
-    if [[ $host_network == true ]]; then
-      run "$api" DELETE "/api/v1/namespaces/$namespace/pods/$name$options"
-      deleted_pods+="$uid "
-    fi
-  done <<<"$pods"
-}
-
-# wait_for_new_pod API_FUNCTION NODE LABEL ready|running
-wait_for_new_pod() {
-  local node=$2 label=$3 state=$4
-
-  wait_for 180 "the new pod with the label $label is $state on $node" has_new_pod "$@"
-}
-
-# has_new_pod API_FUNCTION NODE LABEL ready|running
-has_new_pod() {
-  local api=$1 node=$2 label=$3 state=$4
-  local pods uid host_network phase ready
-
-  if ! pods=$(pods_on_node "$api" "$node" "$label" metadata.uid spec.hostNetwork status.phase \
+  if ! pods=$(own_addon_pods "$label" metadata.uid status.containerStatuses.containerID \
     status.conditions.Ready.status); then
-    api_has_failed "the pods of $node"
+    api_has_failed 'the pods of this node'
     return 1
   fi
-  while read -r uid host_network phase ready; do
-    if [[ $host_network != true || $deleted_pods == *" $uid "* ]]; then
-      continue
-    elif [[ $ready == True || $state:$phase == running:Running ]]; then
+  while read -r uid containers ready; do
+    if [[ $ready == True || $state == running ]] && has_running_container "$uid" "$containers"; then
       return 0
     fi
   done <<<"$pods"
 
-  problem pod-not-ready "no new pod with the label $label is $state on $node"
-  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$node"
-  if [[ $node != "$(node_name)" ]]; then
-    problem_hint+=". If that node is permanently lost, add: --without $node"
-  fi
+  problem pod-not-ready "no pod with the label $label is $state on $(node_name)"
+  hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
   return 1
+}
+
+# find_daemonset_labels LABEL...
+# Sets daemonset_labels to those that an add-on's pod has on this node.
+find_daemonset_labels() {
+  local pods
+
+  if ! pods=$(own_addon_pods '' "${ADDON_LABEL_KEYS[@]/#/metadata.labels.}"); then
+    api_has_failed 'the pods of this node'
+    refuse 5
+  fi
+  daemonset_labels=$(first_matching_labels "$@" <<<"$pods")
+}
+
+# first_matching_labels LABEL...
+# Reads a line for each pod, with the values of ADDON_LABEL_KEYS. flannel's pod has two labels.
+first_matching_labels() {
+  awk -v wanted=" $* " -v keys="${ADDON_LABEL_KEYS[*]}" '
+    BEGIN { count = split(keys, key, " ") }
+    {
+      for (i = 1; i <= count; i++) {
+        label = key[i] "=" $i
+        if (index(wanted, " " label " ")) {
+          if (!seen[label]++) print label
+          next
+        }
+      }
+    }
+  '
 }
 
 note_ready_pods() {
@@ -104,38 +125,4 @@ pods_are_ready_again() {
     hint 'See why with kubectl describe pod. To continue without them, run this step again.'
     return 1
   fi
-}
-
-# wait_for_rollout NAMESPACE DAEMONSET
-# A DaemonSet normally replaces one pod at a time.
-wait_for_rollout() {
-  wait_for $((120 + 60 * ${#NODES[@]})) "all pods of $2 are up to date" is_rolled_out "$@"
-}
-
-# is_rolled_out NAMESPACE DAEMONSET
-is_rolled_out() {
-  local namespace=$1 name=$2
-  local fields='{.spec.updateStrategy.type},{.metadata.generation},{.status.observedGeneration},'
-  fields+='{.status.desiredNumberScheduled},{.status.updatedNumberScheduled},'
-  fields+='{.status.numberAvailable}'
-  local lost=${#left_out_hosts[@]}
-  local values strategy generation observed desired updated available
-
-  if ! values=$(kubectl_get "jsonpath=$fields" daemonset "$name" --namespace="$namespace"); then
-    kubectl_has_failed daemonset "$name" --namespace="$namespace"
-    return 1
-  fi
-  IFS=, read -r strategy generation observed desired updated available <<<"$values"
-  # With OnDelete nothing is replaced now. Each node restarts its own pod in the phase switch.
-  if [[ $strategy == OnDelete ]]; then
-    return 0
-  fi
-  if [[ $observed == "$generation" && $desired$updated$available != *[^0-9]* ]] &&
-    ((updated + lost >= desired && available + lost >= desired)); then
-    return 0
-  fi
-  problem rollout-incomplete \
-    "of $desired pods of $name, ${updated:-0} are up to date and ${available:-0} are available"
-  hint "A pod that is not available stops a rollout. See: kubectl get pods -n $namespace -o wide"
-  return 1
 }

@@ -188,8 +188,8 @@ require_working_cluster() {
         return 0
       fi
     elif ! is_changing || is_confirmed || (($(uptime_seconds) >= deadline)); then
-      hint 'Check kubelet, kube-proxy and the network plugin on the nodes concerned. If these' \
-        'faults are older than the address change, run the same command with --confirm.'
+      hint "$problem_hint If all these faults are older than the address change, run the same" \
+        'command with --confirm.'
       refuse_unless_confirmed
       return 0
     fi
@@ -199,5 +199,6 @@ require_working_cluster() {
     fi
     sleep 1
   done
-  note 'ok: Nodes, DaemonSets, the pod network and Services work'
+  note 'ok: Nodes, kubelets, host-network DaemonSets, the pod network and the DNS Service show' \
+    'no fault, apart from any warnings'
 }

@@ -3,11 +3,6 @@
 #
 # The API was down when the runbook was rendered, so the plugin is found by its pod's label.
 
-# A program that has only just started can miss SIGTERM, and would then get 30 s.
-readonly SHORT_GRACE_SECONDS=2
-
-daemonset_labels=''
-
 wait_for_node_address() {
   wait_for 180 "the Node has this host's address" node_has_own_address
 }
@@ -87,6 +82,7 @@ restore_tunnel_annotations() {
   local name value
 
   remember addons-restarted no
+  forget speaker-restarted
   if [[ ! -e $STATE/annotations ]]; then
     return 0
   fi
@@ -99,53 +95,58 @@ restore_tunnel_annotations() {
 recover_kube_proxy() {
   find_daemonset_labels "$KUBE_PROXY_LABEL"
   if [[ -n $daemonset_labels ]]; then
-    restart_kube_proxy "$SHORT_GRACE_SECONDS"
-    wait_for_own_pod "$KUBE_PROXY_LABEL" running
+    if ! passes_within 3 kube_proxy_volume_is_current; then
+      restart_kubelet "to update kube-proxy's volume"
+    fi
+    restart_kube_proxy
+    wait_without_back_off "$KUBE_PROXY_LABEL"
   fi
   wait_for_own_kube_proxy
 }
 
-# recover_network_plugin LABEL...
+# recover_pods LABEL...
 # Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
 # the final checks wait for readiness.
-recover_network_plugin() {
+recover_pods() {
   local label
 
   find_daemonset_labels "$@"
   for label in $daemonset_labels; do
-    restart_own_pod "$label" "$SHORT_GRACE_SECONDS"
-    wait_for_own_pod "$label" running
+    restart_own_pod "$label"
+    wait_without_back_off "$label"
   done
 }
 
-# find_daemonset_labels LABEL...
-# Sets daemonset_labels to those that a host-network pod of a DaemonSet has on this node.
-find_daemonset_labels() {
-  local pods
-
-  if ! pods=$(own_pods '' spec.hostNetwork metadata.ownerReferences.kind \
-    metadata.labels.{k8s-app,app,component,name}); then
-    api_has_failed 'the pods of this node'
-    refuse 5
+# A stale speaker looks healthy, so it also restarts on a node whose other add-ons work.
+recover_speaker() {
+  if ! this_node_stays && ! is_remembered speaker-restarted; then
+    recover_pods "${SPEAKER_LABELS[@]}"
+    remember speaker-restarted yes
   fi
-  daemonset_labels=$(first_matching_labels "$@" <<<"$pods")
 }
 
-# first_matching_labels LABEL...
-# Reads the table of find_daemonset_labels. flannel's pod has two of the labels.
-first_matching_labels() {
-  awk -v wanted=" $* " '
-    BEGIN { split("k8s-app app component name", key, " ") }
-    $1 == "true" && $2 == "DaemonSet" {
-      for (i = 1; i <= 4; i++) {
-        label = key[i] "=" $(i + 2)
-        if (index(wanted, " " label " ")) {
-          if (!seen[label]++) print label
-          next
-        }
-      }
-    }
-  '
+# wait_without_back_off LABEL
+# kubelet delays a container that has crashed for up to five minutes. A restart ends that delay.
+wait_without_back_off() {
+  local label=$1
+
+  passes_within 15 runs_or_backs_off "$label" || true
+  if is_changing && ! own_pod_is "$label" running; then
+    restart_kubelet 'to end the back-off of containers'
+  fi
+  wait_for_own_pod "$label" running
+}
+
+# runs_or_backs_off LABEL
+runs_or_backs_off() {
+  local label=$1
+  local reasons
+
+  if own_pod_is "$label" running; then
+    return 0
+  fi
+  reasons=$(own_addon_pods "$label" status.{container,initContainer}Statuses.state.waiting.reason)
+  [[ $reasons == *CrashLoopBackOff* ]]
 }
 
 # kube-proxy counts as ready without the API, and its stale rules may still work.

@@ -168,5 +168,5 @@ describe_response() {
 
   body=$(sed '1,/^\r$/d; /^\[+\]/d' <<<"$response")
   body=${body//$'\n'/ }
-  printf '%s\n' "${response%%$'\r'*}${body:+: ${body:0:200}}"
+  printf '%s\n' "${response%%$'\r'*}${body:+: ${body:0:400}}"
 }

@@ -104,7 +104,7 @@ solicit_neighbour() {
   local address=$1
   local interface
 
-  interface=$(query ip -o address show to "$OLD" | awk 'NR == 1 { print $2 }')
+  interface=$(address_lines "$OLD" | awk 'NR == 1 { print $2 }')
   ip neigh flush to "$address" >/dev/null 2>&1 || true
   if ip neigh add "$address" dev "$interface" use 2>/dev/null; then
     sleep 0.3

@@ -86,10 +86,10 @@ pin_source_address() {
   local address=$1
   local cidr primary route
 
-  if [[ $(query ip -o address show to "$address") != *' secondary '* ]]; then
+  if [[ $(address_lines "$address") != *' secondary '* ]]; then
     return 0
   fi
-  cidr=$(query ip -o address show to "$address" | awk 'NR == 1 { print $4 }')
+  cidr=$(address_lines "$address" | awk 'NR == 1 { print $4 }')
   primary=$(query ip -o address show dev "$NEW_INTERFACE" to "$cidr" primary | awk '{ print $4 }')
   primary=${primary%%/*}
 
@@ -158,23 +158,6 @@ find_routes_of_daemons_from_old_address() {
       blocking_reference "route:${route%% *}" "the route '$route' starts from $OLD"
     fi
   done < <(all_routes)
-}
-
-warn_about_name_servers() {
-  # Matches an address of the cluster's IP version without a zone, such as 192.0.2.1 or fd00::1.
-  local -a usable=([4]='^[0-9.]+$' [6]='^[0-9a-fA-F:]+$')
-  local server
-  while read -r server; do
-    [[ $server =~ ${usable[FAMILY]} ]] || continue
-    if [[ $server == "$OLD" ]] || leaves_link "$server"; then
-      note "WARNING: the name server $server is in the old subnet. This change does not replace" \
-        'it. Make sure that it stays reachable, or configure another one. [old-name-server]'
-    fi
-  done < <(
-    cat /etc/resolv.conf /run/systemd/resolve/resolv.conf \
-      /run/NetworkManager/no-stub-resolv.conf 2>/dev/null |
-      awk '$1 == "nameserver" && !seen[$2]++ { print $2 }'
-  )
 }
 
 # Without a default route, the host is cut off from everything outside its own networks.

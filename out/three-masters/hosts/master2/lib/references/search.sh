@@ -219,7 +219,7 @@ search_files() {
   # grep prints "FILE", a null byte, and "LINE_NUMBER:TEXT". It fails if it finds nothing.
   sort -zu "$directory/files" |
     { nice xargs -0r grep -IHZnE "$address_shape" 2>"$directory/errors" || true; } |
-    tr '\t\0' ' \t' | scan_lines "$rules" file file
+    tr '\t\0' ' \t' | scan_lines "$rules" file file || unsearched file 'the search has failed'
   # A file that has been deleted meanwhile has no reference.
   if grep -v 'No such file' "$directory/errors" >"$directory/causes"; then
     unsearched file "$(head -n 1 "$directory/causes")"

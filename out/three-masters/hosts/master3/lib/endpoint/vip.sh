@@ -35,7 +35,7 @@ require_single_holder_of() {
   local vip=$1
   local interface
 
-  interface=$(query ip -o address show to "$vip" | awk 'NR == 1 { print $2 }')
+  interface=$(address_lines "$vip" | awk 'NR == 1 { print $2 }')
   if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
     blocking_reference split-vip "this node has $vip, and another machine answers on it too"
   fi

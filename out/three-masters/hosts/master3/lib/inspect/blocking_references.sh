@@ -22,7 +22,7 @@ require_no_blocking_reference() {
   done
   require_successful_queries
   if [[ -z $blocking_references ]]; then
-    note 'ok: nothing that the cluster depends on uses an old address on this node'
+    note 'ok: Kubernetes itself uses no old address on this node'
   fi
   refuse_blocking_references 'Point each of them to the new address.'
 }

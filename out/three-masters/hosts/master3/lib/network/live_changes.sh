@@ -8,7 +8,8 @@ require_editable_network() {
   fi
   require_programs systemd-run xargs
   require_network_versions both new-gateway new-only
-  if [[ $(query ip -o address show to "$OLD") == *' dynamic '* ]]; then
+  require_writable_resolver_files
+  if [[ $(address_lines "$OLD") == *' dynamic '* ]]; then
     problem network-not-editable "$OLD comes from DHCP or from a router advertisement"
     hint 'Set "host_network: manual" in the mapping, and render again.'
     refuse 4
@@ -17,7 +18,7 @@ require_editable_network() {
     require_known_default_route
   fi
   if has_own_phase remove-address; then
-    warn_about_name_servers
+    check_name_servers
     find_stranded_routes
     refuse_blocking_references 'Change or remove it, then collect and render again.'
   fi
@@ -37,7 +38,7 @@ add_live_address() {
   local cidr=$1 interface=$2
   local address=${cidr%/*}
 
-  if [[ -z $(query ip -o address show to "$address") ]]; then
+  if [[ -z $(address_lines "$address") ]]; then
     # shellcheck disable=SC2046 # One option per word.
     run ip address add "$cidr" dev "$interface" $(broadcast_option)
   fi
@@ -58,7 +59,7 @@ delete_live_address() {
   local cidr=$1 interface=$2 remaining=$3
   local address=${cidr%/*}
 
-  if [[ -n $(query ip -o address show to "$address") ]]; then
+  if [[ -n $(address_lines "$address") ]]; then
     promote_secondary_addresses
     switch_routes - - "$address" "$remaining"
     run ip address del "$cidr" dev "$interface"
@@ -94,7 +95,6 @@ require_nothing_needs_old_subnet() {
     require_completed confirm-gateway
     require 3 default_route_is_via "$NEW_GATEWAY"
   fi
-  warn_about_name_servers
   find_stranded_routes
   find_routes_of_daemons_from_old_address
   refuse_blocking_references 'Change or remove it.'

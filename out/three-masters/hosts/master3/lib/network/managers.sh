@@ -17,7 +17,7 @@ reload_network_manager() {
     return 0
   fi
   # A reload would undo pin_source_address.
-  if [[ $(query ip -o address show to "$address") == *' secondary '* ]]; then
+  if [[ $(address_lines "$address") == *' secondary '* ]]; then
     warn_that_reload_is_due 'the network manager' "after a reload, $address would not be the source"
   elif is_managed_by_network_manager; then
     reapply_connection_profile
@@ -103,7 +103,7 @@ networkd_property() {
 lacks_broadcast_address() {
   local line
 
-  line=$(query ip -o address show to "$1")
+  line=$(address_lines "$1")
   [[ $line == *' inet '* && $line != *' brd '* && $line != */3[12]' '* ]]
 }
 

@@ -4,7 +4,7 @@
 # has_address ADDRESS
 # An IPv6 address cannot be used while it is tentative. "inet A peer B" has no prefix after A.
 has_address() {
-  [[ $(query ip -o address show to "$1" -tentative) == *" $1"[/\ ]* ]]
+  [[ $(address_lines "$1" -tentative) == *" $1"[/\ ]* ]]
 }
 
 require_address() {
@@ -32,7 +32,7 @@ require_address_removed() {
   local address=$1
   local found
 
-  found=$(query ip -o address show to "$address")
+  found=$(address_lines "$address")
   if [[ -n $found && $found != "$(reconnect_address_on_lo)" ]]; then
     problem address-still-present "$address is still on this host"
     hint 'Remove it as RUNBOOK.md describes, then run the same command again.'
@@ -66,7 +66,7 @@ require_address_unused() {
 keep_secondary_address() {
   local address=$1
 
-  if [[ $(query ip -o address show to "$address") != *' secondary '* ]]; then
+  if [[ $(address_lines "$address") != *' secondary '* ]]; then
     return 0
   fi
   if [[ $(sysctl -n net.ipv4.conf.all.promote_secondaries) != 1 ]]; then
@@ -122,15 +122,15 @@ is_in_subnet_of() {
   local cidr
 
   # The fourth field of a line of "ip address" is the address with its prefix length.
-  cidr=$(query ip -o address show to "$own" | awk 'NR == 1 { print $4 }')
-  [[ $cidr == */* && $(query ip -o address show to "$address/${cidr#*/}") == *" $own/"* ]]
+  cidr=$(address_lines "$own" | awk 'NR == 1 { print $4 }')
+  [[ $cidr == */* && $(address_lines "$address/${cidr#*/}") == *" $own/"* ]]
 }
 
 # address_is_usable ADDRESS
 address_is_usable() {
   if has_address "$1"; then
     return 0
-  elif [[ $(query ip -o address show to "$1") == *dadfailed* ]]; then
+  elif [[ $(address_lines "$1") == *dadfailed* ]]; then
     problem address-in-use "another machine has $1"
     hint 'Free the address there. Delete it here with ip, then run the same command again.'
   else

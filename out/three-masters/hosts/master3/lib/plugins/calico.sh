@@ -7,6 +7,7 @@
 # of each node are in its externalNodesList during the change.
 
 readonly CALICO_NODE_METHOD=kubernetes-internal-ip
+readonly CALICO_LABEL=k8s-app=calico-node
 
 # What read_calico has found. The group is that of Calico's resources in the API.
 calico_namespace='' calico_group='' calico_version=''
@@ -15,6 +16,29 @@ calico_ip='' calico_method='' calico_method_source=''
 
 require_readable_calico() {
   require 3 read_calico
+}
+
+# require_admitted_calico_settings manifest|operator
+require_admitted_calico_settings() {
+  local installer=$1
+
+  require_readable_calico
+  require_admitted calico_update_is_admitted "felixconfigurations.$calico_group" default
+  if [[ $calico_ip != autodetect || $calico_method == "$CALICO_NODE_METHOD" ]]; then
+    return 0
+  fi
+  if [[ $installer == operator ]]; then
+    require_admitted calico_update_is_admitted installations.operator.tigera.io default
+  else
+    require_admitted calico_update_is_admitted daemonset calico-node
+  fi
+  require_admitted pods_are_replaceable "$calico_namespace" "$CALICO_LABEL"
+}
+
+# calico_update_is_admitted KIND NAME
+calico_update_is_admitted() {
+  kubectl_is_admitted "$ADMISSION_SECONDS" "an update of $1/$2" \
+    patch "$@" --namespace="$calico_namespace" --type=merge '--patch={}'
 }
 
 read_calico() {
@@ -177,6 +201,8 @@ set_calico_method() {
   local path=/spec/calicoNetwork/nodeAddressAutodetectionV$FAMILY
   local variable
 
+  # The rollout deletes each pod before it creates the new one.
+  require 5 new_pod_is_admitted "$calico_namespace" calico-node
   if [[ $installer == operator ]]; then
     run kubectl "${ADMIN_OPTIONS[@]}" patch installations.operator.tigera.io default --type=json \
       "--patch=[{\"op\":\"add\",\"path\":\"$path\",\"value\":${json:-null}}]"
@@ -194,7 +220,7 @@ set_calico_method() {
 
 wait_for_calico_method() {
   wait_for 120 'calico-node has its detection method' calico_has_method "$1"
-  wait_for_rollout "$calico_namespace" calico-node
+  roll_out "$calico_namespace" calico-node "$CALICO_LABEL"
 }
 
 calico_has_method() {
@@ -251,6 +277,13 @@ moving_node_cidrs() {
 
 # ---------------------------------------------------------------------------------------- one node
 
+# require_admitted_calico_annotation ADDRESS
+require_admitted_calico_annotation() {
+  if ! this_node_stays; then
+    require_admitted annotation_is_admitted "$(calico_address_annotation)" "$1"
+  fi
+}
+
 # switch_calico FROM TO
 # The other nodes watch the annotation. calico-node would update it only once a minute, and never
 # without autodetection.
@@ -269,7 +302,7 @@ switch_calico() {
   # Calico may use another network, which this change does not touch.
   if [[ ${published%/*} == "$from" ]]; then
     heading "Make Calico use $to"
-    cidr=$(query ip -o address show to "$to" | awk 'NR == 1 { print $4 }')
+    cidr=$(address_lines "$to" | awk 'NR == 1 { print $4 }')
     annotate_node "$(calico_address_annotation)" "${cidr:-$to}"
   fi
   restart_network_plugin

@@ -7,6 +7,13 @@ flannel_value() {
   own_node "metadata.annotations.$(flannel_annotation "$1")"
 }
 
+# require_admitted_flannel_annotation ADDRESS
+require_admitted_flannel_annotation() {
+  if ! this_node_stays; then
+    require_admitted annotation_is_admitted "$(flannel_annotation node-public-ip)" "$1"
+  fi
+}
+
 # switch_flannel FROM TO
 # flannel would take the first address of the interface, so an annotation names the right one. If
 # its VXLAN device already has that source address, flannel keeps the device and no packet is lost.
