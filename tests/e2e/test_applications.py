@@ -27,6 +27,7 @@ from tests.support.lab_cluster import lab_cluster
 
 MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
 ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
+CONSENT = ("--confirm", "relax-webhooks")
 REPLACED_PODS = ("apps/reports", "kube-system/coredns")
 ON_THE_PAGE = (
     "Endpoints apps/database",
@@ -100,7 +101,7 @@ def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fi
             load.wait_for(200)
             boot_in_new_subnet(cluster)
 
-        result = recover(cluster, tmp_path, first_member, expect=1)
+        result = recover(cluster, tmp_path, first_member, *CONSENT, expect=1)
         assert ids_in(result.text.rpartition("Kubernetes is back")[2]) == MANUAL_IDS
         assert (load.lost(), webhook.problems(cluster)) == ([], [])
 
@@ -110,11 +111,13 @@ def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fi
         assert_recovered(cluster)
 
 
-def test_references_are_found_on_a_cluster_that_has_no_record_of_its_repair(tmp_path: Path) -> None:
+def test_a_recovery_needs_consent_and_finds_references_without_a_record_of_the_repair(tmp_path: Path) -> None:
     """Without its folders, a recovered cluster is like one that somebody has repaired by hand."""
     with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
         boot_in_new_subnet(cluster)
-        recover(cluster, tmp_path, cluster.spec.nodes, expect=1)
+        assert "policy.lab.test" in recover(cluster, tmp_path, cluster.spec.nodes, expect=1).text
+        assert cluster.get("validatingwebhookconfiguration", "lab-policy")["metadata"]["generation"] == 1
+        recover(cluster, tmp_path, cluster.spec.nodes, *CONSENT, expect=1)
         recover(cluster, tmp_path, cluster.spec.nodes, *ALLOW_MANUAL)
 
         for node in cluster.kubernetes_nodes():

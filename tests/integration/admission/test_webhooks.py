@@ -128,7 +128,8 @@ def names_the_webhook(result):
 
 
 def test_a_recovery_avoids_a_webhook_that_exempts_kube_system(api, run):
-    add_webhook(api, "pods", "nodes", "configmaps", exempt="kube-system")
+    add_webhook(api, "pods", "configmaps", exempt="kube-system")
+    add_webhook(api, "nodes", operation="UPDATE", kind="Mutating")
     assert run(RELAX).stdout == ""
     run("repair_configmaps kube-system/kube-proxy; repair_or_defer_configmaps kube-public/cluster-info")
     result = run("repair_tunnel_annotations; recover_pods app=flannel; recover_speaker; recover_speaker")
@@ -140,6 +141,12 @@ def test_a_recovery_avoids_a_webhook_that_exempts_kube_system(api, run):
     api.kubectl("delete", CONFIGURATIONS, "--all")
     run(f"{DEFERRED}; wait_for_unblocked_kubernetes")
     assert NEW in cluster_info(api)
+
+
+def test_a_webhook_for_the_creation_of_nodes_needs_consent(api, run):
+    """Otherwise a kubelet that has restarted never reports its new address."""
+    add_webhook(api, "nodes", operation="CREATE")
+    assert names_the_webhook(run(RELAX, 3))
 
 
 @pytest.mark.slow
