@@ -294,6 +294,7 @@ OBJECT_RULES = (
     KUBEADM_CONFIGMAP,
     CALICO_CONFIGMAP,
     Rule("kubelet-configmap", "later", OTHER, "configmaps", "kube-system/kubelet-config.*"),
+    Rule("configmap-comment", "later", OTHER, "configmaps", text='^( *"[^"]*": ")? *#'),
     Rule("machine", "now", KUBERNETES, "machine.*"),
     Rule("host-endpoint", "now", FIREWALLS, "hostendpoints[.].*"),
     Rule(
@@ -361,7 +362,7 @@ OBJECT_RULES = (
         meaning="filter",
         advice=ADD_TO_LIST,
     ),
-    Rule("no-proxy", "preflight", PROXIES, text='^ *"?no_proxy', meaning="filter", advice=ADD_TO_LIST),
+    Rule("no-proxy", "preflight", PROXIES, text="no[_-]?proxy", meaning="filter", advice=ADD_TO_LIST),
     BGP_PEER,
     Rule(
         "coredns",

@@ -45,7 +45,8 @@ class Scope:
         """Return whether something stops working unless this reference is changed."""
         span = reference.span
         if reference.rule.meaning == "filter":
-            entries = [entry.span for entry in same_list]
+            # A wider entry around this one has another purpose: it may deny, or have exceptions.
+            entries = [entry.span for entry in same_list if span.first not in entry.span]
             return not all(any(new in entry for entry in entries) for new in self.moves_out_of(span))
         if span.is_single and span.first in self.moves:
             return span.first not in self.kept

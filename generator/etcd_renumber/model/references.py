@@ -40,14 +40,18 @@ class Span:
 
 
 @lru_cache(maxsize=16384)
-def span_of(text: str) -> Span:
-    """Parse an address, a network or FIRST-LAST. As on an interface, 192.0.2.7/24 is one address. Raises ValueError."""
+def span_of(text: str, is_filter: bool = False) -> Span:
+    """Parse an address, a network or FIRST-LAST. Raises ValueError.
+
+    As on an interface, 192.0.2.7/24 is one address, unless it is in an access list.
+    """
     first, is_range, last = text.partition("-")
     if is_range:
         return Span(ip_address(first), ip_address(last))
     given = ip_interface(text)
-    is_network = given.ip == given.network.network_address
-    return Span(given.ip, given.network.broadcast_address if is_network else given.ip)
+    if is_filter or given.ip == given.network.network_address:
+        return Span(given.network.network_address, given.network.broadcast_address)
+    return Span(given.ip, given.ip)
 
 
 @dataclass(frozen=True)
@@ -74,7 +78,7 @@ class Reference:
     @property
     def span(self) -> Span:
         """The addresses that it stands for."""
-        return span_of(self.address)
+        return span_of(self.address, self.rule.meaning == "filter")
 
     @property
     def is_object(self) -> bool:

@@ -130,15 +130,14 @@ class Rewriter:
         exceptions = reference.field.removesuffix("/cidr") + "/except/"
         if any(other.field.startswith(exceptions) for other in others):
             return "The ipBlock has exceptions."
-        if reference.rule.meaning == "filter":
-            if reference.span.is_single and not reference.address.endswith(f"/{reference.span.first.max_prefixlen}"):
-                return "It has the address of a node with the prefix length of a subnet."
-            if not all(new in span_of(reference.new) for new in self._scope.moves_out_of(reference.span)):
-                return "The nodes of this subnet move to several subnets."
+        new_span = span_of(reference.new)
+        if not all(new in new_span for new in self._scope.moves_out_of(reference.span)):
+            return "The nodes of this subnet move to several subnets."
         # A rollback could not tell the two apart.
-        same_list = (other for other in others if other.list_field == reference.list_field)
-        if reference.rule.rewrite != "entry" and any(other.span == span_of(reference.new) for other in same_list):
-            return "The field already has the new address too."
+        same_list = (other.span for other in others if other.list_field == reference.list_field)
+        afterwards = (self._scope.moves.get(span.first, span.first) for span in same_list if span != reference.span)
+        if reference.rule.rewrite != "entry" and new_span.first in afterwards:
+            return "The field would have the new address twice."
         return ""
 
     def _pool_obstacle(self, pool: Reference, users: Sequence[Reference]) -> str:

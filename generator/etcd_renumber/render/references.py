@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
+from ipaddress import ip_address
 
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.reference_rules import FILE, MOUNT, rules_text
 from etcd_renumber.model.references import Edit, Reference
@@ -19,6 +21,7 @@ class Task:
     fields: str
     step: int  # the step that it blocks, or 0 if the plan has no such step
     is_due_first: bool
+    follows_service: bool  # its new address works only after narrow-objects
     advice: str
     commands: list[str]
     id: str
@@ -44,6 +47,7 @@ def reference_files(change: Change) -> dict[str, str]:
     edits = _edits_by_address(change)
     rows: list[tuple[object, ...]] = []
     rows += [("move", old, new, "kept" if old in scope.kept else "removed") for old, new in scope.moves.items()]
+    rows += [("service", address) for address in _service_addresses(change)]
     rows += [("subnet", network.old) for network in scope.left_networks]
     rows += [("pod-range", network) for network in scope.pod_ranges]
     for reference in references.treated_as("rewritten"):
@@ -78,7 +82,7 @@ def references_page(change: Change, steps: dict[str, list[int]]) -> ReferencesPa
     changed = [*rewritten, *references.treated_as("manual")]
     unchanged = [*references.treated_as("accepted"), *references.treated_as("information")]
     return ReferencesPage(
-        tasks=_tasks(references.treated_as("manual"), steps),
+        tasks=_tasks(references.treated_as("manual"), steps, _service_addresses(change)),
         rewritten=escape_cells(rows),
         services=escape_cells(map(escape_text, (edit.name, edit.old, edit.new)) for edit in references.moved_services),
         owned=list(dict.fromkeys((_place(entry), escape_text(entry.owner)) for entry in changed if entry.owner)),
@@ -91,6 +95,12 @@ def references_page(change: Change, steps: dict[str, list[int]]) -> ReferencesPa
     )
 
 
+def _service_addresses(change: Change) -> list[Address]:
+    """Return the old addresses of the LoadBalancer Services that move, unless they are also a node's."""
+    addresses = {ip_address(edit.old) for edit in change.cluster.references.moved_services}
+    return sorted(addresses - change.cluster.mapping.all_moves().keys(), key=int)
+
+
 def _edits_by_address(change: Change) -> dict[tuple[str, str, str], list[Edit]]:
     edits = defaultdict(list)
     for edit in change.cluster.references.edits:
@@ -98,7 +108,7 @@ def _edits_by_address(change: Change) -> dict[tuple[str, str, str], list[Edit]]:
     return edits
 
 
-def _tasks(references: list[Reference], steps: dict[str, list[int]]) -> list[Task]:
+def _tasks(references: list[Reference], steps: dict[str, list[int]], service_addresses: list[Address]) -> list[Task]:
     groups = defaultdict(list)
     for reference in references:
         groups[reference.id, reference.hosts, reference.address, reference.rule.advice].append(reference)
@@ -112,6 +122,7 @@ def _tasks(references: list[Reference], steps: dict[str, list[int]]) -> list[Tas
             fields=", ".join(map(_field, group)),
             step=steps.get(first.rule.deadline, [0])[0],
             is_due_first=first.rule.deadline == "preflight",
+            follows_service=first.span.first in service_addresses,
             advice=escape_text(first.rule.advice + reason),
             commands=[verbatim(command) for command in first.commands],
             id=code(first.id),

@@ -58,7 +58,7 @@ any_api_server() {
     esac
     errors+=$(request_error)
     # The other API servers would give the same response.
-    if ((status == NOT_FOUND || status == FORBIDDEN)); then
+    if ((status == NOT_FOUND || status == FORBIDDEN || status == CONFLICT)); then
       break
     fi
     # A dry run has failed if any API server cannot reach a webhook.

@@ -122,9 +122,30 @@ def test_a_value_that_the_user_has_changed_is_neither_edited_nor_rolled_back(api
     assert contents(api) == changed
 
 
+@pytest.mark.slow
+def test_a_rollback_stops_if_a_rewritten_value_has_moved(api, cluster):
+    reset(api, BEFORE)
+    run(cluster, "widen_objects; narrow_objects")
+    insertion = '[{"op":"add","path":"/spec/egress/0","value":{}}]'
+    api.kubectl("patch", "networkpolicy/egress", "--type=json", "--patch", insertion)
+    edit_id = "edit:networkpolicies.networking.k8s.io/default/egress"
+    assert f"(ID {edit_id})" in run(cluster, UNDO, "undo", status=3)
+    run(cluster, f"accepted_reference {edit_id}; {UNDO}", "undo")
+
+
+@pytest.mark.slow
+def test_another_member_rolls_back_without_the_notes(api, cluster):
+    before = reset(api, BEFORE)
+    reset(api, AFTER)
+    run(cluster, f"standby_phases $PHASE; {UNDO}", "undo")
+    assert contents(api) == before
+
+
 def test_nothing_is_switched_if_a_server_does_not_listen_on_its_new_address(api, cluster):
     before = reset(api, BEFORE)
-    output = run(cluster, "port_state() { echo refused; }; switch_objects", status=3)
+    output = run(
+        cluster, f"port_state() {{ [[ $1 == {NODE} ]] && echo open || echo refused; }}; switch_objects", status=3
+    )
     assert "(ID listener:endpoints/default/database)" in output
     assert contents(api) == before
 

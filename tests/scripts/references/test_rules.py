@@ -64,6 +64,8 @@ OBJECTS = [
     ("ip-block", "rewritten", policy("a/to-node", f"{NODE}/32")),
     ("ip-block", "rewritten", policy("a/to-vip", "192.168.100.5/32")),
     ("ip-block", "rewritten", policy("a/to-subnet", SUBNET)),
+    ("ip-block", "rewritten", policy("a/host-bits", "192.168.100.1/24")),
+    ("ip-block", "rewritten", policy("a/excepted", {"cidr": "0.0.0.0/0", "except": ["192.168.0.0/16"]}, f"{NODE}/32")),
     ("ip-block", "manual", policy("a/wider", "192.168.96.0/21")),
     ("ip-block", "manual", policy("a/narrower", "192.168.100.48/29")),
     ("ip-block", "information", policy("a/covered", f"{NODE}/32", "192.168.110.0/24")),
@@ -73,6 +75,8 @@ OBJECTS = [
     ("policy", "manual", api_object("GlobalNetworkPolicy", "global", spec={"egress": [{"nets": [SUBNET]}]})),
     ("no-proxy", "manual", workload("a/proxied", NO_PROXY=f"localhost,{SUBNET}")),
     ("no-proxy", "information", workload("a/prepared", no_proxy=f"{NODE},{NEW_NODE}")),
+    ("no-proxy", "manual", api_object("ConfigMap", "a/file", data={"a": f"A={NEW_NODE}\nnoProxy: {NODE}"})),
+    ("configmap-comment", "information", api_object("ConfigMap", "a/note", data={"a": f"# {NODE}\n  # {NODE}"})),
     ("coredns", "rewritten", api_object("ConfigMap", "kube-system/coredns", data={"Corefile": f"hosts {{\n{NODE} a"})),
     ("volume", "manual", nfs_volume("on-node", NODE)),
     ("volume", "information", nfs_volume("on-filer", FILER)),
@@ -86,12 +90,14 @@ OBJECTS = [
     ("configmap", None, api_object("ConfigMap", "a/versions", data={"a": f"1.{NODE} {NODE}.2 {NODE}9"})),
     ("workload", "manual", workload("a/report", HOST=NODE)),
     ("workload", "manual", workload("a/client-of-service", HOST="192.168.100.243")),
+    ("workload", "manual", workload("a/in-name", URL=f"http://s3.{NODE}.nip.io")),
     ("other-object", "manual", api_object("BackupTarget", "a/target", spec={"url": f"nfs://{NODE}:/srv"})),
 ]
 # The rule, the treatment, the path and its line.
 FILES = [
     ("firewall", "manual", "/etc/exports", f"/srv {SUBNET}(rw)"),
     ("firewall", "information", "/etc/hosts.allow", f"ALL: {NODE} {NEW_NODE}"),
+    ("firewall", "manual", "/etc/exports.d/a", "/srv 192.168.100.0/255.255.255.0(rw) 192.168.0.0/16(ro)"),
     ("service-firewall", "manual", "/etc/systemd/system/kubelet.service", f"IPAddressAllow={NODE}"),
     ("host-no-proxy", "manual", "/etc/systemd/system/containerd.service.d/a.conf", f"Environment=NO_PROXY={SUBNET}"),
     ("registry", "manual", "/etc/containerd/config.toml", f'endpoint = ["http://{NODE}:5000"]'),
@@ -130,7 +136,13 @@ CASES = [(rule, treatment, name_of(item)) for rule, treatment, item in OBJECTS] 
 def results_on_host(cluster):
     result = cluster.run('read_references; echo "$found_references"')
     assert result.returncode == 0, result.stderr
-    treatments = {"preflight": "manual", "check-references": "manual", "now": "information", "later": "information"}
+    treatments = {
+        "preflight": "manual",
+        "finish": "manual",
+        "check-references": "manual",
+        "now": "information",
+        "later": "information",
+    }
     rows = (line.split("\t") for line in result.stdout.splitlines() if line)
     return {(row[4], treatments.get(row[0], "rewritten"), row[7]) for row in rows}
 

@@ -6,7 +6,7 @@ from ipaddress import ip_address, ip_network
 
 import pytest
 
-from etcd_renumber.model.mapping import Network
+from etcd_renumber.model.mapping import NameServer, Network
 from etcd_renumber.planning.plan import from_json, plan
 from etcd_renumber.render.change_folder import render
 from tests.support import cluster_moves
@@ -65,6 +65,29 @@ def test_a_reference_is_accepted_in_the_mapping_or_on_the_command_line(tmp_path)
     assert blocking_ids(cluster, "check-references") == {"object:persistentvolumes/data"}
     assert blocking_ids(cluster, "check-references", "allowed_references=(object:persistentvolumes/data)") == set()
     assert blocking_ids(cluster, "finish") == set()
+
+
+def test_a_client_of_a_service_needs_a_confirmation_and_blocks_only_at_the_end(tmp_path):
+    cluster = SearchedCluster(tmp_path, [POOL, FRONT, workload("shop/report", FRONT="192.168.100.243")])
+    cluster.plan()
+    assert "[service-clients-remain]" in cluster.run("require_no_reference_due check-references").stderr
+    assert blocking_ids(cluster, "check-references", "confirmed=yes") == set()
+    assert REPORT_ID in blocking_ids(cluster, "finish")
+
+
+def test_two_name_servers_that_become_one_are_not_rewritten(tmp_path):
+    servers = tuple(NameServer(NETWORK.old[number], NETWORK.gateway) for number in (1, 2))
+    corefile = api_object(
+        "ConfigMap", "kube-system/coredns", data={"Corefile": "forward . 192.168.100.1 192.168.100.2"}
+    )
+    references = SearchedCluster(tmp_path, [corefile]).plan(networks=(replace(NETWORK, name_servers=servers),))
+    assert [found.treatment for found in references.found] == ["manual", "manual"]
+
+
+def test_a_list_that_the_api_does_not_indent_is_read_through_kubectl(tmp_path):
+    script = listing_kubectl([POOL]).replace("metallb.io/v1beta1/ipaddresspools?", " get ipaddresspools.metallb.io ")
+    references = SearchedCluster(tmp_path, kubectl=script.replace("esac", """*) echo '{"items":[]}' ;; esac""")).plan()
+    assert (references.unchecked, len(references.found)) == ((), 1)
 
 
 def test_without_objects_all_nothing_is_rewritten(tmp_path):
