@@ -30,7 +30,7 @@ lint: $(VENV)/made
 test: $(VENV)/made
 	$(BIN)/pytest --numprocesses $(JOBS) --dist worksteal tests --ignore tests/e2e -m "smoke or not integration"
 
-# One move and one recovery of the complete cluster, alone so that nothing slows them down. Then the tests on real etcd.
+# One move and one recovery of a lab cluster, alone so that nothing slows them down. Then the tests on real etcd.
 test-all: test-programs
 	$(BIN)/pytest tests/e2e -m smoke
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m "not slow" --durations 10

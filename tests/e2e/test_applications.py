@@ -13,6 +13,7 @@ from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.applications import webhook, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import (
     NEW_SUBNET,
     SINGLE_WITH_APPLICATIONS,
@@ -25,6 +26,16 @@ from harness.lab_move import (
 from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_new_subnet, change_folders, recover
 from tests.support.lab_cluster import lab_cluster
 
+# Five nodes with applications take too long for CI on two cores.
+ON_BOTH_TOPOLOGIES = pytest.mark.parametrize(
+    "spec",
+    [
+        pytest.param(SINGLE_WITH_APPLICATIONS, id="single", marks=pytest.mark.smoke),
+        pytest.param(WHOLE_WITH_APPLICATIONS, id="vip"),
+    ],
+)
+# A LoadBalancer Service has no address for a moment, and single UDP queries are lost while a CoreDNS pod is replaced.
+LOSSY_PATHS = ("loadbalancer", "dns", "upstream-dns")
 MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
 ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
 CONSENT = ("--confirm", "relax-webhooks")
@@ -74,28 +85,33 @@ def forward_dns_to_gateway(cluster: LabCluster) -> None:
     cluster.kubectl_or_fail("patch", "configmap", "coredns", "--namespace=kube-system", "--patch", json.dumps(patch))
 
 
-@pytest.mark.smoke
-def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_applications_survive(tmp_path: Path) -> None:
-    with lab_cluster(WHOLE_WITH_APPLICATIONS) as cluster:
+@ON_BOTH_TOPOLOGIES
+def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_applications_survive(
+    spec: ClusterSpec, tmp_path: Path
+) -> None:
+    with lab_cluster(spec) as cluster:
         move = collect(cluster, tmp_path)
         page = (move.folder / "RUNBOOK.md").read_text()
         assert [text for text in ON_THE_PAGE if text not in page] == []
 
-        # A LoadBalancer Service has no address for a moment.
-        with without_disruption(cluster, may_fail=("loadbalancer",), may_restart=REPLACED_PODS) as (probes, _):
+        with without_disruption(cluster, may_fail=LOSSY_PATHS, may_restart=REPLACED_PODS) as (probes, _):
             move.run_sh("apply", "--to", move.steps_of("check-references")[0].line - 1)
             assert ids_in(move.run_sh("apply", wait=1, expect=3).text) == MANUAL_IDS
             assert workloads.availability_problems(cluster) == []
             assert probes.wait_until_working(10) == {}
             follow_procedures(cluster, move.folder)
             move.run_sh("apply")
+        traffic = probes.traffic().by_kind()
+        assert [kind for kind in LOSSY_PATHS if traffic[kind].failed > traffic[kind].attempts / 100] == []
         move.report()
         accept_without_old_subnet(cluster)
 
 
-@pytest.mark.smoke
-def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fixed(tmp_path: Path) -> None:
-    with lab_cluster(WHOLE_WITH_APPLICATIONS) as cluster:
+@ON_BOTH_TOPOLOGIES
+def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fixed(
+    spec: ClusterSpec, tmp_path: Path
+) -> None:
+    with lab_cluster(spec) as cluster:
         first_member = cluster.spec.nodes[:1]
         with ApiLoad(cluster) as load:
             load.wait_for(200)

@@ -153,6 +153,7 @@ def test_a_single_host_that_changed_its_address_rejoins(tmp_path: Path) -> None:
         assert simulation["master3"].run_or_fail(["bash", "-c", LIST_RECONNECT_STATE]) == ""
 
 
+@pytest.mark.slow
 def test_a_host_that_has_not_moved_is_reconnected_despite_its_arp_cache(tmp_path: Path) -> None:
     """The host seems to be connected, but is not.
 

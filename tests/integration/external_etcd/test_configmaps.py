@@ -22,8 +22,8 @@ set -o errexit -o nounset -o pipefail
 version_in() { sed -nE 's/.*"resourceVersion": "([0-9]+)".*/\\1/p' "$1"; }
 case " $* " in
   *' get '*' kubeadm-config '*) cat STORE ;;
-  *' api-resources '*) echo configmaps ;;
-  *' get configmaps -A '*) printf 'ConfigMap kube-system/kubeadm-config\\t%s\\n' "$(tr '\\n' ' ' <STORE)" ;;
+  *' api-resources '*) echo configmaps v1 true ConfigMap ;;
+  *' --raw=/api/v1/configmaps?'*) printf '%s\\n' '{' '"items": [' "$(<STORE)" ']' '}' ;;
   *' get '*) ;;
   *' replace '*)
     file=${*: -1} && file=${file#--filename=} now=$(version_in STORE)

@@ -22,6 +22,7 @@ def checksum_of(simulation: SimulatedChange, host: str, file: str) -> str:
     return simulation[host].run_or_fail(["sha256sum", file]).split()[0]
 
 
+@pytest.mark.slow
 def test_a_snapshot_other_than_the_newest_is_refused_and_no_data_is_touched(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="restore")
     with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:

@@ -116,6 +116,7 @@ def test_a_default_route_must_not_depend_on_the_old_address(tmp_path: Path, new_
         simulation.apply("master1", "check-references")
 
 
+@pytest.mark.slow
 def test_verify_accepts_a_route_that_finish_has_kept(tmp_path: Path) -> None:
     """Without that route, connections to the load balancer would start from another address of the host."""
     scenario = make_scenario(tmp_path, hosts(1), ca_pem())

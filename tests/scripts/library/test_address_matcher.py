@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.model.reference_rules import rules_text
 from tests.support.lib_call import call
 
 IPV4, IPV6 = ("192.0.2.1", "198.51.100.1"), ("fd00::10", "fd01::10")
@@ -53,7 +54,9 @@ def test_a_check_finds_exactly_what_a_rewrite_replaces(tmp_path: Path, move: tup
 def test_the_list_of_references_also_has_names_and_paths(tmp_path: Path, move: tuple[str, str]) -> None:
     old, _ = move
     listed = filled([*WHOLE, *EMBEDDED, r"a\n@\n"], old)
-    search = f'if [[ -n $(report_matches {old} "ConfigMap a/b" "$line") ]]; then echo "$line"; fi'
+    (tmp_path / "rules").write_text(rules_text())
+    scan = f"""printf '/a\\t1:%s\\n' "$line" | scan_lines "$(<{tmp_path}/rules)" file file | cut -f 6"""
+    search = f'found=$({scan}); if [[ ${{found%/*}} == {old} ]]; then echo "$line"; fi'
     assert lines_of(tmp_path, search, listed + filled(OTHER[move], old)) == listed
 
 

@@ -124,28 +124,6 @@ def test_the_kubelet_files_of_kubespray_are_found(tmp_path: Path) -> None:
     assert sorted(output.split()) == sorted(map(str, (unit, flags, config)))
 
 
-ADDRESS_LISTS = {  # Workers or pods reach the API or etcd through these lists.
-    "/etc/nginx/nginx.conf:21": "Load balancers",
-    "/etc/kubernetes/manifests/nginx-proxy.yml:9": "Load balancers",
-    "/etc/kube-lb/conf/kube-lb.conf:9": "Load balancers",
-    "/etc/kubekey/haproxy/haproxy.cfg:40": "Load balancers",
-    "/etc/kubernetes/manifests/kube-sealyun-lvscare.yaml:17": "Load balancers",
-    "ConfigMap kube-system/calico-config": "Network plugin",
-    "Deployment kube-system/calico-kube-controllers": "Network plugin",
-    "/etc/cni/net.d/10-calico.conflist:9": "Network plugin",
-    "/etc/calico/calicoctl.cfg:5": "Network plugin",
-}
-
-
-@pytest.mark.parametrize(("location", "category"), ADDRESS_LISTS.items())
-def test_an_address_list_must_be_updated_before_an_address_is_removed(
-    location: str, category: str, tmp_path: Path
-) -> None:
-    values = "ROLE=member OLD=192.0.2.9 HERE=/nonexistent STEPS=(1:preflight)\nshopt -s nocasematch\n"
-    output = run_bash(f"{LIBRARY}{values}report_matches 192.0.2.1 '{location}' 'server 192.0.2.1:6443'", tmp_path)
-    assert output.startswith(f"now\t{category}")
-
-
 OLD_TOOL = "[[ $* != 'snapshot restore --help' ]] || echo '  --data-dir'"
 
 

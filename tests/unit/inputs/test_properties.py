@@ -146,7 +146,9 @@ def read_back(folder: Path, content: bytes) -> dict[str, Any]:
     return {
         "members": records([(host.name, str(host.old), str(host.new)) for host in mapping.members]),
         "workers": records([(host.name, str(host.old), str(host.new)) for host in mapping.workers]),
-        "networks": [{key: str(value) for key, value in vars(network).items()} for network in mapping.networks],
+        "networks": [
+            {key: str(value) for key, value in vars(network).items() if value} for network in mapping.networks
+        ],
         "api_address": api and {"old": str(api.old), "new": str(api.new)},
         "host_network": mapping.host_network,
         "cluster": mapping.cluster,

@@ -172,6 +172,8 @@ def _build(target_dir: Path, folder: Path, report: Callable[[str], None], on_cou
             seconds = f"{time.monotonic() - start_time:.0f} s so far"
             report(f"{target_dir.name}: building {program}, program {index + 1} of {len(packages)}, {seconds}")
             arguments = ["build", "-trimpath", "-buildvcs=false", "-ldflags", _linker(target_dir, package)]
+            # The linker drops the debugging tables, so the compiler need not write them.
+            arguments.append("-gcflags=all=-dwarf=false")
             target = _without_imports(go, module, work, package) if package in OMITTED_IMPORTS else package
             run([go, *arguments, "-o", str(binaries / program), target], module, environment(work))
             version = _version_of(target_dir, package)

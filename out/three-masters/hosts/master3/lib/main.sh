@@ -203,13 +203,6 @@ select_phase() {
   fi
 }
 
-takes_over_phase() {
-  local phase=$1
-
-  contains_word "$phase" ${STANDBY_PHASES[@]+"${STANDBY_PHASES[@]}"} &&
-    is_first_active_of "${MEMBERS[@]}"
-}
-
 finish_phase() {
   require_successful_queries
   if is_changing; then

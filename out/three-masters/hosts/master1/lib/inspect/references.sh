@@ -127,17 +127,21 @@ scope_lines() {
 # search_everything RULES [ADDRESS]
 search_everything() {
   local rules=$1
+  local own_folder=${HERE%/hosts/"$HOST"}
   # Matches: - --audit-webhook-config-file=/srv/webhook.conf
   local file_flag="^ *- [\"']?--[a-z-]*(config|webhook)[a-z-]*=(/[^\"' ]+).*"
   local -a roots=(
-    /etc /root /home /opt /usr/local/bin /usr/local/sbin
+    /root /home /opt /usr/local/bin /usr/local/sbin
     /var/spool/cron /var/lib/kubelet /var/lib/cloud/seed
   )
 
   mapfile -t -O "${#roots[@]}" roots < <(
     sed -nE "s#$file_flag#\\2#p" "$MANIFESTS/kube-apiserver.yaml" 2>/dev/null
   )
-  search_files "$rules" "${HERE%/hosts/"$HOST"}" "${roots[@]}"
+  search_files "$rules" "$own_folder" /etc
+  # Only a file in /etc can stop a move, so a failure elsewhere must not stop it either.
+  search_files "$rules" "$own_folder" "${roots[@]}" |
+    sed $'s/^unsearched\tfile/unsearched\tother-files/'
   search_mounts "$rules" /proc/mounts
   # A move of the whole cluster has its own checks for these ConfigMaps.
   if has_api_access && [[ $MOVES_CLUSTER == no ]]; then

@@ -45,6 +45,13 @@ annotation_is_admitted() {
   request_is_admitted node_api PATCH "$(node_status_path)" "$(annotation_patch "$@")"
 }
 
+# A kubelet that has started reports nothing until it has tried to create its Node. If the Node
+# exists, the API still calls the webhooks first. Any answer will do, even a conflict.
+registration_is_answered() {
+  request_is_admitted node_api POST /api/v1/nodes "{\"metadata\":{\"name\":\"$(node_name)\"}}" ||
+    [[ $problem_code != webhook-down ]]
+}
+
 # new_pod_is_admitted NAMESPACE DAEMONSET
 # Submits the pod as the DaemonSet's controller would. A kubelet's credential cannot do that.
 new_pod_is_admitted() {

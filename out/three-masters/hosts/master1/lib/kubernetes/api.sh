@@ -58,7 +58,7 @@ any_api_server() {
     esac
     errors+=$(request_error)
     # The other API servers would give the same response.
-    if ((status == NOT_FOUND || status == FORBIDDEN)); then
+    if ((status == NOT_FOUND || status == FORBIDDEN || status == CONFLICT)); then
       break
     fi
     # A dry run has failed if any API server cannot reach a webhook.
@@ -97,17 +97,20 @@ api_server_addresses() {
 # NAME. See response_body for the result.
 api_request() {
   local credential=$1 name=$2 address=$3 port=$4 method=$5 path=$6 json=${7-}
-  local format='%s %s HTTP/1.0\r\nContent-Type: application/merge-patch+json\r\n'
+  local format='%s %s HTTP/1.0\r\nContent-Type: %s\r\n'
   format+='Content-Length: %d\r\n\r\n%s'
-  local seconds=5
+  local seconds=5 type=application/json
   local request response body
 
   # A list of all nodes or pods can be long, and a write can wait for webhooks.
   if [[ $method != GET || ($credential == admin_credential && $path == *'?'*) ]]; then
     seconds=35
   fi
+  if [[ $method == PATCH ]]; then
+    type=application/merge-patch+json
+  fi
   # shellcheck disable=SC2059 # The format is the constant above.
-  printf -v request "$format" "$method" "$path" "${#json}" "$json"
+  printf -v request "$format" "$method" "$path" "$type" "${#json}" "$json"
   response=$(
     tls_exchange "$seconds" "$name" "$address" "$port" \
       <("$credential" client-certificate) <("$credential" client-key) "$API_CA" "$request"

@@ -9,6 +9,9 @@
 # The memory that the search needs depends on this, and not on the size of the cluster.
 readonly OBJECTS_PER_PAGE=500
 
+# The exit status of scan_page for a list on one line.
+readonly NOT_INDENTED=3
+
 # unsearched RESOURCE REASON
 unsearched() {
   printf 'unsearched\t%s\t%s\n' "$1" "${2//[^[:print:]]/?}"
@@ -109,12 +112,20 @@ report_failed_discovery() {
 # search_resource RULES DIRECTORY KIND RESOURCE PATH
 search_resource() {
   local rules=$1 directory=$2 kind=$3 resource=$4 path=$5
-  local token=''
+  local token='' status=0
 
   while true; do
     searching_kubectl "$directory" get \
       --raw="$path?pretty=true&limit=$OBJECTS_PER_PAGE&continue=$token" |
-      scan_page "$rules" "$kind" "$resource" "$directory/token" || return 1
+      scan_page "$rules" "$kind" "$resource" "$directory/token" || status=$?
+    # Up to Kubernetes 1.22, the API does not indent custom resources. kubectl does, in memory.
+    if ((status == NOT_INDENTED)); then
+      searching_kubectl "$directory" get "$resource" --all-namespaces --output=json |
+        scan_page "$rules" "$kind" "$resource" "$directory/token"
+      return
+    elif ((status != 0)); then
+      return 1
+    fi
     token=$(<"$directory/token")
     if [[ -z $token ]]; then
       return 0
@@ -127,6 +138,11 @@ search_resource() {
 scan_page() {
   # shellcheck disable=SC2016 # This is awk.
   local program='
+    NR == 1 && /^[{]./ {
+      is_one_line = 1
+      next
+    }
+
     # managedFields is often half of an object, and has no values.
     skip_until != "" {
       if (index($0, skip_until) == 1) skip_until = ""
@@ -155,7 +171,7 @@ scan_page() {
 
     END {
       print token >token_file
-      exit !is_complete
+      exit (is_one_line ? one_line_status : !is_complete)
     }
 
     function note_properties() {
@@ -177,10 +193,16 @@ scan_page() {
     }
 
     # The metadata can follow the addresses, so they are printed at the end of their object.
-    function finish_object(  n) {
+    function finish_object(  n, line_count, lines, i) {
       if (states ~ /generated/) owner = "a controller"
+      if (owner == "") owner = "-"
       for (n = 1; n <= count; n++) {
-        print_addresses(plain(prefix name), plain(fields[n]), texts[n], states, owner ? owner : "-")
+        # A value can be a whole file, whose lines match different rules.
+        line_count = split(texts[n], lines, /\\n/)
+        for (i = 1; i <= line_count; i++) {
+          if (!may_have_address(lines[i])) continue
+          print_addresses(plain(prefix name), plain(fields[n]), lines[i], states, owner)
+        }
       }
       count = 0
       name = prefix = states = owner = ""
@@ -193,7 +215,7 @@ scan_page() {
   '
 
   awk_with_rules "$1" -v kind="$2" -v resource="$3" -v token_file="$4" \
-    "$AWK_SCANNER$AWK_JSON$program"
+    -v one_line_status="$NOT_INDENTED" "$AWK_SCANNER$AWK_JSON$program"
 }
 
 # -------------------------------------------------------------------------------- files and mounts

@@ -10,12 +10,12 @@ require_no_reference_due() {
     deadlines+=(widen-objects switch-objects check-references)
   fi
   if [[ $1 == finish ]]; then
-    deadlines+=(narrow-objects)
+    deadlines+=(narrow-objects finish)
   fi
 
   read_references
   while IFS=$'\t' read -ra values; do
-    if [[ ${values[0]-} == unsearched ]]; then
+    if [[ ${values[0]-} == unsearched && ${values[1]} != other-files ]]; then
       blocking_reference "search:${values[1]}" "${values[1]} could not be searched: ${values[2]}"
     elif contains_word "${values[0]-}" "${deadlines[@]}"; then
       block_on_reference "${values[@]:1:2}" "${values[@]:4}"
@@ -23,6 +23,27 @@ require_no_reference_due() {
   done <<<"$found_references"
   require_successful_queries
   refuse_blocking_references 'Change each one as described above, or in RUNBOOK.md.'
+  if [[ $1 == check-references ]]; then
+    require_service_clients_confirmed
+  fi
+}
+
+# Such a reference cannot be changed yet, because its Service has no new address until the next step.
+require_service_clients_confirmed() {
+  local deadline id
+  local waiting=''
+
+  while IFS=$'\t' read -r deadline id _; do
+    if [[ $deadline == finish && "$waiting " != *" $id "* ]] && ! is_allowed "$id"; then
+      waiting+=" $id"
+    fi
+  done <<<"$found_references"
+  if [[ -n $waiting ]]; then
+    problem service-clients-remain "these use a Service's address that the next step ends:$waiting"
+    hint "Give them the Service's name instead. Or add --confirm, and give them its new address" \
+      'directly after narrow-objects.'
+    refuse_unless_confirmed
+  fi
 }
 
 # block_on_reference ID NEW RULE KIND RESOURCE NAME FIELD ADDRESS OWNER

@@ -6,6 +6,7 @@ readonly WEBHOOK_RETURN_SECONDS=120
 
 # relax_unavoidable_webhooks PLUGIN_LABEL...
 relax_unavoidable_webhooks() {
+  relax_webhooks_that_block registration_is_answered
   relax_webhooks_that_block status_writes_are_admitted
   relax_webhooks_that_block configmaps_are_admitted "$(api_pairs new)" kube-system/kube-proxy
   relax_webhooks_that_block missing_pods_are_admitted "$KUBE_PROXY_LABEL" "$@"

@@ -38,13 +38,11 @@ replace_stale_dns_pods() {
   done <<<"$pods"
 }
 
-# load_corefile DIRECTION
 # A running pod needs up to two minutes to load an edited ConfigMap. The address may be gone sooner.
 load_corefile() {
-  local direction=$1
   local pods name
 
-  if [[ $(remembered corefile old) != "$direction" ]]; then
+  if is_remembered corefile-edited; then
     if ! pods=$(with_retries dns_pods); then
       api_has_failed 'the DNS pods'
       refuse 5
@@ -53,7 +51,7 @@ load_corefile() {
       run admin_api PATCH "$DNS_PODS/$name/status" \
         "{\"metadata\":{\"annotations\":{\"$STALE_DNS_MARK\":\"true\"}}}"
     done
-    remember corefile "$direction"
+    forget corefile-edited
   fi
   replace_stale_dns_pods
 }

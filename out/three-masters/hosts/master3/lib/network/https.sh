@@ -5,6 +5,7 @@
 readonly REJECTED=3
 readonly NOT_FOUND=4
 readonly FORBIDDEN=5
+readonly CONFLICT=6
 
 # Requests run in subshells, which cannot set a variable. So the reason why the latest one has
 # failed is kept in a file. See open_request_log.
@@ -34,6 +35,7 @@ response_body() {
     *HTTP/1.?' 401 '*) return "$REJECTED" ;;
     *HTTP/1.?' 403 '*) return "$FORBIDDEN" ;;
     *HTTP/1.?' 404 '*) return "$NOT_FOUND" ;;
+    *HTTP/1.?' 409 '*) return "$CONFLICT" ;;
     *) return 1 ;;
   esac
 }

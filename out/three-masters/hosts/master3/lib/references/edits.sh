@@ -26,7 +26,7 @@ edit_object() {
     assign_address "$name" "$field" "$old" "$new"
   elif needs_patch "$@"; then
     remember "$marker" "$*"
-    run patch_object "$@"
+    run_patch "$@"
   else
     note "ok: nothing to $action for $old in $resource $name"
   fi
@@ -38,7 +38,8 @@ revert_object() {
   local marker
 
   marker=$(marker_of "$@")
-  if ! is_remembered "$marker"; then
+  # If the first member is lost, so are its notes.
+  if ! is_remembered "$marker" && ! takes_over_phase "$PHASE"; then
     note "This host has no edit of $old in $resource $name to revert."
     return 0
   fi
@@ -48,7 +49,27 @@ revert_object() {
     replace) patch_if_needed replace "$resource" "$name" "$field" "$new" "$old" ;;
     assign) assign_address "$name" "$field" "$new" "$old" ;;
   esac
+  require_reverted "$resource" "$name" "$old" "$new"
   forget "$marker"
+}
+
+# require_reverted RESOURCE NAME OLD NEW
+# Somebody may have moved the value to another field, where the rollback does not find it.
+require_reverted() {
+  local resource=$1 name=$2 old=$3 new=$4
+  local found
+
+  if ! found=$(
+    object_fields "$resource" "$name" | sed '/^[^\t]*last-applied/d; s/\\[nrt]/ /g; s/ - /-/' |
+      { grep -owF -e "$old" -e "$new" || true; } | sort -u
+  ); then
+    object_is_unreadable "$resource" "$name"
+    refuse 5
+  fi
+  if [[ $found == "$new" ]]; then
+    blocking_reference "edit:$resource/$name" "$resource $name has $new in a field that has moved"
+    refuse_blocking_references "Change it back to $old."
+  fi
 }
 
 # marker_of EDIT...
@@ -69,8 +90,17 @@ needs_patch() {
 
 patch_if_needed() {
   if needs_patch "$@"; then
-    run patch_object "$@"
+    run_patch "$@"
   fi
+}
+
+# run_patch ACTION RESOURCE NAME FIELD FROM TO
+run_patch() {
+  # load_corefile needs this note, also after a kill.
+  if [[ $2/$3 == configmaps/kube-system/coredns ]]; then
+    remember corefile-edited yes
+  fi
+  run patch_object "$@"
 }
 
 # object_is_unreadable RESOURCE NAME
@@ -85,7 +115,10 @@ assign_address() {
   local name=$1 field=$2 from=$3 to=$4
   local goal="the Service $name has the address $to"
 
-  if [[ $field != - ]]; then
+  if is_allowed "edit:services/$name"; then
+    blocking_reference "edit:services/$name" "the Service $name does not get $to"
+    return 0
+  elif [[ $field != - ]]; then
     patch_if_needed replace services "$name" "$field" "$from" "$to"
     wait_for 120 "$goal" service_has_address "$name" "$to"
     return 0
@@ -100,19 +133,20 @@ assign_address() {
 }
 
 # service_has_address NAME ADDRESS
-# It also succeeds for a Service that has been deleted.
+# It also succeeds for a Service that has been deleted, or is no longer a LoadBalancer.
 service_has_address() {
   local name=$1 address=$2
   local assigned
 
   if ! assigned=$(kubectl_on get services "$name" --ignore-not-found \
-    --output='jsonpath={.kind} {.status.loadBalancer.ingress[*].ip}'); then
+    --output='jsonpath={.spec.type} {.status.loadBalancer.ingress[*].ip}'); then
     object_is_unreadable services "$name"
     return 1
   fi
-  if [[ $assigned == Service* ]] && ! mentions "$assigned" "$address"; then
+  if [[ $assigned == LoadBalancer* ]] && ! mentions "$assigned" "$address"; then
     problem service-address-not-assigned "MetalLB has not assigned $address to the Service $name"
-    hint "See why: kubectl describe service -n ${name/\// }"
+    hint "See why: kubectl describe service -n ${name/\// }. To leave it as it is, add:" \
+      "--allow-reference edit:services/$name"
     return 1
   fi
 }
@@ -166,7 +200,7 @@ is_editable() {
 
 # require_listening_endpoint RESOURCE NAME FIELD OLD NEW
 require_listening_endpoint() {
-  local resource=$1 name=$2 field=$3 new=$5
+  local resource=$1 name=$2 field=$3 old=$4 new=$5
   local id=listener:$resource/$name
   local endpoint_ports port protocol
 
@@ -182,7 +216,11 @@ require_listening_endpoint() {
       continue
     elif [[ $protocol != TCP ]]; then
       blocking_reference "$id" "port $port/$protocol of $resource $name cannot be tested on $new"
-    elif [[ $(port_state "$new" "$port") != open ]]; then
+    elif [[ $(port_state "$new" "$port") == open ]]; then
+      continue
+    elif [[ $RECOVERS == no && $(port_state "$old" "$port") == refused ]]; then
+      note "WARNING: port $port of $resource $name does not answer on $old either. [endpoint-dead]"
+    else
       blocking_reference "$id" "the server of $resource $name does not answer on $new, port $port"
     fi
   done <<<"$endpoint_ports"

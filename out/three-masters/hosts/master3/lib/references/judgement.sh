@@ -4,6 +4,7 @@
 #
 # reference-scope.txt has these lines, with tabs between the values:
 #   move OLD NEW kept|removed           An address that changes, and whether the old one stays.
+#   service OLD                         Its replacement works only after narrow-objects.
 #   subnet CIDR                         A subnet that all nodes leave.
 #   pod-range CIDR                      A range of pods or Services, which does not change.
 #   rewritten ID FIELD ADDRESS PHASE    A reviewed reference, and the last phase that edits it.
@@ -11,7 +12,7 @@
 # judge_references RULES SCOPE_FILE
 # Reads the lines of search.sh, and prints "DEADLINE ID NEW CATEGORY" before each reference. NEW is
 # "-" if it is unknown. The deadline is that of the rule, or "later" if nothing would break, or the
-# phase that rewrites the reference.
+# phase that rewrites the reference. It is "finish" for a client of a Service that moves.
 judge_references() {
   # shellcheck disable=SC2016 # This is awk.
   local program='
@@ -28,7 +29,7 @@ judge_references() {
       gsub("[^A-Za-z0-9._~/:@-]", "_", line_id)
       if (line_id != id) judge_place()
       id = line_id
-      parse_span($6)
+      parse_span($6, meaning[$1] == "filter")
       lines[++count] = $0
       rule_of[count] = $1
       list_of[count] = $3 ~ /^(file|mount)$/ ? "-" : list_field($5)
@@ -46,6 +47,8 @@ judge_references() {
         is_kept[old] = $4 == "kept"
       } else if ($1 == "subnet" && parse_span($2)) {
         subnet_last[span_first] = span_last
+      } else if ($1 == "service") {
+        is_service[address_bits($2)] = 1
       } else if ($1 == "pod-range") {
         is_pod_range[$2] = 1
       } else if ($1 == "rewritten") {
@@ -76,6 +79,8 @@ judge_references() {
           due = rewriting_phase[id, list_of[n], address_of[n]]
         } else if (!can_block(rule_of[n]) && moves_out_of(n) == "") {
           due = "later"
+        } else if (due == "check-references" && is_move(n) && (first[n] in is_service)) {
+          due = "finish"
         }
         print due, id, is_move(n) ? new_text[first[n]] : "-", category[rule_of[n]], lines[n]
       }
@@ -116,9 +121,11 @@ judge_references() {
       return meaning[rule_of[n]] == "announced" && is_in_left_subnet(n)
     }
 
+    # A wider entry around this one has another purpose: it may deny, or have exceptions.
     function list_matches(n, address,  i) {
       for (i = 1; i <= count; i++) {
-        if (rule_of[i] == rule_of[n] && list_of[i] == list_of[n] && contains(i, address)) return 1
+        if (rule_of[i] != rule_of[n] || list_of[i] != list_of[n]) continue
+        if (contains(i, address) && !contains(i, first[n])) return 1
       }
       return 0
     }

@@ -6,8 +6,8 @@
 # Addresses as strings of bits, which awk can compare whatever their family.
 readonly AWK_SPANS='
   # Sets span_first and span_last for an address, a network or FIRST-LAST. Returns 0 for other text.
-  # As on an interface, 192.0.2.7/24 is one address.
-  function parse_span(text,  parts, host_part) {
+  # As on an interface, 192.0.2.7/24 is one address, unless it is in an access list.
+  function parse_span(text, is_filter,  parts, host_part) {
     split(text, parts, "[/-]")
     span_first = span_last = address_bits(parts[1])
     if (text ~ /-/) {
@@ -15,7 +15,9 @@ readonly AWK_SPANS='
     } else if (text ~ /\//) {
       if (parts[2] + 2 > length(span_first)) return 0
       host_part = substr(span_first, parts[2] + 3)
-      if (host_part !~ /1/) {
+      if (is_filter || host_part !~ /1/) {
+        gsub(/1/, "0", host_part)
+        span_first = substr(span_first, 1, parts[2] + 2) host_part
         gsub(/0/, "1", host_part)
         span_last = substr(span_first, 1, parts[2] + 2) host_part
       }
@@ -147,7 +149,7 @@ readonly AWK_SCANNER=$AWK_SPANS$AWK_RULES'
     select_rules(resource)
     # Examples: 192.0.2.1, 192.0.2.0/24 and 192.0.2.1-192.0.2.9
     ipv4 = "[0-9]+[.][0-9]+[.][0-9]+[.][0-9.]*[0-9]"
-    ipv4_span = ipv4 "(/[0-9]+|-" ipv4 ")?"
+    ipv4_span = ipv4 "(/[0-9]+|[/-]" ipv4 ")?"
     # The first group of an address that a node can have has four digits. Example: fd00::1
     ipv6 = "[23fF][0-9a-fA-F][0-9a-fA-F][0-9a-fA-F]:[0-9a-fA-F]*:[0-9a-fA-F:]*"
     ipv6_span = ipv6 "(/[0-9]+|-" ipv6 ")?|^::/0"
@@ -163,7 +165,12 @@ readonly AWK_SCANNER=$AWK_SPANS$AWK_RULES'
     if (count == 0) return
     rule = first_rule(name, field, text, states)
     if (deadline[rule] == "ignored") return
-    for (n = 1; n <= count; n++) print rule, kind, resource, name, field, found[n], owner
+    # Several lines of one field can have the same address.
+    if (!((name, field) in printed)) split("", printed)
+    printed[name, field] = 1
+    for (n = 1; n <= count; n++) {
+      if (!printed[rule, found[n]]++) print rule, kind, resource, name, field, found[n], owner
+    }
   }
 
   # Fills the array, and returns its length. Splitting first keeps this fast for a long text.
@@ -175,7 +182,12 @@ readonly AWK_SCANNER=$AWK_SPANS$AWK_RULES'
       rest = words[n]
       while (may_have_address(rest) && (match(rest, ipv4_span) || match(rest, ipv6_span))) {
         span = substr(rest, RSTART, RLENGTH)
+        # The first number can be the end of a label: s3.192.0.2.1.nip.io
+        if (substr(" " rest, RSTART, 1) ~ /[A-Za-z]/ && !parse_span(span)) sub(/^[0-9]+./, "", span)
+        # The end of a longer IPv6 address is no address: 1:fd00::1
+        if (span ~ /:/ && substr(rest, 1, RSTART - 1) ~ /^[0-9a-fA-F:]+$/) span = ""
         rest = substr(rest, RSTART + RLENGTH)
+        if (span ~ /\/.*[.]/) span = with_prefix_length(span)
         # What follows the address may be a path or punctuation: http://192.0.2.1/404
         if (!parse_span(span) || words[n] ~ /:\/\//) sub("[/-].*|:$", "", span)
         count = add_span(span, found, count)
@@ -183,6 +195,13 @@ readonly AWK_SCANNER=$AWK_SPANS$AWK_RULES'
       }
     }
     return count
+  }
+
+  # Example: 192.0.2.0/255.255.255.0 becomes 192.0.2.0/24
+  function with_prefix_length(span,  parts, mask) {
+    split(span, parts, "/")
+    mask = ipv4_bits(parts[2])
+    return mask ~ /^v41*0*$/ ? parts[1] "/" gsub(/1/, "", mask) : parts[1]
   }
 
   function add_span(span, found, count) {
