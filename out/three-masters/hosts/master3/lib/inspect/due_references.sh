@@ -28,7 +28,7 @@ require_no_reference_due() {
   fi
 }
 
-# Such a reference cannot be changed yet, because its Service has no new address until the next step.
+# Such a reference cannot be changed yet, because its Service gets the new address in the next step.
 require_service_clients_confirmed() {
   local deadline id
   local waiting=''
