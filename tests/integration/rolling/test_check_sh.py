@@ -38,7 +38,7 @@ FILE_REFERENCES = [
         "- 192.168.100.11/24",
         NOT_URGENT,
         "Network configuration, which brings the old address back at the next boot",
-        "1: 192.168.100.11",
+        "1: 192.168.100.11/24",
     ),
     (
         "/root/a b/\x1b[31mred\n    next: x.yml",
@@ -179,7 +179,9 @@ def test_a_reference_is_listed_by_category_without_the_rest_of_its_line(simulati
         if reference
     }
     expected |= {reference: (URGENT, category) for reference, category in OBJECT_REFERENCES}
-    assert references_of(result.out) == expected
+    # The fake kubectl is itself a file with old addresses.
+    listed = {place: kind for place, kind in references_of(result.out).items() if "sbin/kubectl" not in place}
+    assert listed == expected
     assert not re.search("secret|\x1b|^ *next:", result.text, re.M)
     assert re.findall(r"plan (\S+) .*\[unfinished-change\]", run_check_sh(simulation, "master1").out) == ["CHG-0-abc"]
 
