@@ -299,8 +299,8 @@ def test_ipv6_is_found_in_any_spelling_and_in_files_named_by_api_server_flags(
     host.write_text("/srv/webhook.conf", "server: https://[FD00:0:0::002A]:443\n")
     host.write_text("/etc/list", "fd00::2a1\nfd00::2a:1\n1fd00::2a\nfd00::1a/64\nkey:fd00::3a:\n12:34:56\n")
     references = references_of(run_check_sh(simulation, "non-member", "addresses", folder="/root/ipv6").out)
-    assert references.pop("/srv/webhook.conf:1: fd00::2a") == (URGENT, "Webhook URLs")
+    assert references.pop("/srv/webhook.conf:1: FD00:0:0::002A") == (URGENT, "Webhook URLs")
     assert [reference for reference in references if reference.startswith("/")] == [
-        "/etc/list:4: fd00::1a",
+        "/etc/list:4: fd00::1a/64",
         "/etc/list:5: fd00::3a",
     ]
