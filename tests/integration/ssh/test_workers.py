@@ -44,7 +44,8 @@ def test_workers_get_their_folder_and_run_their_steps(one_member: FakeRunbooks) 
     one_member.apply_through("worker2", "move")
     assert [one_member.calls(name) for name in ("worker1", "worker2")] == [["apply preflight", "apply move"]] * 2
     state = one_member.state("worker1")
-    assert sorted(p.name for p in (state / "folder").iterdir()) == ["SHA256SUMS", "lib", "runbook.sh"]
+    copied = sorted(path.name for path in (state / "folder").iterdir())
+    assert copied == ["SHA256SUMS", "lib", "reference-rules.txt", "reference-scope.txt", "runbook.sh"]
     evidence = one_member.scenario.folder / "evidence" / one_member.scenario.change.digest / "worker2"
     (exit_file,) = (evidence / "output").glob("*-apply-move.exit")
     assert (evidence / "journal.jsonl").is_file() and exit_file.read_text() == "0\n"
