@@ -11,7 +11,7 @@ import pytest
 
 from etcd_renumber.planning.command_values import is_allowed
 from harness.api_server import api_server
-from tests.support.api_objects import api_object, endpoints, nfs_volume, policy, pool, service
+from tests.support.api_objects import api_object, endpoints, load_balancer, nfs_volume, policy, pool, service
 from tests.support.references import NEW_NODE, NODE, SearchedCluster
 
 PASSWORD = "hunter2"
@@ -141,10 +141,11 @@ def test_another_member_rolls_back_without_the_notes(api, cluster):
     assert contents(api) == before
 
 
-def test_nothing_is_switched_if_a_server_does_not_listen_on_its_new_address(api, cluster):
+@pytest.mark.parametrize("old_state", ["open", "refused"])
+def test_nothing_is_switched_if_a_server_does_not_listen_on_its_new_address(api, cluster, old_state):
     before = reset(api, BEFORE)
     output = run(
-        cluster, f"port_state() {{ [[ $1 == {NODE} ]] && echo open || echo refused; }}; switch_objects", status=3
+        cluster, f"port_state() {{ [[ $1 == {NODE} ]] && echo {old_state} || echo refused; }}; switch_objects", status=3
     )
     assert "(ID listener:endpoints/default/database)" in output
     assert contents(api) == before
@@ -165,3 +166,29 @@ def test_the_procedure_for_a_volume_changes_only_its_server(api, cluster, tmp_pa
     environment = {**os.environ, "PATH": f"{cluster.root}/bin:{os.environ['PATH']}"}
     subprocess.run(["bash", "-c", "\n".join(volume.commands)], cwd=tmp_path, env=environment, check=True)
     assert api.get("default", "data", "pv")["spec"] == before | {"nfs": {"server": NEW_NODE, "path": "/a"}}
+
+
+@pytest.mark.parametrize("pin", [{}, {"loadBalancerIP": "192.168.100.243"}], ids=["unpinned", "pinned"])
+def test_a_service_that_is_left_keeps_its_request_and_its_range(api, cluster, tmp_path, pin):
+    """Without MetalLB, the Service never gets its new address."""
+    reset(api, BEFORE)
+    shop = load_balancer("default/shop", "192.168.100.243", **pin)
+    send(api, "create", [shop], "--validate=false")
+    try:
+        api.kubectl("patch", "service/shop", "--subresource=status", "-p", json.dumps({"status": shop["status"]}))
+        before = api.get("default", "shop", "service")["spec"]
+        host = SearchedCluster(tmp_path, [BEFORE[3], shop])
+        host.plan()
+        host.set_kubectl((cluster.root / "bin/kubectl").read_text())
+        run(host, "require_unused_service_address() { :; }; widen_objects")
+        run(host, "ASSIGNMENT_SECONDS=1; narrow_objects", status=5)
+
+        leave = "accepted_reference edit:services/default/shop"
+        for verb, code in (("apply", "narrow_objects"), ("undo", "undo_narrow_objects; undo_widen_objects")):
+            run(host, f"{leave}; {code}", verb)
+            assert api.get("default", "shop", "service")["spec"] == before
+            ranges = api.get("default", "front", "ipaddresspool")["spec"]["addresses"]
+            assert "192.168.100.240-192.168.100.250" in ranges
+        assert ranges == BEFORE[3]["spec"]["addresses"]
+    finally:
+        api.delete("default", "shop", "service")
