@@ -26,7 +26,12 @@ def _rename_label(before: str, after: str) -> Command:
 
 MARK_PODS = (_mark('"true"'), _mark("null"))
 ATTACH_POD = _rename_label(DETACHED_LABEL, HASH_LABEL)
-REPLACE_PODS = (_rename_label(HASH_LABEL, DETACHED_LABEL), ATTACH_POD, Command(f"admin_api DELETE {POD}"))
+REPLACE_PODS = (
+    _rename_label(HASH_LABEL, DETACHED_LABEL),
+    ATTACH_POD,
+    Command(f"admin_api DELETE {POD}"),
+    Command(f"admin_api PATCH {POD} " + '{"metadata":{"labels":{"k8s-app":null}}}'),
+)
 LOAD_COREFILE = (_mark('"true"', "admin_api"), *REPLACE_PODS)
 CHANGE_HOST = (
     *REFRESH_FILES,
