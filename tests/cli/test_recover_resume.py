@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.cli import recover
+from etcd_renumber.cli import recover_session
 from etcd_renumber.model.checksums import digest_of
 from tests.support.cluster_facts import moved
 from tests.support.fake_recovery import FakeEnvironment, fake_environment
@@ -15,7 +15,7 @@ from tests.support.moved_cluster import MovedCluster, recovered
 
 ONE_MEMBER = ("master1",)
 BALANCER = "192.168.100.200"
-RUN_STEPS = recover._run_steps
+RUN_STEPS = recover_session._run_steps
 
 
 @pytest.fixture
@@ -88,7 +88,7 @@ def test_a_folder_of_another_release_runs_its_own_files(
     calls = environment.directory / "calls"
     (folder / "run.sh").write_text(f'echo "$1" >>{calls}\n')
     before = {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
-    monkeypatch.setattr(recover, "_run_steps", RUN_STEPS)
+    monkeypatch.setattr(recover_session, "_run_steps", RUN_STEPS)
 
     assert environment.recover("--yes") == 0
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcd_renumber.cli import recover, recover_questions
+from etcd_renumber.cli import recover_questions, recover_session
 from tests.support.fake_recovery import OLD, fake_environment
 from tests.support.moved_cluster import MovedCluster, recovered
 
@@ -25,7 +25,7 @@ def test_a_webhook_is_relaxed_only_with_consent(tmp_path, monkeypatch, options, 
             environment.states = [recovered()]
         return environment.apply(recovery, survey, first, last, *arguments)
 
-    monkeypatch.setattr(recover, "_run_steps", run_steps)
+    monkeypatch.setattr(recover_session, "_run_steps", run_steps)
     monkeypatch.setattr(recover_questions, "has_terminal", lambda: True)
     assert environment.recover(*options, answers=answers) == status, environment.output
 

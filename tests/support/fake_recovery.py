@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from etcd_renumber.cli import recover
+from etcd_renumber.cli import recover, recover_nodes, recover_session, recover_verdict
 from etcd_renumber.cli.main import app
 from etcd_renumber.inputs.collect import THIS_MACHINE, Files
 from etcd_renumber.model.checksums import fingerprint
@@ -58,7 +58,7 @@ class FakeEnvironment:
 
     def apply(self, recovery: Recovery, recovery_survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         hosts = [host.name for host in (*recovery.mapping.members, *recovery.mapping.workers)]
-        self.commands.append([*recover._run_sh_command(recovery, recovery_survey), *options])
+        self.commands.append([*recover_session.run_sh_command(recovery, recovery_survey), *options])
         if first == recovery.first_check:
             return self.finish_status
         self.runs.append(
@@ -91,12 +91,12 @@ def fake_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeEnv
     """Replace ssh, sudo and run.sh with fakes."""
     fake = FakeEnvironment(tmp_path)
     monkeypatch.setattr(survey, "collect_at_new_address", fake.collect)
-    monkeypatch.setattr(recover, "_run_steps", fake.apply)
+    monkeypatch.setattr(recover_session, "_run_steps", fake.apply)
     monkeypatch.setattr(recover, "authenticate_sudo", lambda: None)
     monkeypatch.setattr(recover, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.setattr(moved_cluster, "CLUSTER_CA", fingerprint(CA))
-    monkeypatch.setattr(recover, "SURVEY_PAUSE_SECONDS", (0, 0))
-    monkeypatch.setattr(recover, "SEARCH_PAUSE_SECONDS", (0, 0))
+    monkeypatch.setattr(recover_nodes, "SURVEY_PAUSE_SECONDS", (0, 0))
+    monkeypatch.setattr(recover_verdict, "SEARCH_PAUSE_SECONDS", (0, 0))
     monkeypatch.setattr(cluster_check, "run_at_new_address", lambda *arguments: fake.cluster_check.encode())
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SUDO_USER", raising=False)

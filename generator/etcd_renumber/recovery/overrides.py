@@ -12,8 +12,8 @@ from etcd_renumber.recovery.folders import Recovery, RunEvent, read_events
 PHASE_NAMES = tuple(dict.fromkeys(step.name for method in (RECOVER, RECOVER_OBJECTS) for step in method.all_steps()))
 # Example: 14
 STEP_NUMBER = re.compile(r"[1-9][0-9]*")
-# The IDs that run.sh accepts. Example: pod:monitoring/agent-x7k2p
-REFERENCE_ID = re.compile(r"[a-z][^$%\s\x00-\x1f\x7f]*")
+# The IDs that run.sh accepts. A mapping allows fewer characters. Example: pod:monitoring/agent-x7k2p
+PRINTED_ID = re.compile(r"[a-z][^$%\s\x00-\x1f\x7f]*")
 # The exit status of a step that is not ready or not confirmed.
 EXIT_NOT_READY = 3
 
