@@ -81,12 +81,11 @@ class ControlPlane(ApiServer):
 
     def deploy_stale_pods(self, root: Path, replicas: int, **spec: object) -> set[str]:
         self.delete("kube-system", "coredns", "deployment")
+        wait_for(lambda: not self.kubectl("get", "replicasets", "-A", "-oname").stdout, "the ReplicaSet is gone")
+        self.kubectl("delete", "pods", "--all", "-nkube-system", "--force")
         wait_for(lambda: not self.pods(), "the earlier pods are gone")
-        spec |= {
-            "dnsPolicy": "Default",
-            "terminationGracePeriodSeconds": 0,
-            "containers": [{"name": "c", "image": "c"}],
-        }
+        spec.setdefault("terminationGracePeriodSeconds", 0)
+        spec |= {"dnsPolicy": "Default", "containers": [{"name": "c", "image": "c"}]}
         template = {"metadata": {"labels": LABELS}, "spec": spec}
         deployment = {"replicas": replicas, "selector": {"matchLabels": LABELS}, "template": template}
         self.create(apiVersion="apps/v1", kind="Deployment", metadata={"name": "coredns"}, spec=deployment)
@@ -135,6 +134,13 @@ def test_the_pods_are_replaced_while_others_serve(
     assert api.fewest_ready >= fewest_ready
     assert api.get("kube-system", "coredns", "deployment")["metadata"]["generation"] == 1
     assert api.call(tmp_path, "replace_stale_dns_pods").stdout == ""
+
+
+def test_a_terminating_pod_leaves_the_service(api: ControlPlane, tmp_path: Path) -> None:
+    (name,) = api.deploy_stale_pods(tmp_path, 1, terminationGracePeriodSeconds=30)
+    assert api.call(tmp_path, "replace_stale_dns_pods").returncode == 0
+    metadata = api.pods()[name]["metadata"]
+    assert "deletionTimestamp" in metadata and "k8s-app" not in metadata["labels"]
 
 
 @pytest.mark.parametrize("then", ["replace_stale_dns_pods", "attach_dns_pods"])
