@@ -28,7 +28,17 @@ print_configuration() {
     print_keepalived_addresses
     print_file hosts /etc/hosts
     print_cloud_init_hosts
+    print_backup_scripts
   } | limit_lines line 6000
+}
+
+# A timer of KubeKey 3 or 4 runs one of these, and it contains the addresses of members.
+print_backup_scripts() {
+  local name
+
+  for name in etcd-backup.sh backup_etcd.sh; do
+    print_file etcd-backup "/usr/local/bin/kube-scripts/$name" script
+  done
 }
 
 # print_file KIND PATH [SYNTAX]

@@ -24,7 +24,7 @@ print_references() {
 
 # select_references RULES FACTS_FILE
 # Keeps what is in a private network, or near an address in the other facts. Of the files, it keeps
-# those that can stop a change. check.sh lists the others.
+# those whose rule has advice for the user. check.sh lists the others.
 select_references() {
   # shellcheck disable=SC2016 # This is awk.
   local program='
@@ -40,7 +40,7 @@ select_references() {
       print
       next
     }
-    $3 == "file" && !can_block($1) { next }
+    $3 == "file" && !has_advice[$1] { next }
     meaning[$1] == "announced" || is_near($6) {
       bytes += length($0)
       if (bytes <= most_bytes) {

@@ -309,7 +309,7 @@ def test_a_connected_node_that_is_not_ready_is_not_healthy(environment: FakeEnvi
 def test_the_console_commands_replace_each_address_once() -> None:
     """The control plane node has the worker's old address."""
     worker = ip_address(NODES["worker1"])
-    _, command, _ = recover_messages.worker_repair_commands(
+    *_, command, _ = recover_messages.worker_repair_commands(
         MissingNode("worker1", worker, False), {ip_address(OLD): worker}, worker
     )
     script = f'new=10.9.9.9; sudo() {{ sed "$3"; }}; {command}'
@@ -317,6 +317,18 @@ def test_the_console_commands_replace_each_address_once() -> None:
         ["bash", "-c", script], input=f"{OLD}\n{worker}\n", text=True, capture_output=True, check=True
     )
     assert result.stdout == f"{worker}\n10.9.9.9\n"
+
+
+def test_the_console_commands_edit_the_files_of_installers(tmp_path: Path) -> None:
+    files = [tmp_path / "etc" / name for name in ("nginx/nginx.conf", "kubekey/haproxy/haproxy.cfg")]
+    for file in files:
+        file.parent.mkdir(parents=True)
+        file.write_text(f"server {OLD}:6443\n")
+    new = ip_address("10.9.9.9")
+    *commands, _ = recover_messages.worker_repair_commands(MissingNode("w", None, False), {ip_address(OLD): new}, new)
+    script = "\n".join(command.replace("sudo ", "").replace(" /", " ./") for command in commands)
+    subprocess.run(["bash", "-c", script], cwd=tmp_path, check=True)
+    assert {file.read_text() for file in files} == {f"server {new}:6443\n"}
 
 
 @pytest.mark.parametrize("name", ["master3", "worker2"])

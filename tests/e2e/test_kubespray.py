@@ -1,4 +1,4 @@
-"""A change of a lab node whose kubelet is configured as Kubespray does it."""
+"""Changes of lab clusters whose nodes are configured as Kubespray does it."""
 
 from __future__ import annotations
 
@@ -6,41 +6,64 @@ from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
 from harness.lab_change import LabChange
+from harness.lab_move import WORKERS, accept_without_old_subnet, collect, without_disruption
+from harness.lab_recovery import assert_recovered, assert_reports_pass, plan_next_addresses, recover
 from harness.versions import CURRENT_VERSION
 from tests.support import cluster_checks
+from tests.support import installer_layout as layout
+from tests.support.lab_cluster import lab_cluster
 
-SPEC = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1))
-OLD, NEW = str(SPEC.nodes[0].old), str(SPEC.nodes[0].new)
-ENV_FILE, CONFIG_FILE = "/etc/kubernetes/kubelet.env", "/etc/kubernetes/kubelet-config.yaml"
-UNIT_TEXT = f"""[Service]
-EnvironmentFile=-{ENV_FILE}
-ExecStart=/usr/bin/kubelet $KUBELET_ADDRESS $KUBELET_ARGS
-Restart=always
-RestartSec=10
-
-[Install]
-WantedBy=multi-user.target
-"""
-ENV_TEXT = f"""KUBELET_ADDRESS="--node-ip={OLD}"
-KUBELET_ARGS="--config={CONFIG_FILE} --kubeconfig=/etc/kubernetes/kubelet.conf"
-"""
+ONE_NODE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1))
+FOUR_NODES = ClusterSpec(CURRENT_VERSION, endpoint="first", etcd_service=True, workers=WORKERS[:1])
 
 
-def test_kubelet_gets_the_new_address_and_undo_restores_its_files(cluster: LabCluster, tmp_path: Path) -> None:
-    host = cluster["master1"]
-    files = {ENV_FILE: ENV_TEXT, CONFIG_FILE: host.read_text("/var/lib/kubelet/config.yaml") + f'address: "{OLD}"\n'}
-    for path, text in {**files, "/etc/systemd/system/kubelet.service": UNIT_TEXT}.items():
-        host.write_text(path, text)
-    host.run_or_fail(["rm", "-r", "/usr/lib/systemd/system/kubelet.service.d", "/var/lib/kubelet/kubeadm-flags.env"])
-    host.run_or_fail(["bash", "-c", "systemctl reenable kubelet && systemctl restart kubelet"])
-    lab_change = LabChange(cluster, tmp_path)
-    lab_change.run_plan(until="master1 remove")
-    lab_change.undo("master1", "move")
-    assert {path: host.read_text(path) for path in files} == files
-    lab_change.run_plan(start="master1 move")
-    assert {path: host.read_text(path) for path in files} == {p: text.replace(OLD, NEW) for p, text in files.items()}
-    assert f"{NEW}:10250" in host.run_or_fail(["ss", "-Hltn"])
-    cluster_checks.assert_change_is_complete(cluster, lab_change)
-    accept(cluster)
+def assert_layout_follows(cluster: LabCluster) -> None:
+    """Check that each kubelet is still bound and reachable, that backups work, and that nginx has the new backends."""
+    for node in cluster.kubernetes_nodes():
+        assert f"{node.new}:10250" in cluster[node.name].run_or_fail(["ss", "-Hltn"])
+        cluster.kubectl_or_fail("get", f"--raw=/api/v1/nodes/{node.name}/proxy/healthz")
+    backends = cluster["worker1"].read_text(layout.NGINX_CONFIG)
+    for node in cluster.spec.nodes:
+        cluster[node.name].run_or_fail([layout.BACKUP_SCRIPT])
+        assert f"{node.new}:6443" in backends and f"{node.old}:6443" not in backends
+
+
+def test_the_whole_cluster_is_moved_and_later_recovered(tmp_path: Path) -> None:
+    with lab_cluster(FOUR_NODES) as cluster:
+        layout.convert_to_kubespray(cluster, tmp_path)
+        for node in cluster.spec.nodes:
+            layout.install_backup_script(cluster[node.name], str(node.old))
+        move = collect(cluster, tmp_path)
+        assert layout.KUBEADM_CONFIG in (move.folder / "RUNBOOK.md").read_text()
+        with without_disruption(cluster):
+            move.run_sh("apply")
+        move.report()
+        assert_layout_follows(cluster)
+        accept_without_old_subnet(cluster)
+
+        plan_next_addresses(cluster, **{node.name: str(node.new + 100) for node in cluster.kubernetes_nodes()})
+        boot_with_addresses(cluster)
+        recover(cluster, tmp_path, cluster.kubernetes_nodes())
+        assert_reports_pass(cluster, tmp_path)
+        assert_layout_follows(cluster)
+        assert_recovered(cluster)
+
+
+def test_kubelet_gets_the_new_address_and_undo_restores_its_files(tmp_path: Path) -> None:
+    old, new = str(ONE_NODE.nodes[0].old), str(ONE_NODE.nodes[0].new)
+    with lab_cluster(ONE_NODE) as cluster:
+        host = cluster["master1"]
+        files = layout.bind_kubelet(host, old)
+        host.run_or_fail(["systemctl", "restart", "kubelet"])
+        lab_change = LabChange(cluster, tmp_path)
+        lab_change.run_plan(until="master1 remove")
+        lab_change.undo("master1", "move")
+        assert {path: host.read_text(path) for path in files} == files
+        lab_change.run_plan(start="master1 move")
+        assert [host.read_text(path) for path in files] == [text.replace(old, new) for text in files.values()]
+        assert f"{new}:10250" in host.run_or_fail(["ss", "-Hltn"])
+        cluster_checks.assert_change_is_complete(cluster, lab_change)
+        accept(cluster)

@@ -15,7 +15,7 @@ TOOLS = (
     "tail tar timeout tr wc head nice xargs"
 )
 # The start of a path on the host. Example: /etc in "source /etc/network/interfaces.d/*"
-HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:etc|run|proc|var)\b)")
+HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:etc|run|proc|var|usr/local/bin/kube-scripts)\b)")
 
 
 class FakeHost:

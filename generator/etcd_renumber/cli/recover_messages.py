@@ -16,8 +16,12 @@ from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 
-# The files in which a worker has addresses. The last one is /etc/default/kubelet or /etc/sysconfig/kubelet.
-KUBELET_FILES = "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/[ds]*/kubelet"
+# The files in which a worker can have addresses: those of kubeadm, then of Kubespray, then of KubeKey.
+WORKER_FILES = (
+    "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/{default,sysconfig}/kubelet",
+    "/etc/kubernetes/{kubelet.env,kubelet-config.yaml} /etc/nginx/nginx.conf /etc/haproxy/haproxy.cfg",
+    "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf /etc/kubekey/haproxy/haproxy.cfg",
+)
 
 
 def format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
@@ -88,5 +92,6 @@ def worker_repair_commands(node: MissingNode, moves: Mapping[Address, Address], 
     if replacements:
         # "t" ends the script after a replacement, because a new address may be another node's old one.
         script = "; t; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in replacements.items())
-        yield f'sudo sed -i.old "{script}" {KUBELET_FILES}'
+        yield f"files=$(sudo ls {' '.join(WORKER_FILES)} 2>/dev/null)"
+        yield f'sudo sed -i.old "{script}" $files'
     yield "sudo reboot"

@@ -8,7 +8,8 @@ from dataclasses import replace
 from etcd_renumber.cli.terminal import escape_unprintable, format_names, format_table, print_problems, print_text
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.model.references import Reference
+from etcd_renumber.model.reference_rules import INSTALLER_FILE
+from etcd_renumber.model.references import Reference, References
 from etcd_renumber.recovery.applications import Assessment
 from etcd_renumber.recovery.history import OPTION
 
@@ -75,13 +76,17 @@ def reference_warnings(assessment: Assessment) -> Iterator[Problem]:
     if assessment.accepted:
         message = f"accepted by the operator: {format_names(assessment.accepted)}"
         yield Problem(message, severity="warning", code="reference-allowed")
+    if paths := References(tuple(assessment.doubtful)).installer_files:
+        message = f"old addresses remain in {format_names(paths)}"
+        yield Problem(message, hint=INSTALLER_FILE.advice, severity="warning", code="installer-file-has-old-address")
     hint = (
         "check that each address still leads to the right machine. If it was that of a node, or the nodes have left "
         f"its subnet, add {OPTION} OLD=NEW"
     )
     places: dict[str, dict[str, None]] = {}
     for entry in assessment.doubtful:
-        places.setdefault(entry.address, {})[entry.place] = None
+        if entry.rule != INSTALLER_FILE:
+            places.setdefault(entry.address, {})[entry.place] = None
     for address, names in places.items():
         message = f"{address} may be out of date in {format_names(list(names))}"
         yield Problem(message, hint=hint, severity="warning", code="reference-may-be-old")

@@ -13,7 +13,7 @@ from etcd_renumber.model.host_facts import Link
 
 EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 NetworkKind = Literal["netplan", "networkd", "networkmanager", "ifupdown"]
-FileKind = Literal["hosts", "resolver"] | EndpointKind | NetworkKind
+FileKind = Literal["hosts", "resolver", "etcd-backup"] | EndpointKind | NetworkKind
 
 BALANCER_KINDS = ("haproxy", "nginx")
 VIP_KINDS = ("keepalived", "kube-vip")

@@ -78,6 +78,19 @@ REPLACE = "Replace the old address with the new one."
 MOVE_SERVICE = "Give the Service an address in the new subnet, and update its DNS records."
 MOVE_POOL = "Add a range in the new subnet, move each Service to it, and remove the old range."
 
+INSTALLER_FILE = Rule(
+    "installer-file",
+    "later",
+    "Input of kubeadm, which an upgrade may read again",
+    FILE,
+    "/etc/kubernetes/(kubeadm[^/]*[.](ya?ml|conf)|cluster-info-discovery-kubeconfig[.]yaml)",
+    advice=(
+        "An installer or an upgrade that uses these files would bring the old addresses back. Update them, and their "
+        "source: Kubespray's inventory (ip, access_ip, loadbalancer_apiserver and calico_ip_auto_method) and its "
+        "cached facts, or KubeKey's configuration."
+    ),
+)
+
 FILE_RULES = (
     Rule(
         "static-pod-balancer",
@@ -97,6 +110,7 @@ FILE_RULES = (
     ),
     Rule("backup-directory", "later", BACKUPS, FILE, "(/etc/kubernetes(/tmp|[^/]+)|.*backup[^/]*)/.*"),
     Rule("comment", "later", OTHER, FILE, text="^ *[#;]"),
+    INSTALLER_FILE,
     Rule("balancer-file", "now", BALANCERS, FILE, ".*(haproxy|nginx|keepalived|kube-lb|kube-vip|lvscare|envoy).*"),
     # iptables-save also writes the rules of kube-proxy and the network plugin, which replace them when they start.
     Rule("saved-chain", "later", OTHER, FILE, text="^-a .*(kube-|cali-|flannel|cilium)"),
@@ -467,6 +481,6 @@ def rules_text() -> str:
     lines = []
     for rule in RULES:
         place = (rule.resource, rule.object, rule.field, rule.text, rule.state)
-        remedy = (rule.advice, *rule.commands) if rule.can_block else ()
+        remedy = (rule.advice, *rule.commands) if rule.advice else ()
         lines.append("\t".join((rule.name, rule.deadline, *place, rule.meaning, rule.category or "-", *remedy)) + "\n")
     return "".join(lines)

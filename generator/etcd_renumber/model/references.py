@@ -10,7 +10,7 @@ from typing import Literal
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.fact_lines import FactLines
-from etcd_renumber.model.reference_rules import FILE, MOUNT, RULES_BY_NAME, Rule
+from etcd_renumber.model.reference_rules import FILE, INSTALLER_FILE, MOUNT, RULES_BY_NAME, Rule
 
 # What the search leaves of a resource, an object's name or a field. Example: shop/till
 PLAIN_WORD = re.compile(r"[A-Za-z0-9._~/:@?-]+")
@@ -150,6 +150,11 @@ class References:
     def treated_as(self, treatment: Treatment) -> list[Reference]:
         """Return the references with this treatment."""
         return [reference for reference in self.found if reference.treatment == treatment]
+
+    @property
+    def installer_files(self) -> list[str]:
+        """The paths from which an installer would restore an old address."""
+        return sorted({reference.name for reference in self.found if reference.rule == INSTALLER_FILE})
 
     def edits_in(self, phase: str) -> list[Edit]:
         """Return the edits of one phase, in order."""

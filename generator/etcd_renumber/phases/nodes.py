@@ -15,6 +15,7 @@ from etcd_renumber.phases.shared_commands import (
     UNSTAGE_HOST_ENTRIES,
     annotate_node,
     stage_and_install,
+    stage_config,
 )
 
 UNPIN_FLANNEL = annotate_node("FLANNEL_ADDRESS", "null")
@@ -83,6 +84,7 @@ MOVE = replace(
 
 SWITCH_COMMANDS = (
     *stage_and_install("sed -E SERVER_SCRIPT DIR/FILE", "sed -E SCRIPT DIR/FILE"),
+    *stage_config("renumbered_backup_script", "cat"),
     Command("systemctl daemon-reload"),
     Command("systemctl restart kubelet"),
     annotate_node("FLANNEL_ADDRESS", '"{new}"'),

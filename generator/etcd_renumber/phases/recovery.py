@@ -40,6 +40,7 @@ REPAIR_FILES = (
     *stage_and_install(
         "sed -E FORMER_SCRIPT DIR/FILE",
         "renumbered_hosts_file /etc/hosts new",
+        f"renumbered_backup_script {ORIGINAL}",
         f"repaired_config ENDPOINT_KIND VIP_PREFIX {ORIGINAL}",
     ),
     *LOAD_CONFIG_FILES,

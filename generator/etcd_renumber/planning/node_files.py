@@ -48,7 +48,7 @@ class FileSelector:
         if file.kind == "kube-vip":
             has_vip = api and (api.old, file.path) in about.vips
             return self._with_moving_address(file.lines) if has_vip else ()
-        if file.kind in BALANCER_KINDS or (file.kind == "hosts" and mapping.hosts_file):
+        if file.kind in (*BALANCER_KINDS, "etcd-backup") or (file.kind == "hosts" and mapping.hosts_file):
             return self._with_moving_address(file.lines)
         return ()
 

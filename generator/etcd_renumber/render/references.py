@@ -8,7 +8,7 @@ from ipaddress import ip_address
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
-from etcd_renumber.model.reference_rules import FILE, MOUNT, rules_text
+from etcd_renumber.model.reference_rules import FILE, INSTALLER_FILE, MOUNT, rules_text
 from etcd_renumber.model.references import Edit, Reference
 from etcd_renumber.render.markdown import code, escape_cells, escape_text, join_names, verbatim
 
@@ -35,6 +35,8 @@ class ReferencesPage:
     rewritten: list[list[str]]
     services: list[list[str]]
     owned: list[tuple[str, str]]
+    installer_files: list[str]
+    installer_advice: str
     keeps_old_entries: bool
     unchanged: list[list[str]]
     unchecked: list[str]
@@ -86,10 +88,13 @@ def references_page(change: Change, steps: dict[str, list[int]]) -> ReferencesPa
         rewritten=escape_cells(rows),
         services=escape_cells(map(escape_text, (edit.name, edit.old, edit.new)) for edit in references.moved_services),
         owned=list(dict.fromkeys((_place(entry), escape_text(entry.owner)) for entry in changed if entry.owner)),
+        installer_files=[code(path) for path in references.installer_files],
+        installer_advice=escape_text(INSTALLER_FILE.advice),
         keeps_old_entries=keeps_old_entries,
         unchanged=escape_cells(
             [_place(entry), _field(entry), escape_text(entry.address), _why_unchanged(change, entry)]
             for entry in unchanged
+            if entry.rule != INSTALLER_FILE
         ),
         unchecked=[escape_text(text) for text in references.unchecked],
     )

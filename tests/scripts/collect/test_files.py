@@ -39,6 +39,14 @@ def comparable(host_facts: HostFacts) -> HostFacts:
     )
 
 
+@pytest.mark.parametrize("name", ["etcd-backup.sh", "backup_etcd.sh"])
+def test_a_backup_script_is_collected_without_its_secrets(host: FakeHost, name: str) -> None:
+    path = f"/usr/local/bin/kube-scripts/{name}"
+    host.write(path, f"ENDPOINTS='https://{OWN}:2379,https://{VIP}:2379' TOKEN={SECRET}\n")
+    (line,) = lines_by_file(host.host_facts())["etcd-backup", path]
+    assert OWN in line and VIP in line and SECRET not in line
+
+
 def test_the_fixture_has_the_facts_that_the_script_prints(tmp_path: Path) -> None:
     host = control_plane_node(tmp_path)
     address = MEMBERS["master2"]

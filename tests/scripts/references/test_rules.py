@@ -96,6 +96,8 @@ OBJECTS = [
 ]
 # The rule, the treatment, the path and its line.
 FILES = [
+    ("installer-file", "information", "/etc/kubernetes/kubeadm-config.yaml", f"advertiseAddress: {NODE}"),
+    ("backup-file", "information", "/etc/kubernetes/kubeadm-config.yaml.1234.2026-01-01@10:00:00~", NODE),
     ("firewall", "manual", "/etc/exports", f"/srv {SUBNET}(rw)"),
     ("firewall", "information", "/etc/hosts.allow", f"ALL: {NODE} {NEW_NODE}"),
     ("firewall", "manual", "/etc/exports.d/a", "/srv 192.168.100.0/255.255.255.0(rw) 192.168.0.0/16(ro)"),
@@ -167,7 +169,7 @@ def test_the_runbook_treats_each_case_by_its_rule(cluster):
 
 
 def test_the_plan_treats_each_case_by_its_rule(cluster):
-    only_on_host = {"kubeadm-configmap", *(rule for rule, *_ in FILES if not RULES_BY_NAME[rule].can_block)}
+    only_on_host = {"kubeadm-configmap", *(rule for rule, *_ in FILES if not RULES_BY_NAME[rule].advice)}
     planned = {(found.rule_name, found.treatment, found.name) for found in cluster.change.cluster.references.found}
     assert planned == {case for case in CASES if case[1] and case[0] not in only_on_host}
 

@@ -257,7 +257,6 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "Rook": ("rook-on-host-network", (fact("rook-on-host-network|rook/mon-a|worker1"),)),
     "Kube-OVN": ("kube-ovn-central", (fact("ovn-central|kube-system/ovn-central-0|master2"),)),
     "--bind-address": ("apiserver-binds-old-address", (api_flag("--bind-address=192.168.100.10"),)),
-    "kubelet's address": ("kubelet-binds-old-address", (fact("kubelet-address|192.168.100.20", "worker1"),)),
     "an API name in /etc/hosts": ("api-name-in-hosts-file", (*NAME_IN_HOSTS, key("hosts_file"))),
     "a path with a space": ("file-path-unsupported", (fact("refused-file|haproxy|/etc/haproxy/a b.cfg"),)),
     "nothing moves": ("nothing-to-change", (stay(*NODES), NO_NETWORKS, NO_API)),
@@ -286,6 +285,7 @@ REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
         "manifest-keeps-old-address",
         (files(pod("agent", "agent, '--to=192.168.100.20:514'"), *(f"{host}/manifests/agent.yaml" for host in MEMBERS)),
          )),
+    "kubelet's address": ("kubelet-binds-old-address", (fact("kubelet-address|192.168.100.20", "worker1"),)),
     "endpoint": ("endpoint-not-needed", (key("endpoint", "master2"),)),
 }  # fmt: skip
 

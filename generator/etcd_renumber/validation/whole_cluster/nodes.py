@@ -169,7 +169,8 @@ def _check_addresses_on_hosts(survey: NodeSurvey) -> Iterator[Problem]:
 def _check_listeners(survey: NodeSurvey) -> Iterator[Problem]:
     """Report programs that listen only on the old address.
 
-    Clients switch to a node's new address before its programs restart, so those must listen on all addresses.
+    Clients switch to a node's new address before its API server restarts, so that must listen on all addresses.
+    kubelet's clients follow the Node's address, which changes in the same restart as kubelet's listener.
     """
     cluster = survey.cluster
     if names := [
@@ -189,7 +190,8 @@ def _check_listeners(survey: NodeSurvey) -> Iterator[Problem]:
     if names := [node.name for node, about in survey.hosts if node.moves and about.kubelet_address == node.old]:
         fact = f"kubelet on {format_list(names)} listens only on its old address"
         hint = (
-            "this is not supported yet. Remove `address:` from kubelet's configuration file and --address from its "
-            "flags, and restart kubelet; pods keep running. Then collect the facts again"
+            "the runbook replaces it. From then on, kubelet does not answer on the old address, so update "
+            "monitoring that does not take the address from the Node"
         )
-        yield Problem(fact, host_facts_path(survey.mapping, names[0]), names[0], hint, code="kubelet-binds-old-address")
+        place = host_facts_path(survey.mapping, names[0])
+        yield Problem(fact, place, names[0], hint, "note", code="kubelet-binds-old-address")
