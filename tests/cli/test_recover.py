@@ -57,6 +57,12 @@ def test_the_other_members_are_found_in_etcds_data(environment: FakeEnvironment)
     assert (environment.folders[0] / "hosts/master3").is_dir() and environment.runs == []
 
 
+def test_a_missing_ca_key_is_announced_before_anything_runs(environment: FakeEnvironment) -> None:
+    environment.states = [MovedCluster(extra_facts={"master1": ("ca-key | elsewhere",)})]
+    assert environment.recover(MASTER, "--render-only") == 0
+    assert "[ca-key-not-on-host]" in environment.output
+
+
 def test_recover_writes_a_regular_change_folder(environment: FakeEnvironment) -> None:
     environment.states = [WITH_VIP]
     assert environment.recover(*(f"--host=admin@{moved(old)}" for old in NODES.values()), "--render-only") == 0

@@ -88,10 +88,24 @@ def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
     if mapping.recovers_objects:
         yield from _check_repair_is_complete(cluster)
         return
+    yield from _check_ca_keys(cluster)
     if mapping.hosts_file:
         yield from check_cloud_init_hosts_file(survey_of(cluster))
     # The cluster is down, so these must not prevent the repair. `recover` checks no_proxy again at the end.
     yield from (replace(problem, severity="warning") for problem in check_address_ranges(cluster))
+
+
+def _check_ca_keys(cluster: Cluster) -> Iterator[Problem]:
+    """Warn before the user agrees to a recovery that would stop for a signature."""
+    without_key = {name for name, about in host_facts_of(cluster).items() if not about.has_ca_key}
+    if names := [member.name for member in cluster.mapping.members if member.name in without_key and not member.stays]:
+        fact = f"the etcd CA key is not on {format_list(names)}, so `repair` stops until you have signed its requests"
+        hint = (
+            "to avoid that, copy the key beside the CA's certificate until the recovery is done: ca.key for ca.crt, or "
+            "ca-key.pem for ca.pem. KubeKey 4 keeps it as pki/root.key in its work directory"
+        )
+        place = host_facts_path(cluster.mapping, names[0])
+        yield Problem(fact, place, names[0], hint, "warning", code="ca-key-not-on-host")
 
 
 def _check_repair_is_complete(cluster: Cluster) -> Iterator[Problem]:
