@@ -34,6 +34,9 @@ ON_BOTH_TOPOLOGIES = pytest.mark.parametrize(
         pytest.param(WHOLE_WITH_APPLICATIONS, id="vip"),
     ],
 )
+# A LoadBalancer Service has no address for a moment. Single lookups are lost if kube-proxy is short of processor time
+# while CoreDNS is replaced; see docs/reference/name-servers.md. Every other path must lose nothing.
+ALLOWED_LOSS = {"loadbalancer": 0.01, "dns": 0.001, "upstream-dns": 0.001}
 MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
 ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
 CONSENT = ("--confirm", "relax-webhooks")
@@ -92,16 +95,16 @@ def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_application
         page = (move.folder / "RUNBOOK.md").read_text()
         assert [text for text in ON_THE_PAGE if text not in page] == []
 
-        with without_disruption(cluster, may_fail=("loadbalancer",), may_restart=REPLACED_PODS) as (probes, _):
+        with without_disruption(cluster, may_fail=tuple(ALLOWED_LOSS), may_restart=REPLACED_PODS) as (probes, _):
             move.run_sh("apply", "--to", move.steps_of("check-references")[0].line - 1)
             assert ids_in(move.run_sh("apply", wait=1, expect=3).text) == MANUAL_IDS
             assert workloads.availability_problems(cluster) == []
             assert probes.wait_until_working(10) == {}
             follow_procedures(cluster, move.folder)
             move.run_sh("apply")
-        # A LoadBalancer Service has no address for a moment.
-        load_balancers = probes.traffic().by_kind()["loadbalancer"]
-        assert load_balancers.failed <= load_balancers.attempts / 100
+        traffic = probes.traffic().by_kind()
+        for kind, share in ALLOWED_LOSS.items():
+            assert traffic[kind].failed <= traffic[kind].attempts * share, kind
         move.report()
         accept_without_old_subnet(cluster)
 

@@ -115,6 +115,10 @@ delete_dns_pod_once_replaced() {
 delete_dns_pod() {
   local name=$1
 
+  # That time is short, so kube-proxy must have finished adding the replacement.
+  if is_changing; then
+    sleep 5
+  fi
   run admin_api DELETE "$DNS_PODS/$name"
   # NetworkPolicies select the same label, so new queries must have gone elsewhere first.
   if is_changing; then
