@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=a2e173914a12559eabaf5379e219ad4a1cd63a5e115bee8ddf2f3c0650073487
+readonly LIBRARY_SHA256=31a53704ac2a18b4b77dccefa254d643a740ef3db0cc2e1425b53e9d9ef3a088
 if [[ $(sha256sum lib/*.sh lib/*/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 bf218e34d1c3
+this_change three-masters CHG-1042 d28831d36c81
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

@@ -9,6 +9,7 @@
 # the user has changed.
 
 readonly ASSIGNED_ADDRESS='/status/loadBalancer/ingress/*/ip'
+ASSIGNMENT_SECONDS=120
 
 # edit_object ACTION RESOURCE NAME FIELD OLD NEW
 edit_object() {
@@ -113,23 +114,55 @@ object_is_unreadable() {
 # assign_address NAME FIELD FROM TO
 assign_address() {
   local name=$1 field=$2 from=$3 to=$4
-  local goal="the Service $name has the address $to"
 
-  if is_allowed "edit:services/$name"; then
+  if is_allowed "edit:services/$name" && ! service_has_address "$name" "$to"; then
     blocking_reference "edit:services/$name" "the Service $name does not get $to"
-    return 0
-  elif [[ $field != - ]]; then
-    patch_if_needed replace services "$name" "$field" "$from" "$to"
-    wait_for 120 "$goal" service_has_address "$name" "$to"
-    return 0
+    remember "$(marker_of kept "$name" "$from")" "$from"
+    # MetalLB takes the address from a Service whose request it cannot meet.
+    request_address "$name" "$field" "$to" "$from"
+    passes_within "$ASSIGNMENT_SECONDS" service_has_address "$name" "$from" || show_warning
+    remove_temporary_request "$name" "$field" "$to" "$from"
+  else
+    request_address "$@"
+    wait_for "$ASSIGNMENT_SECONDS" "the Service $name has the address $to" \
+      service_has_address "$name" "$to"
+    remove_temporary_request "$@"
+    forget "$(marker_of kept "$name" "$from")"
   fi
-  # A Service keeps its address for as long as a pool contains it, so the request can be removed.
-  if ! service_has_address "$name" "$to" ||
+}
+
+# request_address NAME FIELD FROM TO
+request_address() {
+  local name=$1 field=$2 from=$3 to=$4
+
+  if [[ $field != - ]]; then
+    patch_if_needed replace services "$name" "$field" "$from" "$to"
+  elif ! service_has_address "$name" "$to" ||
     needs_patch replace services "$name" /spec/loadBalancerIP "$from" "$to"; then
     patch_if_needed set services "$name" /spec/loadBalancerIP "$from" "$to"
   fi
-  wait_for 120 "$goal" service_has_address "$name" "$to"
-  patch_if_needed unset services "$name" /spec/loadBalancerIP "$from" "$to"
+}
+
+# remove_temporary_request NAME FIELD FROM TO
+# A Service keeps its address for as long as a pool contains it.
+remove_temporary_request() {
+  if [[ $2 == - ]]; then
+    patch_if_needed unset services "$1" /spec/loadBalancerIP "$3" "$4"
+  fi
+}
+
+# no_service_keeps NAME=ADDRESS...
+# MetalLB would give such a Service an arbitrary address if its range were removed.
+no_service_keeps() {
+  local pair
+
+  for pair in "$@"; do
+    if is_remembered "$(marker_of kept "${pair%=*}" "${pair#*=}")"; then
+      note "WARNING: the range of ${pair#*=} stays in its pool, because the Service ${pair%=*}" \
+        'keeps that address. [range-kept]'
+      return 1
+    fi
+  done
 }
 
 # service_has_address NAME ADDRESS
@@ -158,12 +191,7 @@ require_unused_service_address() {
   if contains_word "$address" "${NEW_ADDRESS[@]}" || service_has_address "$name" "$address"; then
     return 0
   fi
-  solicit_neighbour "$address"
-  if [[ $(port_state "$address" 1) == open ]] || is_neighbour "$address"; then
-    problem address-in-use "a machine answers on $address, the new address of the Service $name"
-    hint 'Free that address. If this is only a router with proxy ARP, add --confirm.'
-    refuse_unless_confirmed
-  fi
+  require_address_unused "$address" "the Service $name"
 }
 
 # ----------------------------------------------------------------------------------- preconditions
@@ -179,28 +207,21 @@ require_editable_objects() {
 }
 
 # is_editable RESOURCE NAME
-# The API server calls its webhooks for a dry run too.
+# An object that has been deleted needs no edit.
 is_editable() {
   local resource=$1 name=$2
-  local cause found
+  local found
 
-  if kubectl_on patch "$resource" "$name" --type=merge --patch='{}' --dry-run=server \
-    >/dev/null; then
+  if kubectl_is_admitted 20 "an edit of $resource $name" patch "$resource/${name#*/}" \
+    --namespace="$(namespace_of "$name")" --type=merge --patch='{}'; then
     return 0
   fi
-  cause=$(request_error)
-  if found=$(kubectl_on get "$resource" "$name" --ignore-not-found --output=name) &&
-    [[ -z $found ]]; then
-    return 0
-  fi
-  problem object-not-editable "the API rejects an edit of $resource $name$cause"
-  hint 'If a webhook is named, check its pods and its rules.'
-  return 1
+  found=$(kubectl_on get "$resource" "$name" --ignore-not-found --output=name) && [[ -z $found ]]
 }
 
 # require_listening_endpoint RESOURCE NAME FIELD OLD NEW
 require_listening_endpoint() {
-  local resource=$1 name=$2 field=$3 old=$4 new=$5
+  local resource=$1 name=$2 field=$3 new=$5
   local id=listener:$resource/$name
   local endpoint_ports port protocol
 
@@ -216,11 +237,7 @@ require_listening_endpoint() {
       continue
     elif [[ $protocol != TCP ]]; then
       blocking_reference "$id" "port $port/$protocol of $resource $name cannot be tested on $new"
-    elif [[ $(port_state "$new" "$port") == open ]]; then
-      continue
-    elif [[ $RECOVERS == no && $(port_state "$old" "$port") == refused ]]; then
-      note "WARNING: port $port of $resource $name does not answer on $old either. [endpoint-dead]"
-    else
+    elif [[ $(port_state "$new" "$port") != open ]]; then
       blocking_reference "$id" "the server of $resource $name does not answer on $new, port $port"
     fi
   done <<<"$endpoint_ports"

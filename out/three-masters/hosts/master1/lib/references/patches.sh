@@ -7,12 +7,9 @@
 # kubectl_on VERB RESOURCE NAME [OPTION...]
 kubectl_on() {
   local verb=$1 resource=$2 name=$3
-  local namespace=default
-  local messages
+  local namespace messages
 
-  if [[ $name == */* ]]; then
-    namespace=${name%/*}
-  fi
+  namespace=$(namespace_of "$name")
   if ! messages=$(
     kubectl "${ADMIN_OPTIONS[@]}" "$verb" "$resource/${name#*/}" --namespace="$namespace" \
       "${@:4}" 2>&1 >&3 9>&-
@@ -20,6 +17,15 @@ kubectl_on() {
     record_request_error "$(cause_of_kubectl_failure <<<"$messages")"
     return 1
   fi 3>&1
+}
+
+# namespace_of NAME
+namespace_of() {
+  if [[ $1 == */* ]]; then
+    printf '%s\n' "${1%/*}"
+  else
+    printf '%s\n' default
+  fi
 }
 
 # object_fields RESOURCE NAME

@@ -39,9 +39,10 @@ require_service_clients_confirmed() {
     fi
   done <<<"$found_references"
   if [[ -n $waiting ]]; then
-    problem service-clients-remain "these use a Service's address that the next step ends:$waiting"
-    hint "Give them the Service's name instead. Or add --confirm, and give them its new address" \
-      'directly after narrow-objects.'
+    problem service-clients-remain 'narrow-objects will change the address of a LoadBalancer' \
+      "Service, and these still contain the old one:$waiting"
+    hint "Replace it with the Service's name. Or add --confirm, and replace it with the new" \
+      'address directly after narrow-objects.'
     refuse_unless_confirmed
   fi
 }

@@ -98,18 +98,35 @@ rename_dns_pod_label() {
 # delete_dns_pod_once_replaced NAME HASH
 delete_dns_pod_once_replaced() {
   local name=$1 hash=$2
-  local deadline=$(($(uptime_seconds) + DNS_POD_SECONDS))
 
-  while is_changing && ! dns_pod_can_go "$name"; do
-    if (($(uptime_seconds) >= deadline)); then
-      rename_dns_pod_label "$name" "$DETACHED_LABEL" pod-template-hash "$hash"
-      problem_text="the DNS pod $name was kept: after $DNS_POD_SECONDS s, $problem_text"
-      fail 5
-    fi
-    sleep 0.7
-  done
-  run admin_api DELETE "$DNS_PODS/$name"
+  if is_changing && ! passes_within "$DNS_POD_SECONDS" dns_pod_can_go "$name"; then
+    rename_dns_pod_label "$name" "$DETACHED_LABEL" pod-template-hash "$hash"
+    problem_text="the DNS pod $name was kept: after $DNS_POD_SECONDS s, $problem_text"
+    fail 5
+  fi
+  delete_dns_pod "$name"
   wait_for "$DNS_POD_SECONDS" "the replacement of $name is ready" new_dns_pod_is_ready
+}
+
+# delete_dns_pod NAME
+# kube-proxy keeps the conntrack entries of a terminating pod until kubelet reports its end. A query
+# that reuses a source port follows such an entry and is lost. So the pod leaves the Service while
+# it still answers, during CoreDNS's "lameduck" time.
+delete_dns_pod() {
+  local name=$1
+
+  # That time is short, so kube-proxy must have finished adding the replacement.
+  if is_changing; then
+    sleep 5
+  fi
+  run admin_api DELETE "$DNS_PODS/$name"
+  # NetworkPolicies select the same label, so new queries must have gone elsewhere first.
+  if is_changing; then
+    sleep 1
+  fi
+  # Without "lameduck", the pod may be gone already.
+  run_and_ignore_failure admin_api PATCH "$DNS_PODS/$name" \
+    '{"metadata":{"labels":{"k8s-app":null}}}'
 }
 
 # dns_pod_can_go NAME

@@ -41,6 +41,7 @@ repair_config_files() {
   finish_interrupted_overwrite
   require_known_configs
   repair_hosts_file
+  stage_backup_scripts new
   for kind in haproxy nginx keepalived kube-vip; do
     while IFS= read -r file; do
       stage_config "$file" repaired_config "$kind" "$prefix"
@@ -82,7 +83,7 @@ restore_config_files() {
   remember config-files reviewed
   while IFS= read -r file; do
     stage_original "$file"
-  done < <(config_files hosts haproxy nginx keepalived kube-vip)
+  done < <(config_files hosts etcd-backup haproxy nginx keepalived kube-vip)
   install_and_load_config_files
   forget hosts-file-repaired
 }

@@ -40,10 +40,10 @@ require_address_removed() {
   fi
 }
 
-# require_address_unused ADDRESS
-# Refuses if another machine answers on the address that this host is going to get.
+# require_address_unused ADDRESS [OWNER]
+# Refuses if another machine answers on the address that this host, or OWNER, is going to get.
 require_address_unused() {
-  local address=$1
+  local address=$1 owner=${2:-this host}
   local state
 
   if has_address "$address"; then
@@ -52,7 +52,7 @@ require_address_unused() {
   solicit_neighbour "$address"
   state=$(port_state "$address" "${PEER_PORT:-$KUBELET_PORT}")
   if [[ $state == open ]] || is_neighbour "$address"; then
-    problem address-in-use "another machine answers on $address, the new address of this host"
+    problem address-in-use "another machine answers on $address, the new address of $owner"
     hint 'Choose a free address. If this is only a router with proxy ARP, add --confirm.'
     refuse_unless_confirmed
   elif [[ $state == refused ]]; then

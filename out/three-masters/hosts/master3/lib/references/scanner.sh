@@ -117,6 +117,7 @@ readonly AWK_RULES='
       required_state[column[1]] = column[7]
       meaning[column[1]] = column[8]
       category[column[1]] = column[9]
+      has_advice[column[1]] = column[10] != ""
       covers_resource[column[1]] = (column[4] column[5] column[6] column[7]) == ".*.*.any"
     }
     if (!rule_count) exit 2

@@ -1,0 +1,23 @@
+# shellcheck shell=bash
+# The scripts with which an installer's timer takes snapshots of etcd.
+
+# stage_backup_scripts DIRECTION
+stage_backup_scripts() {
+  local direction=$1
+  local file
+
+  while IFS= read -r file; do
+    require_known_configs
+    if [[ $direction == new ]]; then
+      stage_config "$file" renumbered_backup_script
+    else
+      stage_config "$file" cat
+    fi
+  done < <(config_files etcd-backup)
+}
+
+# renumbered_backup_script FILE
+renumbered_backup_script() {
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_addresses "$(unnamed_pairs new)" '{ print renumber($0) }' "$1"
+}
