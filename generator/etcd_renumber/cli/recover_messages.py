@@ -92,6 +92,6 @@ def worker_repair_commands(node: MissingNode, moves: Mapping[Address, Address], 
     if replacements:
         # "t" ends the script after a replacement, because a new address may be another node's old one.
         script = "; t; ".join(rf"s/\b{re.escape(str(old))}\b/{new}/" for old, new in replacements.items())
-        yield f"files=$(sudo ls {' '.join(WORKER_FILES)} 2>/dev/null)"
+        yield f"files=$(sudo ls {' '.join(WORKER_FILES)} 2>/dev/null || true)"
         yield f'sudo sed -i.old "{script}" $files'
     yield "sudo reboot"
