@@ -190,9 +190,7 @@ class NodeRepair:
     def _repair(self, recovery: Recovery, survey: RecoverySurvey) -> int:
         """Run the steps before the final checks, and return the exit status of run.sh."""
         self.session.applied.append(recovery)
-        exit_status = self.session.run_with_consent(
-            recovery, survey, 1, recovery.first_check - 1, *self.session.overrides.options_for(recovery)
-        )
+        exit_status = self.session.run_with_consent(recovery, survey, 1, recovery.first_check - 1)
         # The user needs a working kubectl even if a later recovery fails or is declined.
         if exit_status == 0:
             self._update_kubeconfig(survey, recovery.api_moves)
@@ -254,7 +252,6 @@ class NodeRepair:
         for recovery in self.session.applied:
             # A worker that is not in an earlier recovery may have a member's old address. The last one checks that.
             options = [] if recovery is self.session.applied[-1] else ["--allow-reference", "hosts"]
-            options += self.session.overrides.options_for(recovery)
             exit_status = self.session.run_with_consent(
                 recovery, survey, recovery.first_check, recovery.last_step - 1, *options
             )

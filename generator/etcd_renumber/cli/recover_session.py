@@ -71,16 +71,16 @@ class Session:
         command = shlex.join([*run_sh_command(recovery, survey), *self.overrides.options_for(recovery)])
         print_text(f"next: read {recovery.folder}/RUNBOOK.md, then run {command}")
 
-    def run_steps(self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int) -> int:
+    def run_steps(self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         """Run these steps with the operator's overrides, and return the exit status of run.sh."""
-        return _run_steps(recovery, survey, first, last, *self.overrides.options_for(recovery))
+        return _run_steps(recovery, survey, first, last, *options, *self.overrides.options_for(recovery))
 
     def run_with_consent(self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         """Run these steps. If one stops because a webhook is down, ask whether to relax it, and continue."""
-        exit_status = _run_steps(recovery, survey, first, last, *options)
+        exit_status = self.run_steps(recovery, survey, first, last, *options)
         step = step_that_needs_consent(recovery) if exit_status == EXIT_NOT_READY else None
         if step and self.questions.consents_to_relax_webhooks():
-            return _run_steps(recovery, survey, step, last, *options, "--confirm", str(step))
+            return self.run_steps(recovery, survey, step, last, *options, "--confirm", str(step))
         return exit_status
 
     def confirm(self, question: str) -> None:
