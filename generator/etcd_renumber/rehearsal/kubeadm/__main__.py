@@ -7,6 +7,7 @@ import signal
 import sys
 import threading
 from enum import Enum
+from pathlib import Path
 from typing import Annotated, cast
 
 import typer
@@ -16,6 +17,7 @@ from etcd_renumber.rehearsal.kubeadm import acceptance, bring_up, holder, manual
 from etcd_renumber.rehearsal.kubeadm import spec as specs
 from etcd_renumber.rehearsal.kubeadm.applications import layout, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.external_addons import addon_problems
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.probes import Probes
@@ -50,6 +52,8 @@ def up(
     etcd_service: Annotated[bool, typer.Option(help="Run etcd as a systemd service.")] = False,
     docker: Annotated[bool, typer.Option(help="Use Docker instead of containerd.")] = False,
     applications: Applications = False,
+    network_plugin: Annotated[Path | None, typer.Option(help="An add-on's directory that replaces flannel.")] = None,
+    addon: Annotated[list[Path] | None, typer.Option(help="A directory with image archives and manifests.")] = None,
     name: Name = "cluster",
 ) -> None:
     """Start a cluster. It runs until `down`."""
@@ -62,6 +66,8 @@ def up(
         etcd_service=etcd_service,
         docker=docker,
         applications=applications,
+        network_plugin=str(network_plugin.resolve()) if network_plugin else "",
+        addons=tuple(str(directory.resolve()) for directory in addon or ()),
         new_vip="192.168.110.5" if endpoint.value == "vip" else "",
     )
     _check(spec)
@@ -74,7 +80,7 @@ def up(
 
 
 def _check(spec: ClusterSpec) -> None:
-    problems = []
+    problems = addon_problems(spec)
     if spec.version not in releases.versions():
         hint = f"choose one of {', '.join(releases.versions())}"
         problems.append(

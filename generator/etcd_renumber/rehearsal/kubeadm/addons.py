@@ -17,10 +17,9 @@ PROBE_DIRECTORY = "/var/lib/lab-probe"
 
 def manifests(spec: ClusterSpec, with_dns: bool) -> str:
     """Return everything to apply after `kubeadm init`."""
-    documents = [
-        render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))),
-        render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY),
-    ]
+    documents = [render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY)]
+    if not spec.network_plugin:
+        documents.insert(0, render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))))
     if with_dns:
         documents.append(render("coredns", upstream="forward . /etc/resolv.conf" if spec.applications else ""))
     return "---\n".join(documents)

@@ -29,6 +29,7 @@ from etcd_renumber.rehearsal.kubeadm import (
 from etcd_renumber.rehearsal.kubeadm import spec as specs
 from etcd_renumber.rehearsal.kubeadm.applications import host_services, layout, metallb, webhook, workloads
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.external_addons import addon_problems
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import programs_for
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
@@ -52,7 +53,7 @@ def running_cluster(
     def report_with_time(line: str) -> None:
         report(f"{time.monotonic() - began:6.1f} s  {line}")
 
-    if problems := layout.topology_problems(spec):
+    if problems := layout.topology_problems(spec) + addon_problems(spec):
         raise Refused(*problems)
     requirements.check()
     programs = programs_for(spec, report_with_time)
@@ -135,7 +136,7 @@ def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
     cluster.workstation.authorize(machine, str(node.old))
     if spec.etcd_service and node in spec.etcd_hosts:
         return
-    _write(machine, files.runtime(cluster.programs.pause, spec.docker) | files.kubelet(spec))
+    _write(machine, files.runtime(cluster.programs.pause, spec) | files.kubelet(spec))
     machine.enable("containerd")
     machine.enable("kubelet", files.kubelet_unit_directory(spec))
     if spec.endpoint == "vip" and node in spec.nodes:
@@ -148,7 +149,7 @@ def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
 
 def _boot(cluster: LabCluster) -> None:
     builder = cluster.machine(HostSpec("lab_builder"), len(cluster.hosts) + 1)
-    images = store.cached_store(builder, cluster.programs, cluster.spec.docker, cluster.report)
+    images = store.cached_store(builder, cluster.programs, cluster.spec, cluster.report)
     store.distribute(images, cluster.hosts.values(), cluster.spec.docker)
     cluster.gateway.up()
     cluster.boot(cluster.hosts)
@@ -168,6 +169,9 @@ def _bootstrap(cluster: LabCluster) -> None:
     cluster.report(f"{first.name}: kubeadm init")
     options = ["--upload-certs"] if programs.has_dns else ["--upload-certs", "--skip-phases=addon/coredns"]
     cluster.kubeadm("init", cluster[first.name], configs.init(spec, programs.etcd_tag), *options)
+    for manifest in programs.addons.manifests:
+        # A large CustomResourceDefinition does not fit into the annotation that a client-side apply writes.
+        cluster.kubectl_or_fail("apply", "--server-side", "--filename=-", stdin=manifest.read_text(encoding="utf-8"))
     cluster.apply(addons.manifests(spec, programs.has_dns))
     if programs.has_dns and (others or spec.workers):
         patch = f"--patch={addons.coredns_on_two_nodes()}"

@@ -10,7 +10,6 @@ from etcd_renumber.rehearsal.kubeadm.addons import PROBE_DIRECTORY
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from etcd_renumber.rehearsal.lab.kubelet_drop_in import KUBEADM_DROP_IN
 
-CNI_PLUGINS = "/usr/lib/cni"
 ADMIN_UNITS = "/etc/systemd/system"
 KUBELET = """[Unit]
 Description=kubelet: The Kubernetes Node Agent
@@ -88,18 +87,24 @@ def hosts(names: Mapping[str, str]) -> str:
     return "".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **names}.items())
 
 
-def runtime(pause: str, docker: bool) -> dict[str, str]:
+def runtime(pause: str, spec: ClusterSpec) -> dict[str, str]:
     """Return the container runtime's files by path. `pause` is the sandbox image."""
     texts = {
         f"{ADMIN_UNITS}/containerd.service.d/lab.conf": CONTAINERD_DROP_IN,
-        "/etc/containerd/config.toml": CONTAINERD.format(pause=pause, cni=CNI_PLUGINS),
+        "/etc/containerd/config.toml": CONTAINERD.format(pause=pause, cni=_cni_directory(spec)),
         "/etc/crictl.yaml": f"runtime-endpoint: {configs.SOCKET}\n",
-        "/etc/cni/net.d/10-flannel.conflist": json.dumps(CNI, indent=2) + "\n",
     }
-    if docker:
+    if not spec.network_plugin:
+        texts["/etc/cni/net.d/10-flannel.conflist"] = json.dumps(CNI, indent=2) + "\n"
+    if spec.docker:
         texts[f"{ADMIN_UNITS}/docker.service.d/lab.conf"] = DOCKER_DROP_IN
         texts["/etc/docker/daemon.json"] = json.dumps(DOCKER, indent=2) + "\n"
     return texts
+
+
+def _cni_directory(spec: ClusterSpec) -> str:
+    """Return where an add-on installs its CNI programs, or where Debian's are."""
+    return "/opt/cni/bin" if spec.network_plugin else "/usr/lib/cni"
 
 
 def kubelet_unit_directory(spec: ClusterSpec) -> str:
@@ -110,7 +115,7 @@ def kubelet_unit_directory(spec: ClusterSpec) -> str:
 def kubelet(spec: ClusterSpec) -> dict[str, str]:
     """Return kubelet's unit and its environment file, by path."""
     units = kubelet_unit_directory(spec)
-    extra_arguments = f"--cni-bin-dir={CNI_PLUGINS}" if spec.docker else ""
+    extra_arguments = f"--cni-bin-dir={_cni_directory(spec)}" if spec.docker else ""
     return {
         f"{units}/kubelet.service": KUBELET,
         f"{units}/kubelet.service.d/10-kubeadm.conf": KUBEADM_DROP_IN,

@@ -14,6 +14,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.binaries import etcd_choice, etcd_download, go_build
 from etcd_renumber.rehearsal.kubeadm import releases
 from etcd_renumber.rehearsal.kubeadm.configs import REPOSITORY
+from etcd_renumber.rehearsal.kubeadm.external_addons import AddonFiles, addon_files
 from etcd_renumber.rehearsal.kubeadm.node_image import NodeImage, node_image
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
@@ -37,6 +38,7 @@ class Programs:
     etcd_tag: str
     images: Mapping[str, Mapping[str, Path]]
     pause: str
+    addons: AddonFiles
 
     @property
     def has_dns(self) -> bool:
@@ -49,6 +51,7 @@ class Programs:
         lines = [self.node_image.directory.name]
         for ref, programs in self.images.items():
             lines += [f"{ref} {name} {file} {file.stat().st_size}" for name, file in programs.items()]
+        lines += [f"{file} {file.stat().st_size} {file.stat().st_mtime_ns}" for file in self.addons.archives]
         return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:12]
 
 
@@ -94,7 +97,7 @@ def _programs(spec: ClusterSpec, report: Callable[[str], None], image: Future[No
         on_nodes["/usr/libexec/lab-name-server"] = releases.coredns(report) / "coredns"
         metallb = go_build.ensure_built("metallb", report)
         images |= {ref: {name: metallb / name} for name, ref in METALLB_IMAGES.items()}
-    return Programs(image.result(), on_nodes, etcd, etcd_tag, images, refs["pause"])
+    return Programs(image.result(), on_nodes, etcd, etcd_tag, images, refs["pause"], addon_files(spec))
 
 
 def component(ref: str) -> str:

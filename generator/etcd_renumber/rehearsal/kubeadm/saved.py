@@ -34,6 +34,8 @@ def name_of(cluster: spec.ClusterSpec, programs: Programs) -> str:
     for path in sorted(HERE.rglob("*")):
         if path.suffix in (".py", ".sh", ".yaml"):
             checksum.update(path.read_bytes())
+    for manifest in programs.addons.manifests:
+        checksum.update(manifest.read_bytes())
     return f"cluster-{checksum.hexdigest()[:12]}"
 
 

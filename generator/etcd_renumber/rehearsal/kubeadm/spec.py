@@ -68,6 +68,8 @@ class ClusterSpec:
 
     `applications` adds MetalLB, an admission webhook, a name server and workloads that depend on the nodes' addresses.
 
+    `addons` are directories with image archives and manifests. `network_plugin` is one that replaces flannel.
+
     `arguments` maps a component ("etcd", "kube-apiserver", "kubelet" and so on) to further flags, without dashes.
     `etcd` is a minor version such as "3.6". `docker` replaces containerd and needs a version before 1.24.
     """
@@ -90,6 +92,8 @@ class ClusterSpec:
     docker: bool = False
     new_vip: str = ""
     applications: bool = False
+    network_plugin: str = ""
+    addons: tuple[str, ...] = ()
 
     @property
     def members(self) -> tuple[NodeSpec, ...]:
@@ -209,4 +213,5 @@ def from_json(text: str) -> ClusterSpec:
     fields = json.loads(text)
     for key in NODE_FIELDS:
         fields[key] = tuple(NodeSpec(n["name"], ip_address(n["old"]), ip_address(n["new"])) for n in fields[key])
+    fields["addons"] = tuple(fields["addons"])
     return ClusterSpec(**fields)

@@ -12,6 +12,7 @@ from etcd_renumber.rehearsal.binaries.container_images import image
 from etcd_renumber.rehearsal.kubeadm import cache, files
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.programs import Programs, component
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
 # These programs are statically linked and run no other program.
 SELF_CONTAINED = ("pause", "probe", "controller", "speaker")
@@ -22,19 +23,19 @@ def directory_on_node(docker: bool) -> str:
     return "/var/lib/docker" if docker else "/var/lib/containerd"
 
 
-def cached_store(builder: Machine, programs: Programs, docker: bool, report: Callable[[str], None]) -> Path:
+def cached_store(builder: Machine, programs: Programs, spec: ClusterSpec, report: Callable[[str], None]) -> Path:
     """Return the directory in the cache. If it is missing, boot the spare node `builder` to create it."""
 
     def fill(directory: Path) -> None:
         report("importing container images (once)")
-        for path, text in files.runtime(programs.pause, docker).items():
+        for path, text in files.runtime(programs.pause, spec).items():
             builder.write_text(path, text)
         # Docker waits for a configured network.
         builder.add_address("192.0.2.1/32")
         builder.up()
-        _import_images(builder, programs, docker)
+        _import_images(builder, programs, spec.docker)
         builder.down()
-        _copy(builder.path(directory_on_node(docker)), directory)
+        _copy(builder.path(directory_on_node(spec.docker)), directory)
         shutil.rmtree(builder.directory)
 
     return cache.entry(f"images-{programs.key}", fill)
@@ -60,6 +61,8 @@ def _import_images(builder: Machine, programs: Programs, docker: bool) -> None:
         for ref, contents in programs.images.items():
             extra_files = {} if component(ref) in SELF_CONTAINED else userland
             builder.pipe(image(contents, ref, Path(scratch) / "image.tar", files=extra_files), load)
+    for archive in programs.addons.archives:
+        builder.pipe(archive, load)
     builder.run_or_fail(["systemctl", "stop", service])
 
 
