@@ -131,13 +131,11 @@ print_daemon_sets() {
   # shellcheck disable=SC2016 # These are awk variables.
   local filter='
     BEGIN {
-      known = "app=flannel k8s-app=flannel k8s-app=canal k8s-app=calico-node k8s-app=cilium"
-      known = known " component=antrea-agent k8s-app=kube-router app=kube-ovn-cni name=weave-net"
+      known = "'$PLUGIN_LABELS'"
       label_count = split(known " k8s-app=kube-proxy", labels, " ")
       # Only these flags and variables are printed with their values. Example: --iface=eth0
       flags = "^--?(iface[a-z-]*|public-ip(v6)?|proxy-mode|nodeport-addresses)(=|$)"
-      variables = "^(FLANNELD_(IFACE[A-Z_]*|PUBLIC_IP(V6)?)|IP6?(_AUTODETECTION_METHOD)?"
-      variables = variables "|CALICO_NETWORKING_BACKEND|KUBERNETES_SERVICE_HOST|(vip_)?address)$"
+      variables = "^('$PLUGIN_VARIABLES'|KUBERNETES_SERVICE_HOST|(vip_)?address)$"
     }
 
     function known_label(n, json) {

@@ -2,14 +2,14 @@
 # Several managers can be installed. Only the files of the one that configures an interface count.
 
 print_network_configuration() {
+  local pod_device="^(kube-ipvs0|nodelocaldns|cni0|docker0|$PLUGIN_DEVICES)\$"
   local listing index interface
 
   listing=$(ip -o address show scope global) || return
   while read -r index interface; do
-    case $interface in
-      '' | kube-ipvs0 | nodelocaldns | flannel* | cni0 | docker0 | tunl0 | *.calico | cilium_*) ;;
-      *) print_interface_configuration "${index%:}" "$interface" ;;
-    esac
+    if [[ -n $interface && ! $interface =~ $pod_device ]]; then
+      print_interface_configuration "${index%:}" "$interface"
+    fi
   done < <(awk '!seen[$2]++ { print $1, $2 }' <<<"$listing")
 }
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import ApiAddress, NameServer, Network
-from etcd_renumber.model.nodes import ConfigFile, Node
+from etcd_renumber.model.nodes import ConfigFile, Node, PluginSetup
 from tests.support.references import with_references
 from tests.support.whole_cluster import (
     CHECKSUM,
@@ -42,14 +42,14 @@ NGINX = ConfigFile("nginx", "/etc/nginx/nginx.conf", CHECKSUM, ("server 192.168.
 UNICAST = ConfigFile("keepalived", "/etc/keepalived/keepalived.conf", CHECKSUM, ("unicast_src_ip 192.168.100.10",))
 KUBE_VIP = ConfigFile("kube-vip", "/etc/kubernetes/manifests/kube-vip.yaml", CHECKSUM, ("value: 192.168.100.5",))
 
-CALICO = replace(FLANNEL, plugin="calico", plugin_selector="k8s-app=calico-node", flannel_takes_annotation=False)
-CILIUM = replace(CALICO, plugin="cilium", plugin_selector="k8s-app=cilium", kube_proxy_mode="")
+CALICO = replace(FLANNEL, plugin="calico", plugin_selector="k8s-app=calico-node", plugin_setup=PluginSetup("VXLAN"))
+CILIUM = replace(FLANNEL, plugin="cilium", plugin_selector="k8s-app=cilium", kube_proxy_mode="")
 
 
 def one_member_with_addons(tmp: Path) -> Change:
     addons = replace(
         CALICO,
-        calico_operator=True,
+        plugin_setup=PluginSetup("IPIP", "operator"),
         kube_proxy_mode="nftables",
         limits_node_ports=True,
         server_tls_bootstrap=True,
@@ -59,7 +59,7 @@ def one_member_with_addons(tmp: Path) -> Change:
 
 
 def by_hand(tmp: Path) -> Change:
-    addons = replace(FLANNEL, flannel_takes_annotation=False, external_endpoint=True)
+    addons = replace(FLANNEL, plugin_setup=PluginSetup(switches_late=True), external_endpoint=True)
     keys = {"api_address": VIP, "host_network": "manual", "objects": "list", "hosts_file": False}
     return plan_move(tmp, masters(1), workers(2), addons, **keys)
 

@@ -25,7 +25,6 @@ NETWORK = Network(ip_network("192.168.100.0/24"), ip_network("192.168.110.0/24")
 FLANNEL = Addons(
     plugin="flannel",
     plugin_selector="app=flannel",
-    flannel_takes_annotation=True,
     kube_proxy_mode="iptables",
     service_address=ip_address("10.96.0.1"),
 )

@@ -33,6 +33,7 @@ from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.reference_rules import rules_text
+from etcd_renumber.plugins.registry import PLUGIN_DEVICES, PLUGIN_VARIABLES, PLUGINS_BY_LABEL
 
 SCRIPT = "collect.sh"
 CA = "pki/etcd/ca.crt"
@@ -388,4 +389,9 @@ def collect_script_text() -> str:
     """Return the text of collect.sh, which is joined from the files in templates/collect/."""
     parts = [*(f"collect/{part}.sh" for part in SCRIPT_PARTS), *LIBRARY_PARTS]
     rules = f"reference_rules() {{\n  cat <<'END'\n{rules_text()}END\n}}\n"
-    return "\n".join([*map(template, parts), rules, SCRIPT_END])
+    plugins = (
+        f"readonly PLUGIN_LABELS='{' '.join(PLUGINS_BY_LABEL)}'\n"
+        f"readonly PLUGIN_DEVICES='{PLUGIN_DEVICES}'\n"
+        f"readonly PLUGIN_VARIABLES='{PLUGIN_VARIABLES}'\n"
+    )
+    return "\n".join([*map(template, parts), rules, plugins, SCRIPT_END])

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.model.method import InBatches, Phase
-from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects
+from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects, pod_paths
 from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
@@ -28,10 +28,12 @@ WHOLE_CLUSTER = replace(
         InBatches((endpoint.SWITCH_VRRP,), disruptive=True),
         nodes.CLUSTER,
         nodes.CHECK_CONFIGMAPS,
+        InBatches((pod_paths.KEEP,)),
         InBatches(
             (nodes.MOVE, nodes.SWITCH), disruptive=True, workers_first=lambda topology: topology.single_api_server
         ),
         addons.APPROVE_CERTIFICATES,
+        InBatches((pod_paths.RELEASE,)),
         objects.SWITCH,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
         name_servers.RESTART_DNS,

@@ -27,8 +27,10 @@ class Command:
     required: bool = False
     when: Condition = always
     members_only: bool = False
+    placeholders: tuple[tuple[str, str], ...] = ()  # further ones, which only this pattern has
 
 
+KUBECTL = "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=20s"
 ABSOLUTE_PATH = r"(?:/[^\t/]+)+"
 WORD = r"[^\t/]+"
 ADDRESS = r"[0-9a-f.:]+"
@@ -57,17 +59,6 @@ PLACEHOLDERS = {
     ),
     "ADD_NODE_IP": r's#\^\(KUBELET_KUBEADM_ARGS="\[\^"\]\*\)"#\\1 --node-ip={new}"#',
     "REMOVE_NODE_IP": r's# --node-ip={old_in_sed}"#"#',
-    "FLANNEL_ADDRESS": r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)",
-    "FLANNEL_DEVICE": r"flannel[^\t/]*",
-    "CALICO_ADDRESS": r"projectcalico\.org/IPv[46]Address",
-    "CALICO_METHOD": r"IP6?_AUTODETECTION_METHOD(?:=[^\t]+|-)",
-    "OPERATOR_METHOD": (
-        r'\[\{"op":"add","path":"/spec/calicoNetwork/nodeAddressAutodetectionV[46]","value":(?:null|\{[^{}\t]*\})\}\]'
-    ),
-    "FELIX": r"felixconfigurations\.(?:crd\.)?projectcalico\.org",
-    "TUNNEL_SOURCES": (
-        r'\{"metadata":\{"resourceVersion":"[0-9]+"\},"spec":\{"externalNodesList":(?:null|\[["0-9a-fA-F.:/,]+\])\}\}'
-    ),
     "KUBERNETES_ENDPOINTS": (
         r'\{"endpoints":\[(?:\{"addresses":\["[0-9a-f.:]+"\],"conditions":\{"ready":true\}\},?)+\]\}'
     ),
@@ -113,7 +104,6 @@ PLACEHOLDERS = {
     "FLAGS": r"--[^\t]+(?:\t--[^\t]+)*",
 }
 VALUE = re.compile(r"\{([a-z_]+)\}")
-VALUE_OR_PLACEHOLDER = re.compile(rf"{VALUE.pattern}|\b({'|'.join(PLACEHOLDERS)})\b")
 # Matches the characters that the library escapes when it puts an address into a sed script.
 SPECIAL_IN_SED = re.compile(r"[\].\[]")
 
@@ -124,7 +114,7 @@ def matches(command: Command, values: Values, line: str) -> bool:
         joined = "\t".join(shlex.split(line))
     except ValueError:  # a quote is not closed
         return False
-    return bool(_compile(command.pattern, tuple(sorted(values.items()))).fullmatch(joined))
+    return bool(_compile(command, tuple(sorted(values.items()))).fullmatch(joined))
 
 
 def describe(command: Command, values: Values) -> str:
@@ -134,11 +124,12 @@ def describe(command: Command, values: Values) -> str:
 
 
 @lru_cache(maxsize=1024)
-def _compile(pattern: str, items: tuple[tuple[str, Value], ...]) -> re.Pattern[str]:
+def _compile(command: Command, items: tuple[tuple[str, Value], ...]) -> re.Pattern[str]:
     values = dict(items)
-    text = pattern.replace(" ", "\t")
+    placeholders = PLACEHOLDERS | dict(command.placeholders)
+    text = command.pattern.replace(" ", "\t")
     expression, position = "", 0
-    for match in VALUE_OR_PLACEHOLDER.finditer(text):
+    for match in re.finditer(rf"{VALUE.pattern}|\b({'|'.join(placeholders)})\b", text):
         value, placeholder = match.groups()
         name = value or placeholder
         expression += re.escape(text[position : match.start()])
@@ -148,7 +139,7 @@ def _compile(pattern: str, items: tuple[tuple[str, Value], ...]) -> re.Pattern[s
         elif value:
             expression += f"(?P<{name}>{_expression_of(value, values)})"
         else:
-            allowed = VALUE.sub(lambda reference: _expression_of(reference[1], values), PLACEHOLDERS[placeholder])
+            allowed = VALUE.sub(lambda reference: _expression_of(reference[1], values), placeholders[placeholder])
             expression += f"(?P<{name}>{allowed})"
     return re.compile(expression + re.escape(text[position:]))
 

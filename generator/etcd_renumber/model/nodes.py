@@ -19,21 +19,6 @@ BALANCER_KINDS = ("haproxy", "nginx")
 VIP_KINDS = ("keepalived", "kube-vip")
 NETWORK_KINDS = ("netplan", "networkd", "networkmanager", "ifupdown")
 
-Plugin = Literal["", "flannel", "calico", "cilium", "antrea", "kube-router", "kube-ovn", "weave", "unknown"]
-# For the label of each plugin's pods: the plugin, and its type in the CNI configuration.
-# kube-router is last, because it often runs beside another plugin, only for network policies.
-PLUGINS_BY_LABEL: dict[str, tuple[Plugin, str]] = {
-    "k8s-app=calico-node": ("calico", "calico"),
-    "k8s-app=canal": ("flannel", "calico"),
-    "app=flannel": ("flannel", "flannel"),
-    "k8s-app=flannel": ("flannel", "flannel"),
-    "k8s-app=cilium": ("cilium", "cilium-cni"),
-    "component=antrea-agent": ("antrea", "antrea"),
-    "app=kube-ovn-cni": ("kube-ovn", "kube-ovn"),
-    "name=weave-net": ("weave", "weave-net"),
-    "k8s-app=kube-router": ("kube-router", "bridge"),
-}
-
 
 @dataclass(frozen=True)
 class ConfigFile:
@@ -87,13 +72,21 @@ class Node:
 
 
 @dataclass(frozen=True)
+class PluginSetup:
+    """How the network plugin is installed and configured."""
+
+    mode: str = ""  # how it carries packets between the nodes, such as "VXLAN"
+    installer: Literal["manifest", "operator"] = "manifest"
+    switches_late: bool = False  # it finds a node's new address only when the old one is gone
+
+
+@dataclass(frozen=True)
 class Addons:
     """What runs in the cluster and depends on the nodes' addresses."""
 
-    plugin: Plugin = ""  # empty if there is no network plugin; Canal counts as flannel
+    plugin: str = ""  # a name in plugins/registry.py; empty if there is no network plugin
     plugin_selector: str = ""  # the label of its pod on each node, such as "app=flannel"
-    flannel_takes_annotation: bool = False  # flannel 0.25.3 or later, without --iface or --public-ip
-    calico_operator: bool = False
+    plugin_setup: PluginSetup = PluginSetup()
     kube_proxy_mode: Literal["", "iptables", "ipvs", "nftables"] = ""  # empty if there is no kube-proxy
     limits_node_ports: bool = False  # NodePorts do not answer on every address of a node
     node_port_addresses: tuple[str, ...] = ()  # kube-proxy's setting: subnets, or "primary"
@@ -106,7 +99,7 @@ class Addons:
     @property
     def switches_plugin_early(self) -> bool:
         """Whether the plugin can take a node's new address while the node still has the old one."""
-        return bool(self.plugin_selector) and (self.plugin != "flannel" or self.flannel_takes_annotation)
+        return bool(self.plugin_selector) and not self.plugin_setup.switches_late
 
 
 @dataclass(frozen=True)

@@ -35,14 +35,15 @@ class Topology:
     switches_name_servers: bool = False  # the runbook replaces a name server on some node
     single_api_server: bool = False
     external_endpoint: bool = False  # a load balancer or DNS name that the operator must change
-    moves_calico: bool = False
+    plugin: str = ""  # the name of the network plugin
+    plugin_hooks: frozenset[str] = frozenset()  # empty if no node moves
     limits_node_ports: bool = False  # kube-proxy would not answer on both addresses of a node
     server_tls_bootstrap: bool = False
 
     @property
     def prepares_addons(self) -> bool:
-        """Whether Calico or kube-proxy must accept both networks during the change."""
-        return self.moves_calico or self.limits_node_ports
+        """Whether the network plugin or kube-proxy must accept both networks during the change."""
+        return "widen" in self.plugin_hooks or self.limits_node_ports
 
 
 Condition = Callable[[Topology], bool]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.command_pattern import KUBECTL, Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.model.topology import Condition
-from etcd_renumber.phases.cluster import KUBECTL
 from etcd_renumber.phases.shared_commands import DELETE_KUBE_PROXY_POD
+from etcd_renumber.plugins.registry import hook_commands
 
 
 def _commands(when: Condition, *patterns: str) -> tuple[Command, ...]:
@@ -21,17 +21,6 @@ SET_NODE_PORTS = _commands(
     KUBECTL + " replace --validate=false --filename={state}/configmaps/kube-proxy.json.new",
 )
 RESTART_KUBE_PROXIES = _commands(lambda topology: topology.limits_node_ports, DELETE_KUBE_PROXY_POD.pattern)
-SET_TUNNEL_SOURCES = _commands(
-    lambda topology: topology.moves_calico,
-    KUBECTL + " patch FELIX default --type=merge --patch=TUNNEL_SOURCES",
-)
-SET_CALICO_METHOD = _commands(
-    lambda topology: topology.moves_calico,
-    KUBECTL + " set env daemonset/calico-node --namespace=NAMESPACE --containers=calico-node CALICO_METHOD",
-    KUBECTL + " patch installations.operator.tigera.io default --type=json --patch=OPERATOR_METHOD",
-    # Only with the update strategy OnDelete.
-    "admin_api DELETE /api/v1/namespaces/NAMESPACE/pods/calico-node-OBJECT",
-)
 APPROVE = Command(KUBECTL + " certificate approve -- OBJECT")
 
 WIDEN = Phase(
@@ -41,12 +30,11 @@ WIDEN = Phase(
     needs_kubectl=True,
     description="Prepares the add-ons for the time in which each node has both addresses.",
     rollback="`bash runbook.sh undo widen-addons`",
-    commands=(*SET_NODE_PORTS, *SET_TUNNEL_SOURCES, *SET_CALICO_METHOD),
+    commands=(*SET_NODE_PORTS, *hook_commands("widen")),
     undo_commands=(
         *SET_NODE_PORTS,
         *RESTART_KUBE_PROXIES,
-        *SET_TUNNEL_SOURCES,
-        *SET_CALICO_METHOD,
+        *hook_commands("undo_widen"),
         replace(APPROVE, when=lambda topology: topology.server_tls_bootstrap),
     ),
     # In a rollback, kubelets request certificates for their old addresses only after the undo of switch.
@@ -73,7 +61,7 @@ APPROVE_CERTIFICATES = Phase(
     when=lambda topology: topology.server_tls_bootstrap,
 )
 
-RESTORE_COMMANDS = (*SET_NODE_PORTS, *RESTART_KUBE_PROXIES, *SET_TUNNEL_SOURCES)
+RESTORE_COMMANDS = (*SET_NODE_PORTS, *RESTART_KUBE_PROXIES)
 
 RESTORE = Phase(
     "restore-addons",
@@ -81,7 +69,7 @@ RESTORE = Phase(
     hosts="first member",
     description="Removes the temporary settings of widen-addons.",
     rollback="`bash runbook.sh undo restore-addons`",
-    commands=RESTORE_COMMANDS,
-    undo_commands=RESTORE_COMMANDS,
+    commands=(*RESTORE_COMMANDS, *hook_commands("narrow")),
+    undo_commands=(*RESTORE_COMMANDS, *hook_commands("undo_narrow")),
     when=lambda topology: topology.prepares_addons,
 )

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.command_pattern import KUBECTL, Command
 from etcd_renumber.model.method import Phase
 
-KUBECTL = "kubectl --kubeconfig=/etc/kubernetes/admin.conf --request-timeout=20s"
 REPLACE_CONFIGMAPS = (
     Command("install -d -m 0700 {state}/configmaps"),
     Command(KUBECTL + " replace --validate=false --filename={state}/configmaps/FILE.new"),

@@ -13,12 +13,10 @@ from etcd_renumber.phases.shared_commands import (
     STAGE_HOST_ENTRIES,
     STOP_PROCESSES,
     UNSTAGE_HOST_ENTRIES,
-    annotate_node,
     stage_and_install,
     stage_config,
 )
-
-UNPIN_FLANNEL = annotate_node("FLANNEL_ADDRESS", "null")
+from etcd_renumber.plugins.registry import hook_commands
 
 PREFLIGHT = replace(
     preflight.PREFLIGHT,
@@ -26,7 +24,7 @@ PREFLIGHT = replace(
     hosts="all nodes",
     description="Checks the node and the cluster, and notes what works today. Changes nothing.",
     rollback="`bash runbook.sh undo preflight`, which removes what was temporary and checks that the node works",
-    undo_commands=(*STOP_PROCESSES, UNPIN_FLANNEL, *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
+    undo_commands=(*STOP_PROCESSES, *hook_commands("finish"), *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
 )
 
 PREPARE = replace(
@@ -87,9 +85,7 @@ SWITCH_COMMANDS = (
     *stage_config("renumbered_backup_script", "cat"),
     Command("systemctl daemon-reload"),
     Command("systemctl restart kubelet"),
-    annotate_node("FLANNEL_ADDRESS", '"{new}"'),
-    annotate_node("CALICO_ADDRESS", '"{new}/NUMBER"'),
-    Command("ip link set FLANNEL_DEVICE type vxlan local {new}"),
+    *hook_commands("switch"),
     DELETE_ENDPOINT_CHAIN,
     *STOP_PROCESSES,
 )
@@ -139,7 +135,7 @@ FINISH = replace(
     description="Removes what was temporary, and checks that the node works and will work after a reboot.",
     commands=(
         *(replace(command, members_only=True) for command in finish.FINISH.commands),
-        UNPIN_FLANNEL,
+        *hook_commands("finish"),
         Command("ss -Kt state established dst {at_departing}"),
         *host_network.RELOAD_MANAGER,
     ),

@@ -15,9 +15,9 @@ from etcd_renumber.phases.shared_commands import (
     STAGED,
     STOP_PROCESSES,
     UNMASK_MANIFEST,
-    annotate_node,
     stage_and_install,
 )
+from etcd_renumber.plugins.registry import PLUGINS
 
 ORIGINAL = "{originals}DIR/FILE"
 KEEP_ORIGINAL = (
@@ -191,14 +191,12 @@ SWITCH = Phase(
         Command("systemctl restart kubelet"),
         Command("ss -Kt state established src {at_former}"),
         Command("ss -Kt state established dst {at_departing}"),
-        annotate_node("FLANNEL_ADDRESS", '"{new}"'),
-        annotate_node("CALICO_ADDRESS", '"{new_cidr}"'),
+        *(command for plugin in PLUGINS for command in plugin.recovery_commands),
         DELETE_ENDPOINT_CHAIN,
         *STOP_PROCESSES,
     ),
     undo_commands=(
-        annotate_node("FLANNEL_ADDRESS", '"{former}"'),
-        annotate_node("CALICO_ADDRESS", '"{former}/NUMBER"'),
+        *(command for plugin in PLUGINS for command in plugin.undo_recovery_commands),
         Command("rm {state}/annotations"),
         *ADD_REDIRECTS,
         *RESTORE_FILES,

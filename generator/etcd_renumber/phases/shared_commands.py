@@ -48,13 +48,6 @@ DELETE_KUBE_PROXY_POD = Command("admin_api DELETE /api/v1/namespaces/kube-system
 DELETE_ENDPOINT_CHAIN = Command("nsenter --target NUMBER --mount nft delete chain NFT_FAMILY kube-proxy ENDPOINT_CHAIN")
 STOP_PROCESSES = (Command("kill -TERM PIDS"), Command("kill -KILL PIDS"))
 
-
-def annotate_node(name: str, json_value: str) -> Command:
-    """Return the command that sets an annotation of this host's Node."""
-    patch = '{"metadata":{"annotations":{"' + name + '":' + json_value + "}}}"
-    return Command("node_api PATCH /api/v1/nodes/{node}/status " + patch)
-
-
 REWRITE_ADDRESS = ("sed -E SCRIPT DIR/FILE", "cat FOLDER/manifests/FILE")
 UNMASK_MANIFEST = Command(
     f"with_secrets FOLDER/manifests/FILE FOLDER/masked/FILE {{state}}/backup/manifests/FILE >{STAGED}",

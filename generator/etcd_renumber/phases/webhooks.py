@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.command_pattern import KUBECTL, Command
 from etcd_renumber.model.method import Phase
-from etcd_renumber.phases.cluster import KUBECTL, REPLACE_CONFIGMAPS
+from etcd_renumber.phases.cluster import REPLACE_CONFIGMAPS
 
 
 def _set_failure_policy(policy: str) -> Command:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable
 from typing import Literal
 
@@ -12,15 +11,12 @@ from etcd_renumber.model.cluster_facts import ClusterFacts, DaemonSet
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping, Member, Worker
-from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Addons, Plugin
+from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.host_layout import api_flags, service_address_of
+from etcd_renumber.plugins.record import NetworkPlugin
+from etcd_renumber.plugins.registry import NO_PLUGIN, PLUGINS, PLUGINS_BY_LABEL, UNKNOWN
 
 KUBE_PROXY = "k8s-app=kube-proxy"
-FIRST_FLANNEL_WITH_ANNOTATION = (0, 25, 3)
-# Example: docker.io/flannel/flannel:v0.25.3@sha256:0a1b
-FLANNEL_VERSION = re.compile(r"flannel[^/:]*:v?(\d{1,4})\.(\d{1,4})\.(\d{1,4})[^/]*$")
-# Examples: --iface-regex=10 and FLANNELD_PUBLIC_IP
-FLANNEL_ADDRESS_SETTING = re.compile(r"--?(?:iface|public-ip)|FLANNELD_(?:IFACE|PUBLIC_IP)")
 
 ProxyMode = Literal["", "iptables", "ipvs", "nftables"]
 PROXY_MODES: dict[str, ProxyMode] = {"ipvs": "ipvs", "nftables": "nftables"}
@@ -30,7 +26,8 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
     """Return the add-ons. `hosts` are the facts of all nodes, and `api` is what the members read from the API."""
     cni_types = {about.cni for about in hosts} - {""}
     agent = _plugin_agent(api.daemon_sets or (), cni_types)
-    plugin = PLUGINS_BY_LABEL[agent.label][0] if agent else _plugin_by_cni(cni_types)
+    plugin = PLUGINS_BY_LABEL[agent.label] if agent else _plugin_by_cni(cni_types)
+    devices = {device for about in hosts for _, device in about.interfaces}
     proxy = next((daemon_set for daemon_set in api.daemon_sets or () if daemon_set.label == KUBE_PROXY), None)
     has_proxy = proxy is not None or (api.daemon_sets is None and any(about.runs_kube_proxy for about in hosts))
     mode = _proxy_mode(api, proxy) if has_proxy else ""
@@ -40,10 +37,9 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
     moving = _moving_nodes(cluster)
     pods = (pod.name for pod in api.pods_with_node_address or () if pod.node in moving)
     return Addons(
-        plugin=plugin,
+        plugin=plugin.name,
         plugin_selector=agent.label if agent else "",
-        flannel_takes_annotation=agent is not None and plugin == "flannel" and _takes_annotation(agent),
-        calico_operator=agent is not None and agent.name == "calico-system/calico-node",
+        plugin_setup=plugin.read_setup(agent, devices) if agent else PluginSetup(),
         kube_proxy_mode=mode,
         limits_node_ports=limits_node_ports,
         node_port_addresses=api.kube_proxy.node_port_addresses if api.kube_proxy else (),
@@ -59,24 +55,16 @@ def _plugin_agent(daemon_sets: Iterable[DaemonSet], cni_types: Collection[str]) 
     """Return the DaemonSet of the network plugin. If there are several, the CNI configuration decides."""
     by_label = {daemon_set.label: daemon_set for daemon_set in daemon_sets}
     labels = [label for label in PLUGINS_BY_LABEL if label in by_label]
-    in_use = [label for label in labels if PLUGINS_BY_LABEL[label][1] in cni_types]
+    in_use = [label for label in labels if PLUGINS_BY_LABEL[label].labels[label] in cni_types]
     return next((by_label[label] for label in in_use or labels), None)
 
 
-def _plugin_by_cni(cni_types: Collection[str]) -> Plugin:
+def _plugin_by_cni(cni_types: Collection[str]) -> NetworkPlugin:
     """Return the plugin if no DaemonSet shows it. Its pods are then unknown, so the runbook can only check it."""
-    # `plan` must recognise Kube-OVN even so, because it cannot be moved.
-    if "kube-ovn" in cni_types:
-        return "kube-ovn"
-    return "unknown" if cni_types else ""
-
-
-def _takes_annotation(flannel: DaemonSet) -> bool:
-    versions = [tuple(map(int, match.groups())) for image in flannel.images if (match := FLANNEL_VERSION.search(image))]
-    settings = (*flannel.arguments, *(name for name, value in flannel.variables if value))
-    if any(FLANNEL_ADDRESS_SETTING.match(setting) for setting in settings):
-        return False
-    return bool(versions) and min(versions) >= FIRST_FLANNEL_WITH_ANNOTATION
+    for plugin in PLUGINS:
+        if plugin.recognised_by_cni and any(cni_type in cni_types for cni_type in plugin.labels.values()):
+            return plugin
+    return UNKNOWN if cni_types else NO_PLUGIN
 
 
 def _proxy_mode(api: ClusterFacts, proxy: DaemonSet | None) -> ProxyMode:

@@ -8,6 +8,7 @@ from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.host_layout import api_flags
+from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 
 
 def topology_of(cluster: Cluster) -> Topology:
@@ -37,7 +38,8 @@ def topology_of(cluster: Cluster) -> Topology:
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
-        moves_calico=nodes_move and addons.plugin == "calico",
+        plugin=addons.plugin,
+        plugin_hooks=frozenset(PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup) if nodes_move else ()),
         limits_node_ports=nodes_move and addons.limits_node_ports,
         server_tls_bootstrap=nodes_move and addons.server_tls_bootstrap,
     )

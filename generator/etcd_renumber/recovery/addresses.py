@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from ipaddress import ip_network
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.cluster_facts import DaemonSet
+from etcd_renumber.plugins.registry import PLUGINS
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 # An address is taken to be from the same site as another if they share a prefix of this length.
@@ -15,8 +15,6 @@ SITE_PREFIX = {4: 16, 6: 48}
 PRIVATE_NETWORKS = tuple(
     ip_network(text) for text in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")
 )
-# Examples: --public-ip=203.0.113.7 and FLANNELD_PUBLIC_IP
-FLANNEL_PUBLIC_IP = re.compile(r"--?public-ip(=.+)?|FLANNELD_PUBLIC_IP")
 
 
 def candidate_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Address]:
@@ -79,8 +77,7 @@ def _may_be_nat_address(survey: RecoverySurvey, host: SurveyedHost, tunnel: Addr
 
 
 def _sets_public_ip(daemon_set: DaemonSet) -> bool:
-    settings = (*daemon_set.arguments, *(name for name, value in daemon_set.variables if value))
-    return any(FLANNEL_PUBLIC_IP.fullmatch(setting) for setting in settings)
+    return any(plugin.sets_public_address(daemon_set) for plugin in PLUGINS)
 
 
 def certified_addresses(host: SurveyedHost) -> list[Address]:

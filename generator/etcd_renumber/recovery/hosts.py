@@ -13,11 +13,11 @@ from etcd_renumber.model.addresses import Address, url_of
 from etcd_renumber.model.change import Facts
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
 from etcd_renumber.model.host_facts import HostFacts, Interface
+from etcd_renumber.plugins.registry import PLUGIN_DEVICES
 
 # The devices of network plugins, container runtimes and local virtual machines. Examples: flannel.1 and br-0a1b2c3d4e5f
 POD_DEVICE = re.compile(
-    r"cni.*|flannel.*|kube-.*|nodelocaldns|docker.*|podman.*|br-[0-9a-f]{12}|virbr.*|lx[cd]br.*|tunl0|.*\.calico"
-    r"|wireguard\.cali|cilium_.*|weave|antrea-.*|ovn0"
+    r"cni.*|kube-.*|nodelocaldns|docker.*|podman.*|br-[0-9a-f]{12}|virbr.*|lx[cd]br.*|" + PLUGIN_DEVICES
 )
 
 

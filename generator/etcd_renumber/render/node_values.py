@@ -9,7 +9,8 @@ from etcd_renumber.model.application_checks import application_checks
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member, Worker
-from etcd_renumber.model.nodes import PLUGINS_BY_LABEL, Node
+from etcd_renumber.model.nodes import Node, PluginSetup
+from etcd_renumber.plugins.registry import PLUGINS, PLUGINS_BY_LABEL, PLUGINS_BY_NAME
 from etcd_renumber.render.bash import Code
 from etcd_renumber.render.references import accepted_ids
 
@@ -46,6 +47,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         return list(dict.fromkeys((file.kind, file.path) for node in nodes for file in node.files_of(*kinds)))
 
     mapping = change.cluster.mapping
+    addons = change.cluster.addons
     hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
     return {
         "moves": any(node.moves for node in nodes),
@@ -53,7 +55,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "loses_address": any(node.loses_address for node in nodes),
         "files_of": files_of,
         "vip": change.new_vip,
-        "addons": change.cluster.addons,
+        "addons": addons,
         "references": change.cluster.references,
         "accepted_ids": accepted_ids(change),
         "node_ports": change.node_ports,
@@ -61,6 +63,9 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "application_checks": application_checks(change.cluster.mapping),
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
+        "hooks": PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup),
+        # A recovery is rendered while the API is down, so it must work with every plugin.
+        "hooks_of_all_plugins": [plugin.functions(PluginSetup()) for plugin in PLUGINS],
         "plugin_labels": list(PLUGINS_BY_LABEL),
     }
 

@@ -12,6 +12,7 @@ from etcd_renumber.model.application_checks import ApplicationCheck, application
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.name_servers import NameServerUse, affected_name_servers
 from etcd_renumber.model.nodes import Addons, Node
+from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 from etcd_renumber.render.markdown import join_names
 from etcd_renumber.render.page_batches import batches_of
 from etcd_renumber.render.page_files import ShownFile, shown_files
@@ -22,19 +23,6 @@ MAX_PODS = 20
 # Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
 SECONDS = {"switch": 15, "release": 10}
 SECONDS_OF_OTHER_STEPS = 5
-
-# The name of each network plugin, and its ports between the nodes.
-PLUGINS = {
-    "flannel": ("flannel", "8472/udp (VXLAN)"),
-    "calico": ("Calico", "4789/udp (VXLAN), or 179/tcp (BGP) and IP protocol 4; 5473/tcp (Typha)"),
-    "cilium": ("Cilium", "8472/udp (VXLAN) or 6081/udp (Geneve); 4240/tcp (health checks)"),
-    "antrea": ("Antrea", "6081/udp (Geneve); 10349/tcp (controller)"),
-    "kube-router": ("kube-router", "179/tcp (BGP) and IP protocol 4"),
-    "kube-ovn": ("Kube-OVN", "6081/udp (Geneve); 6641/tcp and 6642/tcp (OVN)"),
-    "weave": ("Weave Net", "6783/tcp, 6783/udp and 6784/udp"),
-    "unknown": ("an unknown plugin", "Those of the network plugin"),
-    "": ("none found", ""),
-}
 
 
 @dataclass(frozen=True)
@@ -52,6 +40,8 @@ class ClusterMove:
     addons: Addons
     plugin: str
     plugin_ports: str
+    plugin_page: str  # the template with the macros impact, changes and preparations
+    plugin_is_tested: bool
     pods: str
     checks: list[ApplicationCheck]
     kinds: set[str]  # of the nodes' files
@@ -66,6 +56,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     """Return the values for this change."""
     mapping = change.cluster.mapping
     addons = change.cluster.addons
+    plugin = PLUGINS_BY_NAME[addons.plugin]
     nodes = list(change.cluster.nodes.values())
     size = len(mapping.members)
     moving = [node for node in nodes if node.moves]
@@ -83,8 +74,10 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         gateways=[(old, new, count) for (old, new), count in gateways.items()],
         name_servers=affected_name_servers(nodes, mapping),
         addons=addons,
-        plugin=PLUGINS[addons.plugin][0],
-        plugin_ports=PLUGINS[addons.plugin][1],
+        plugin=plugin.describe(addons.plugin_setup),
+        plugin_ports=plugin.ports,
+        plugin_page=f"pages/runbook/plugins/{plugin.page}.md.j2",
+        plugin_is_tested=plugin.is_tested(addons.plugin_setup),
         pods=join_names(addons.pods_with_node_address, MAX_PODS),
         checks=application_checks(mapping),
         kinds={file.kind for node in nodes for file in node.files},

@@ -201,7 +201,7 @@ def test_webhooks_are_restored_exactly_after_kills(api, run):
         ("pods", "CREATE", "require_replaceable_kube_proxy"),
         ("pods", "DELETE", "require_replaceable_kube_proxy"),
         ("configmaps", "UPDATE", "require_admitted_configmaps kube-public/cluster-info"),
-        ("nodes/status", "UPDATE", "require_admitted_flannel_annotation $NEW"),
+        ("nodes/status", "UPDATE", "flannel_check_node $NEW"),
     ],
 )
 def test_preflight_changes_nothing_and_names_the_webhook(api, run, resource, operation, check):

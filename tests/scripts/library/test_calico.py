@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.nodes import PluginSetup
 from etcd_renumber.planning.command_values import is_allowed
 from tests.support import lib_call
 from tests.support.addon_phases import FakeCluster, commands_of, daemonset, node_objects, plan_with
@@ -52,7 +53,8 @@ def sources_of(cluster: FakeCluster) -> set[str]:
 def test_a_rollback_restores_everything_after_runs_that_were_killed(
     tmp_path: Path, change: Change, operator: bool, method: str
 ) -> None:
-    change = replace(change, cluster=replace(change.cluster, addons=replace(CALICO, calico_operator=operator)))
+    setup = PluginSetup(installer="operator" if operator else "manifest")
+    change = replace(change, cluster=replace(change.cluster, addons=replace(CALICO, plugin_setup=setup)))
     cluster = cluster_with(tmp_path, change, **({METHOD: method} if method else {}))
     original = copy.deepcopy(cluster.objects)
 
@@ -123,7 +125,7 @@ def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
         restart_own_pod() {{ echo restarted; }}
         node_api() {{ :; }}
         ip() {{ echo '2: eth0    inet 192.168.110.10/23 scope global eth0'; }}
-        switch_calico 192.168.100.10 192.168.110.10""",
+        calico_switch 192.168.100.10 192.168.110.10""",
     )
     patches = commands_of(result)
     assert result.returncode == 0 and result.stdout.endswith("restarted\n")
@@ -134,7 +136,7 @@ def test_a_node_publishes_its_new_address_only_in_place_of_the_old_one(
 
 @pytest.mark.parametrize(("server", "status"), [("192.168.100.10", 3), ("192.168.110.10", 0)])
 def test_calicos_own_api_address_blocks_the_removal(tmp_path: Path, change: Change, server: str, status: int) -> None:
-    check = "check() { require_no_blocking_reference in_calico_configmap; }\n"
+    check = "check() { require_no_blocking_reference calico_references; }\n"
     cluster = FakeCluster(tmp_path, change, {}, check)
     cluster.serve("configmaps", [{"metadata": {"namespace": "calico"}, "data": {"KUBERNETES_SERVICE_HOST": server}}])
     assert cluster.run("apply", "check").returncode == status
@@ -147,3 +149,18 @@ def test_with_on_delete_the_pods_are_replaced_to_get_the_new_method(tmp_path: Pa
     calico["spec"]["updateStrategy"]["type"] = "OnDelete"
     del calico["status"]["updatedNumberScheduled"]
     assert "replaced kube-system k8s-app=calico-node" in cluster.run("apply", "widen-addons").stdout
+
+
+@pytest.mark.parametrize(
+    ("phase", "needed"),
+    [
+        ("switch", "keep-pod-paths"),
+        ("check-references", "release-pod-paths"),
+        ("remove-address", "release-pod-paths"),
+        ("finish", "release-pod-paths"),
+    ],
+)
+def test_the_phases_for_the_paths_cannot_be_left_out(tmp_path: Path, change: Change, phase: str, needed: str) -> None:
+    fakes = "completed_before=' move '; require_reviewed_node() { :; }; require_kube_proxy_configmap_updated() { :; }\n"
+    result = FakeCluster(tmp_path, change, {}, fakes).run("apply", phase)
+    assert (result.returncode, commands_of(result)) == (3, []) and needed in result.stderr

@@ -70,7 +70,7 @@ API_CHECKS = {
 }
 # Each check, and a program or function that it depends on.
 HOST_CHECKS = [
-    ("require_tunnels_switched new", "bridge"),
+    ("flannel_require_paths new", "bridge"),
     ("require_no_blocking_reference in_default_route", "ip"),
     ("require_no_blocking_reference in_network_plugin", "ip"),
     ("require_no_blocking_reference in_kubeconfigs", "getent"),

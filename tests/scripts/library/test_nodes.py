@@ -101,8 +101,8 @@ def test_a_worker_that_stays_skips_the_steps_for_a_new_address(tmp_path: Path) -
     steps = """
 OLD=192.168.100.2 NEW=192.168.100.2
 require_place_for_node_ip_flag $OLD
-switch_flannel $OLD $NEW
-switch_calico $OLD $NEW
+flannel_switch $OLD $NEW
+calico_switch $OLD $NEW
 restart_network_plugin
 refresh_node_address $OLD
 wait_for_network_plugin $OLD
@@ -177,6 +177,6 @@ bridge() {{
   echo '5e:00:00:00:00:01 dev flannel.1 dst {destination} self permanent'
   echo '5e:00:00:00:00:02 dev flannel.1 dst 192.168.100.11 self permanent'
 }}
-tunnels_have_switched new && echo switched || echo $problem_code
+flannel_tunnels_have_switched new && echo switched || echo $problem_code
 """
     assert output_of(tmp_path, code) == [expected]

@@ -17,9 +17,9 @@ from tests.support.workload_cases import AFTER, BEFORE, BROKEN_IDS, Object, ids_
 
 KINDS = ("Deployment", "StatefulSet", "DaemonSet", "APIService", "Service", "EndpointSlice", "Pod", "Node")
 FAKES = r"""whole_cluster
-for name in require_completed no_node_reports_an_old_address require_tunnels_switched show_references \
+for name in require_completed no_node_reports_an_old_address flannel_require_paths show_references \
   require_no_blocking_reference require_no_reference_due require_no_listener_on_departing require_undone \
-  require_address remove_added_node_ip_flag unpin_flannel_unless_needed node_object_faults service_faults \
+  require_address remove_added_node_ip_flag flannel_finish node_object_faults service_faults \
   api_get check_name_servers; do
   eval "$name() { :; }"
 done

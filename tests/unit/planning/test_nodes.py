@@ -10,10 +10,12 @@ import pytest
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.cluster_facts import DaemonSet
 from etcd_renumber.model.host_facts import Link
-from etcd_renumber.model.nodes import Addons
+from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.plan import from_json, plan
+from etcd_renumber.plugins.calico import CALICO
 from tests.support.cluster_facts import GATEWAY, MEMBERS, VIP, facts, file_facts, moved, write_cluster
 
 NETWORK = {"old": "192.168.100.0/24", "new": "192.168.110.0/24"}
@@ -42,7 +44,6 @@ def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path
     assert change.cluster.addons == Addons(
         plugin="flannel",
         plugin_selector="app=flannel",
-        flannel_takes_annotation=True,
         kube_proxy_mode="iptables",
         service_address=ip_address("10.96.0.1"),
     )
@@ -99,22 +100,21 @@ def daemon_set(name: str, label: str) -> str:
 NAME_AS_SERVER = (f"https://{VIP}:8443", "https://api.example.com:8443")
 # The text that is replaced in the facts, its replacement, added lines, and the fields that then differ.
 ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
-    "flannel 0.25.2": ("v0.28.4", "v0.25.2", "", {"flannel_takes_annotation": False}),
+    "flannel 0.25.2": ("v0.28.4", "v0.25.2", "", {"plugin_setup": PluginSetup(switches_late=True)}),
     "flannel 0.25.3 by digest": ("v0.28.4", "v0.25.3@sha256:0a1b", "", {}),
     "flannel of the lab": ("ghcr.io/flannel-io/", "lab.test/", "", {}),
-    "flannel without a version": ("v0.28.4", "latest", "", {"flannel_takes_annotation": False}),
-    "flannel with --iface": ("--ip-masq", "--iface=eth0", "", {"flannel_takes_annotation": False}),
+    "flannel without a version": ("v0.28.4", "latest", "", {"plugin_setup": PluginSetup(switches_late=True)}),
+    "flannel with --iface": ("--ip-masq", "--iface=eth0", "", {"plugin_setup": PluginSetup(switches_late=True)}),
     "flannel with a variable": (
-        "\0", "", facts(f"variable | {FLANNEL} | FLANNELD_IFACE | ..."), {"flannel_takes_annotation": False},
+        "\0", "", facts(f"variable | {FLANNEL} | FLANNELD_IFACE | ..."), {"plugin_setup": PluginSetup(switches_late=True)},
     ),
     "a second plugin that is not in use": ("\0", "", daemon_set("a/calico-node", "k8s-app=calico-node"), {}),
     "Calico's operator": (
         "cni\tflannel", "cni\tcalico", daemon_set("calico-system/calico-node", "k8s-app=calico-node"),
-        {"plugin": "calico", "plugin_selector": "k8s-app=calico-node", "calico_operator": True,
-         "flannel_takes_annotation": False},
+        {"plugin": "calico", "plugin_selector": "k8s-app=calico-node", "plugin_setup": PluginSetup("BGP", "operator")},
     ),
     "DaemonSets not checked": (
-        "checked\tdaemonsets", "", "", {"plugin": "unknown", "plugin_selector": "", "flannel_takes_annotation": False},
+        "checked\tdaemonsets", "", "", {"plugin": "unknown", "plugin_selector": ""},
     ),
     "no kube-proxy": ("daemonset\tkube-system/", "x\t", "", {"kube_proxy_mode": ""}),
     "nftables": ("\0", "", facts("kube-proxy-mode | nftables"),
@@ -147,7 +147,22 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
 @pytest.mark.parametrize("case", ADDONS)
 def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
     old, new, added, fields = ADDONS[case]
-    defaults = Addons(
-        "flannel", "app=flannel", True, kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1")
-    )
+    defaults = Addons("flannel", "app=flannel", kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1"))
     assert addons_of(load_cluster(tmp_path, old, new, added)) == replace(defaults, **fields)
+
+
+@pytest.mark.parametrize(
+    ("namespace", "devices", "mode", "is_tested"),
+    [
+        ("kube-system", {"eth0"}, "BGP", True),
+        ("kube-system", {"eth0", "vxlan.calico"}, "VXLAN", True),
+        ("kube-system", {"tunl0", "vxlan.calico"}, "IPIP", False),
+        ("kube-system", {"wireguard.cali", "vxlan.calico"}, "WireGuard", False),
+        ("calico-system", {"vxlan.calico"}, "VXLAN", False),
+    ],
+)
+def test_only_some_setups_of_calico_count_as_tested(
+    namespace: str, devices: set[str], mode: str, is_tested: bool
+) -> None:
+    setup = CALICO.read_setup(DaemonSet(f"{namespace}/calico-node", "k8s-app=calico-node"), devices)
+    assert (setup.mode, CALICO.is_tested(setup)) == (mode, is_tested)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from etcd_renumber.methods import ALL_ORDERS
-from etcd_renumber.model.command_pattern import PLACEHOLDERS
+from etcd_renumber.model.command_pattern import PLACEHOLDERS, Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.planning.command_values import is_allowed
 from harness.scenario import Host, make_scenario
@@ -115,16 +115,21 @@ def test_brackets_of_ipv6_are_quoted_as_the_script_quotes_them(tmp_path_factory:
     assert allowed("move", f"{ETCDCTL} member update 8e9e '--peer-urls=https://[fd00:b::1]:2380'")
 
 
-def patterns() -> list[str]:
+def declared_commands() -> list[Command]:
     steps = (step for method in ALL_ORDERS for step in method.all_steps())
     phases = [step for step in steps if isinstance(step, Phase)]
-    return [command.pattern for phase in phases for command in (*phase.commands, *phase.undo_commands)]
+    return [command for phase in phases for command in (*phase.commands, *phase.undo_commands)]
+
+
+def patterns() -> list[str]:
+    return [command.pattern for command in declared_commands()]
 
 
 def test_every_placeholder_is_defined_and_used() -> None:
     text = re.sub(r"\{\w+\}", " ", " ".join(patterns()))
     literals = {"TERM", "KILL", "HUP", "DELETE", "PATCH", "OUTPUT", "DNAT"}
-    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - literals == set(PLACEHOLDERS)
+    own = {name for command in declared_commands() for name, _ in command.placeholders}
+    assert set(re.findall(r"\b[A-Z][A-Z_]+\b", text)) - literals == set(PLACEHOLDERS) | own
 
 
 def test_every_program_that_the_library_runs_is_declared() -> None:

@@ -170,7 +170,7 @@ def test_the_last_step_of_a_rollback_may_remove_what_switch_has_added(tmp_path: 
         remember added-node-ip yes; remember flannel-pinned -
         may_hold_vip() { false; }; has_address() { false; }; flannel_value() { echo 192.168.100.10; }
         remove_added_node_ip_flag 192.168.100.10
-        unpin_flannel_unless_needed 192.168.110.10
+        flannel_finish 192.168.110.10
     """
     result = lib_call.call(tmp_path, RECORD + code, verb="undo")
     lines = [line.removeprefix("RAN ") for line in result.stdout.splitlines() if line.startswith("RAN ")]

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.cluster_facts import PodOnNode
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 from etcd_renumber.validation.entries import format_list, host_facts_path
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
 
@@ -81,12 +83,11 @@ def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
 def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
     addons = survey.addons
     place = _api_facts_path(survey)
-    if addons.plugin == "flannel" and not addons.flannel_takes_annotation:
-        fact = "flannel can switch only after a node's old address is gone, so each node's pods are cut off for seconds"
-        hint = "to avoid that, use flannel 0.25.3 or later without --iface or --public-ip, and collect the facts again"
-        yield Problem(fact, place, "", hint, "warning", code="flannel-switches-late")
-    elif addons.plugin not in ("", "flannel"):
-        fact = f"the procedure for the network plugin {addons.plugin} has not been tested on a cluster"
+    plugin, setup = PLUGINS_BY_NAME[addons.plugin], addons.plugin_setup
+    for warning in plugin.warnings(setup):
+        yield replace(warning, place=place)
+    if not plugin.is_tested(setup):
+        fact = f"the procedure for the network plugin {plugin.describe(setup)} has not been tested on a cluster"
         hint = "try the change on a test cluster with the same plugin first"
         if not addons.plugin_selector:
             fact = "the network plugin is not known, so the runbook cannot restart it"

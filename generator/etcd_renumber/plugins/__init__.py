@@ -1,0 +1,1 @@
+"""One record for each network plugin. `registry.py` lists them."""

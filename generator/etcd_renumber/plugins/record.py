@@ -1,0 +1,75 @@
+"""What the tool knows about a network plugin. CONTRIBUTING.md describes the hooks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Literal
+
+from etcd_renumber.model.cluster_facts import DaemonSet
+from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.nodes import PluginSetup
+from etcd_renumber.model.problem import Problem
+
+Hook = Literal[
+    "check_node",
+    "check_cluster",
+    "require_settings",
+    "widen",
+    "undo_widen",
+    "keep_paths",
+    "switch",
+    "require_paths",
+    "release_paths",
+    "references",
+    "narrow",
+    "undo_narrow",
+    "finish",
+]
+
+
+@dataclass(frozen=True)
+class NetworkPlugin:
+    """A network plugin. Without hooks, `switch` only restarts its pod."""
+
+    name: str  # as in change.json; also the prefix of its bash functions
+    title: str
+    ports: str  # between the nodes
+    # For each label of its pods: the type that the CNI configuration then has.
+    labels: Mapping[str, str] = field(default_factory=dict)
+    # Its type in the CNI configuration is enough to recognise it, even if its pods are unknown.
+    recognised_by_cni: bool = False
+    # Extended regular expressions for its network devices, and for the variables whose values `collect` may store.
+    devices: tuple[str, ...] = ()
+    variables: tuple[str, ...] = ()
+    # The functions NAME_HOOK in templates/lib/plugins/NAME.sh, each with the commands that it may run.
+    hooks: Mapping[Hook, tuple[Command, ...]] = field(default_factory=dict)
+    recovery_commands: tuple[Command, ...] = ()
+    undo_recovery_commands: tuple[Command, ...] = ()
+    page: str = "any_plugin"  # in templates/pages/runbook/plugins/
+    # Derives the setup from its DaemonSet, and from the names of the nodes' devices that have an address.
+    read_setup: Callable[[DaemonSet, Collection[str]], PluginSetup] = lambda agent, devices: PluginSetup()
+    # Whether the real program has been moved on a cluster with this setup.
+    is_tested: Callable[[PluginSetup], bool] = lambda setup: False
+    warnings: Callable[[PluginSetup], tuple[Problem, ...]] = lambda setup: ()
+    # Whether a DaemonSet makes it publish an address that the node may not have, such as that of a NAT.
+    sets_public_address: Callable[[DaemonSet], bool] = lambda daemon_set: False
+
+    def describe(self, setup: PluginSetup) -> str:
+        """Return a name for people, such as "Calico (VXLAN, operator)"."""
+        details = ", ".join(filter(None, (setup.mode, "operator" if setup.installer == "operator" else "")))
+        return f"{self.title} ({details})" if details else self.title
+
+    def functions(self, setup: PluginSetup) -> dict[str, str]:
+        """Return the bash function of each hook. A plugin that switches late can only be restarted."""
+        if setup.switches_late:
+            return {}
+        return {hook: f"{self.name.replace('-', '_')}_{hook}" for hook in self.hooks}
+
+
+def annotate_node(name_expression: str, json_value: str) -> Command:
+    """Return the command that sets an annotation of this host's Node."""
+    patch = '{"metadata":{"annotations":{"ANNOTATION":' + json_value + "}}}"
+    return Command(
+        "node_api PATCH /api/v1/nodes/{node}/status " + patch, placeholders=(("ANNOTATION", name_expression),)
+    )
