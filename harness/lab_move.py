@@ -114,15 +114,19 @@ def addresses_of(spec: ClusterSpec) -> Callable[[dict[str, Any]], None]:
 
 @contextmanager
 def without_disruption(
-    cluster: LabCluster, may_fail: tuple[str, ...] = (), may_restart: tuple[str, ...] = ()
+    cluster: LabCluster,
+    may_fail: tuple[str, ...] = (),
+    may_restart: tuple[str, ...] = (),
+    services: tuple[str, ...] = (),
 ) -> Iterator[tuple[Probes, ApiLoad]]:
     """Require that no pod or Service connection fails in this block, no pod restarts, and no write is lost.
 
     With a single control plane node, the Service `kubernetes` fails while its API server restarts.
     `may_fail` exempts kinds of paths, such as "loadbalancer". `may_restart` exempts pods by prefix, such as "apps/reports".
+    `services` are further Services to probe.
     """
     began = time.monotonic()
-    with Probes(cluster) as probes, ApiLoad(cluster, writers=2, pause=0.1) as load:
+    with Probes(cluster, services) as probes, ApiLoad(cluster, writers=2, pause=0.1) as load:
         try:
             yield probes, load
             load.wait_for(50)

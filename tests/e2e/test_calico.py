@@ -1,0 +1,110 @@
+"""Moves, recoveries and a rollback with the real Calico. docs/lab.md lists the add-ons that these tests need."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcd_renumber.rehearsal.kubeadm import acceptance
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
+from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
+from harness.lab_move import (
+    NEW_SUBNET,
+    SINGLE,
+    accept_without_old_subnet,
+    assert_cluster_is_on,
+    collect,
+    without_disruption,
+)
+from harness.lab_policy import ALLOWED_SERVICE, always_denied, assert_policy_works, enforce_policy
+from harness.lab_recovery import assert_recovered, assert_reports_pass, plan_next_addresses, recover
+from tests.support.lab_cluster import addon_directory, lab_cluster
+
+# The ipipMode and the vxlanMode of the pool.
+MODES = {"bgp": ("Never", "Never"), "vxlan-cross-subnet": ("Never", "CrossSubnet"), "vxlan-always": ("Never", "Always")}
+# Its liveness probe fails if the only API server is down for long.
+MAY_RESTART = ("kube-system/calico-kube-controllers",)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_move_loses_no_connection_and_a_recovery_follows(mode: str, tmp_path: Path) -> None:
+    with lab_cluster(spec_of(mode)) as cluster:
+        prepare(cluster, mode)
+        check_move(cluster, tmp_path)
+        check_recovery(cluster, tmp_path)
+
+
+def test_a_switch_is_killed_and_the_change_is_rolled_back(tmp_path: Path) -> None:
+    """CrossSubnet needs both the temporary routes and the VXLAN device without a source."""
+    with lab_cluster(spec_of("vxlan-cross-subnet")) as cluster:
+        prepare(cluster, "vxlan-cross-subnet")
+        check_kills_and_rollback(cluster, tmp_path)
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
+
+
+def spec_of(mode: str) -> ClusterSpec:
+    return replace(SINGLE, joining=(), network_plugin=addon_directory(f"calico-{mode}"))
+
+
+def prepare(cluster: LabCluster, mode: str) -> None:
+    (pool,) = cluster.get("ippools.crd.projectcalico.org")["items"]
+    assert tuple(pool["spec"].get(key, "Never") for key in ("ipipMode", "vxlanMode")) == MODES[mode]
+    enforce_policy(cluster)
+
+
+@contextmanager
+def measured(cluster: LabCluster) -> Iterator[None]:
+    with without_disruption(cluster, may_restart=MAY_RESTART, services=(ALLOWED_SERVICE,)), always_denied(cluster):
+        yield
+
+
+def check_move(cluster: LabCluster, directory: Path) -> None:
+    move = collect(cluster, directory)
+    with measured(cluster):
+        move.run_sh("apply")
+    move.report()
+    assert_nothing_temporary_is_left(cluster)
+    accept_without_old_subnet(cluster)
+    assert_policy_works(cluster)
+
+
+def check_recovery(cluster: LabCluster, directory: Path) -> None:
+    """Boot the moved cluster in its first subnet, with addresses that it has never had."""
+    cluster.gateway.add_address(cluster.spec.gateways[0])
+    cluster.retire_subnet(NEW_SUBNET)
+    plan_next_addresses(cluster, master1="192.168.100.20", worker1="192.168.100.61", worker2="192.168.100.62")
+    boot_with_addresses(cluster)
+    recover(cluster, directory, cluster.spec.machines)
+    assert_reports_pass(cluster, directory)
+    assert_recovered(cluster)
+    assert_policy_works(cluster)
+
+
+def check_kills_and_rollback(cluster: LabCluster, directory: Path) -> None:
+    move = collect(cluster, directory)
+    with measured(cluster):
+        for phase in ("keep-pod-paths", "switch", "release-pod-paths"):
+            step = move.steps_of(phase)[0]
+            move.run_sh("apply", "--to", step.line - 1)
+            kills = move.kill_at_every_command(step)
+            print(f"{phase} on {step.host} was killed {kills} times")
+            assert kills > 0
+        move.run_sh("apply", "--to", move.steps_of("release-pod-paths")[-1].line)
+        move.run_sh("undo")
+    assert_cluster_is_on(cluster, "old")
+    assert_nothing_temporary_is_left(cluster)
+
+
+def assert_nothing_temporary_is_left(cluster: LabCluster) -> None:
+    assert "externalNodesList" not in cluster.get("felixconfigurations.crd.projectcalico.org", "default")["spec"]
+    for machine in cluster.hosts.values():
+        assert "32765:" not in machine.run_or_fail(["ip", "rule"])
+        assert "149149" not in machine.run_or_fail(["ip", "route", "show", "table", "all"])
+        devices = machine.run_or_fail(["ip", "-details", "-oneline", "link", "show", "type", "vxlan"])
+        assert all(" local " in device for device in devices.splitlines())
