@@ -33,10 +33,10 @@ from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.host_facts import INTERFACE_NAME, Link
 from etcd_renumber.model.mapping import Mapping, Member, from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
-from etcd_renumber.model.problem import Refused
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.references import References
 from etcd_renumber.model.topology import Topology
-from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan
+from etcd_renumber.planning.change_json import HINT, read_change, refuse_unusable_plan
 from etcd_renumber.planning.host_layout import api_flags, layout_of, plan_api_server
 from etcd_renumber.planning.host_network import host_network_of
 from etcd_renumber.planning.masking import without_secrets
@@ -47,6 +47,7 @@ from etcd_renumber.planning.reconnect import reconnect_plan_of
 from etcd_renumber.planning.references import references_of, scope_of
 from etcd_renumber.planning.topology import member_topology_of, topology_of
 from etcd_renumber.planning.vip import new_vip_of
+from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 
 FORMAT = 1
 
@@ -113,6 +114,9 @@ def from_json(text: str, place: str = "change.json") -> Change:
             nodes = _read_nodes(data["nodes"], mapping)
         with refuse_unusable_plan(place, "addons"):
             addons = TypeAdapter(Addons).validate_python(data["addons"])
+        if addons.plugin not in PLUGINS_BY_NAME:
+            fact = f"this release does not know the network plugin {addons.plugin!r}"
+            raise Refused(Problem(fact, place, "addons.plugin", HINT, code="change-json-schema"))
         with refuse_unusable_plan(place, "references"):
             # Folders of release 0.4.0 have none.
             references = TypeAdapter(References).validate_python(data.get("references", {}))

@@ -55,7 +55,7 @@ destinations_have_switched() {
   local address
   local stale=''
 
-  for address in $(sort -u <<<"$addresses" | grep -Fx -f <(addresses_left "$direction")); do
+  for address in $(addresses_left "$direction" | grep -Fx -f <(echo "$addresses")); do
     if ! is_left_out "$(node_with_address "$address")"; then
       stale+=" $address"
     fi

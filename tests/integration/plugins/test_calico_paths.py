@@ -10,7 +10,7 @@ import pytest
 from etcd_renumber.planning.command_values import is_allowed
 from harness.paths import TEMPLATES
 from tests.support import lib_call
-from tests.support.addon_phases import commands_of, plan_with
+from tests.support.addon_phases import FakeCluster, commands_of, plan_with
 from tests.support.cluster_moves import CALICO
 
 NODE = """
@@ -89,3 +89,29 @@ def test_the_device_keeps_its_source_if_the_kernel_would_choose_an_unknown_one(t
     """
     result = on_node(tmp_path, code)
     assert shown(result) == ["vxlan.calico"] and "[calico-device-recreated]" in result.stdout
+
+
+def test_both_phases_and_their_undos_continue_after_a_kill_at_every_command(tmp_path: Path) -> None:
+    change = plan_with(tmp_path / "plan", CALICO)
+    code = """
+    completed_before=' test-paths '
+    require_completed_if_planned() { :; }
+    wait_for_working_node() { :; }
+    journal_command() { kill -KILL $BASHPID; }
+    with_kills() { for _ in 1 2 3 4; do ("$1") || true; done; "$1"; }
+    state() { ip rule; ip -4 route show table all; vxlan_devices_on calico $OLD; }
+    before=$(state)
+    with_kills keep_pod_paths
+    ip route replace 10.244.1.0/26 via 192.168.110.11 proto 12
+    with_kills release_pod_paths
+    with_kills undo_release_pod_paths
+    ip route delete 10.244.1.0/26; show_gateway
+    ip route add 10.244.1.0/26 via 192.168.100.11 proto 12
+    with_kills undo_keep_pod_paths
+    test "$before" = "$(state)"
+    """
+    result = on_node(tmp_path, FakeCluster(tmp_path, change, {}).functions + code)
+    assert shown(result) == ["192.168.110.11"]
+    phases = ["release-pod-paths"] * 4 + ["keep-pod-paths"] * 4
+    for phase, line in zip(phases, commands_of(result)[8:], strict=True):
+        assert is_allowed(change, change.cluster.mapping.members[0], "undo", phase, line, completed=True), line
