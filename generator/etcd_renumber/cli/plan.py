@@ -32,10 +32,11 @@ from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.mapping import FILE
 from etcd_renumber.methods.rolling import WRITE_PAUSE_DURATION
 from etcd_renumber.model.change import Change, PlanStep
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.method import Action
 from etcd_renumber.model.name_servers import affected_name_servers
-from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, VIP_KINDS, Node
+from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
 
@@ -162,7 +163,7 @@ def _format_cluster_summary(change: Change) -> str:
         gateway = f", gateway {network.gateway}" if network.gateway else ""
         rows.append(("Subnet:", f"{network.old} -> {network.new}{gateway}"))
 
-    endpoints = _programs_in_use(change, *BALANCER_KINDS, *VIP_KINDS)
+    endpoints = _programs_in_use(change, *ENDPOINT_KINDS)
     if change.topology.external_endpoint:
         endpoints.append("external, changed manually")
     if endpoints:

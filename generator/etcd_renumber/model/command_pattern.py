@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.topology import Condition, always
 
 Value = str | frozenset[str]
@@ -71,7 +72,7 @@ PLACEHOLDERS = {
     "OBJECT": r"[a-z0-9.-]+",
     # For a recovery. The sed script replaces a former address in a kubeconfig or in kubelet's settings.
     "FORMER_SCRIPT": r"(?:s#[^#\t]*{any_former_in_sed}[^#\t]*#(?:\\1{at_new_server}\\2#I|\\1\\4{new}\\6#gI);?)+",
-    "ENDPOINT_KIND": "haproxy|nginx|keepalived|kube-vip",
+    "ENDPOINT_KIND": "|".join(ENDPOINT_KINDS),
     "WEBHOOK_CONFIGURATION": r"(?:Validating|Mutating)WebhookConfiguration/[a-z0-9.-]+",
     "WEBHOOK_PATH": r"/webhooks/[0-9]+",
     "IPTABLES": "ip6?tables",

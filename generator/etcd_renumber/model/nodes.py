@@ -9,14 +9,12 @@ from dataclasses import dataclass
 from typing import Literal
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.endpoint_drivers import EndpointKind
 from etcd_renumber.model.host_facts import Link
 
-EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 NetworkKind = Literal["netplan", "networkd", "networkmanager", "ifupdown"]
 FileKind = Literal["hosts", "resolver", "etcd-backup"] | EndpointKind | NetworkKind
 
-BALANCER_KINDS = ("haproxy", "nginx")
-VIP_KINDS = ("keepalived", "kube-vip")
 NETWORK_KINDS = ("netplan", "networkd", "networkmanager", "ifupdown")
 
 
@@ -104,7 +102,7 @@ class Addons:
 
 @dataclass(frozen=True)
 class NewVip:
-    """What keepalived or kube-vip needs besides the address. The prefix "-" keeps that of the old VIP."""
+    """What a VIP manager needs besides the address. The prefix "-" keeps that of the old VIP."""
 
     router_id: int
     prefix: str

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases.shared_commands import ORIGINAL, STAGED, stage_config
 
-VIP_SETTINGS = "NUMBER VIP_PREFIX {old_interface} {new_interface}"
-KUBE_VIP_MANIFEST = "/etc/kubernetes/manifests/FILE"
-STAGED_KUBE_VIP_MANIFEST = "/etc/kubernetes/manifests/.FILE.etcd-renumber"
+MANIFEST = "/etc/kubernetes/manifests/FILE"
+STAGED_MANIFEST = "/etc/kubernetes/manifests/.FILE.etcd-renumber"
 
 INSTALL_AND_RELOAD = (
     # A file that a static pod has mounted is overwritten in place.
@@ -22,13 +22,15 @@ INSTALL_AND_RELOAD = (
 
 def _change_to(stage: str) -> tuple[Command, ...]:
     """Return the commands that take the endpoint's files to a stage. See templates/lib/endpoint/stages.sh."""
-    editors = [f"balancer_config {stage} {kind}" for kind in ("haproxy", "nginx")]
-    editors.append(f"keepalived_config {stage} {VIP_SETTINGS}")
-    manifests = [f"kube_vip_manifest {role} {VIP_SETTINGS}" for role in ("second", "services")]
+    editors: list[str] = []
+    manifests: list[str] = []
+    for driver in ENDPOINT_DRIVERS:
+        patterns = manifests if driver.is_manifest else editors
+        patterns.extend(editor.replace("STAGE", stage) for editor in driver.editors)
     return (
         *stage_config(*(["cat"] if stage == "reviewed" else editors)),
-        *(Command(f"{editor} {ORIGINAL} >{STAGED_KUBE_VIP_MANIFEST}") for editor in (*manifests, "cat")),
-        Command(f"rm {KUBE_VIP_MANIFEST}"),
+        *(Command(f"{editor} {ORIGINAL} >{STAGED_MANIFEST}") for editor in (*manifests, "cat")),
+        Command(f"rm {MANIFEST}"),
         *INSTALL_AND_RELOAD,
     )
 
@@ -69,9 +71,7 @@ SWITCH_VRRP = Phase(
     "switch-vrrp",
     template="node/switch_vrrp",
     hosts="nodes whose VRRP source moves",
-    description=(
-        "Makes keepalived send from {new} for each VIP that stays. With unicast, such a VIP fails over if it is here."
-    ),
+    description=("Sends VRRP from {new} for each VIP that stays. With unicast, such a VIP fails over if it is here."),
     rollback="`bash runbook.sh undo switch-vrrp`",
     commands=_change_to("switched"),
     undo_commands=_change_to("opened"),

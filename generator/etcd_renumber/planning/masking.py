@@ -8,6 +8,7 @@ from pathlib import PurePosixPath
 from etcd_renumber.manifests.secrets import mask_secrets, secrets_in
 from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.endpoint_drivers import MANIFEST_KINDS
 from etcd_renumber.model.nodes import ConfigFile
 
 
@@ -26,13 +27,13 @@ def without_secrets(cluster: Cluster) -> Cluster:
 
 
 def _with_masked_checksum(file: ConfigFile, facts: Facts) -> ConfigFile:
-    """Replace the checksum of kube-vip's manifest with that of the masked text.
+    """Replace the checksum of a VIP manager's manifest with that of the masked text.
 
     Together with the masked text, the real checksum would confirm a guessed password.
     """
     for name, text in facts.manifests.items():
         # If the manifest is a symbolic link, the path is that of its target.
         is_same = name == PurePosixPath(file.path).name or sha256(text) == file.sha256
-        if file.kind == "kube-vip" and is_same and secrets_in(text):
+        if file.kind in MANIFEST_KINDS and is_same and secrets_in(text):
             return replace(file, sha256=sha256(mask_secrets(text)))
     return file

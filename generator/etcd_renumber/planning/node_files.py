@@ -8,10 +8,11 @@ from functools import lru_cache
 from typing import cast
 
 from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.endpoint_drivers import BALANCER_KINDS, VIP_KINDS, VRRP_KINDS
 from etcd_renumber.model.host_facts import HostFacts, HostFile
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.name_servers import new_name_servers_of
-from etcd_renumber.model.nodes import BALANCER_KINDS, NETWORK_KINDS, ConfigFile, FileKind, Node
+from etcd_renumber.model.nodes import NETWORK_KINDS, ConfigFile, FileKind, Node
 
 # The lines that identify a VRRP instance. Example: virtual_router_id 51
 VRRP_SETTING = re.compile(r"\b(?:virtual_router_id|unicast_peer|unicast_src_ip|mcast_src_ip)\b")
@@ -40,12 +41,12 @@ class FileSelector:
             return _lines_with(file.lines, (node.old, node.new, node.old_gateway, *new_name_servers_of(node, mapping)))
         if file.kind == "resolver" and mapping.host_network == "auto":
             return _lines_with(file.lines, new_name_servers_of(node, mapping))
-        if file.kind == "keepalived":
+        if file.kind in VRRP_KINDS:
             changing = self._with_moving_address(file.lines)
             if not (changing or node.moves or api):
                 return ()
             return tuple(line for line in file.lines if line in changing or VRRP_SETTING.search(line))
-        if file.kind == "kube-vip":
+        if file.kind in VIP_KINDS:
             has_vip = api and (api.old, file.path) in about.vips
             return self._with_moving_address(file.lines) if has_vip else ()
         if file.kind in (*BALANCER_KINDS, "etcd-backup") or (file.kind == "hosts" and mapping.hosts_file):

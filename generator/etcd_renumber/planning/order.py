@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcd_renumber.model.change import Cluster, PlanStep
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
 from etcd_renumber.model.name_servers import new_name_servers_of
-from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases import addresses, manual
 from etcd_renumber.planning.vip import has_vrrp_source
@@ -82,7 +82,7 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
         case "nodes with a new name server":
             return [node.name for node in nodes if new_name_servers_of(node, mapping)]
         case "nodes with a load balancer or VIP":
-            return [node.name for node in nodes if node.files_of(*BALANCER_KINDS, *VIP_KINDS)]
+            return [node.name for node in nodes if node.files_of(*ENDPOINT_KINDS)]
         case "nodes whose VRRP source moves":
             return [node.name for node in nodes if node.moves and has_vrrp_source(node)]
 

@@ -8,6 +8,7 @@ from ipaddress import ip_interface
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.checksums import sha256
+from etcd_renumber.model.endpoint_drivers import VRRP_KINDS
 from etcd_renumber.model.nodes import NewVip, Node
 
 # Matches "virtual_router_id 51".
@@ -27,13 +28,13 @@ def new_vip_of(cluster: Cluster) -> NewVip:
 
 
 def has_vrrp_source(node: Node) -> bool:
-    """Return whether keepalived on this node depends on the node's own address."""
-    return any(OWN_ADDRESS_SETTING.search(line) for line in _keepalived_lines(node))
+    """Return whether VRRP on this node depends on the node's own address."""
+    return any(OWN_ADDRESS_SETTING.search(line) for line in _vrrp_lines(node))
 
 
 def _free_router_id(cluster: Cluster, vip: Address) -> int:
     """Return an ID that no node uses. It depends on the VIP, so that clusters which move to one network differ."""
-    lines = (line for node in cluster.nodes.values() for line in _keepalived_lines(node))
+    lines = (line for node in cluster.nodes.values() for line in _vrrp_lines(node))
     used = {int(number) for line in lines for number in ROUTER_ID.findall(line)}
     start = int(sha256(str(vip)), 16) % len(PREFERRED_ROUTER_IDS)
     candidates: tuple[int, ...] = (*PREFERRED_ROUTER_IDS[start:], *PREFERRED_ROUTER_IDS[:start], *range(1, 128))
@@ -49,5 +50,5 @@ def _prefix_of(cluster: Cluster, vip: Address) -> str:
     return next((str(network.prefixlen) for network in networks if vip in network), "-")
 
 
-def _keepalived_lines(node: Node) -> list[str]:
-    return [line for file in node.files_of("keepalived") for line in file.lines]
+def _vrrp_lines(node: Node) -> list[str]:
+    return [line for file in node.files_of(*VRRP_KINDS) for line in file.lines]

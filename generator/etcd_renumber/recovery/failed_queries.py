@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.problem import Problem, Severity
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
@@ -18,8 +18,7 @@ REFERENCE_QUERIES = (
     "reconnect",
     "configuration",
     "hosts",
-    *BALANCER_KINDS,
-    *VIP_KINDS,
+    *ENDPOINT_KINDS,
 )
 # These have a second source, or can fail permanently on a healthy host, such as a name in an unused kubeconfig.
 SECONDARY_QUERIES = ("processes", "routes", "server-name", "line")

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address, addresses_in, url_of
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.fact_lines import address_or_none
-from etcd_renumber.model.nodes import BALANCER_KINDS, VIP_KINDS
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 
 
@@ -55,7 +55,7 @@ def hosts_file_references(survey: RecoverySurvey) -> dict[str, list[Reference]]:
 
 def balancer_references(survey: RecoverySurvey) -> Iterator[Reference]:
     """Yield each address in the configuration of a load balancer or a VIP."""
-    for kind, line in _distinct_lines(survey, (*BALANCER_KINDS, *VIP_KINDS)):
+    for kind, line in _distinct_lines(survey, ENDPOINT_KINDS):
         yield from (Reference(address, f"the configuration of {kind}") for address, _ in addresses_in(line))
 
 

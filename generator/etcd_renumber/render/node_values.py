@@ -7,6 +7,14 @@ from collections.abc import Sequence
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.application_checks import application_checks
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.endpoint_drivers import (
+    BALANCER_KINDS,
+    ENDPOINT_DRIVERS,
+    MANIFEST_KINDS,
+    VIP_KINDS,
+    EndpointDriver,
+    Hook,
+)
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.model.nodes import Node, PluginSetup
@@ -46,6 +54,10 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         """Return the kind and the path of each file of these kinds, once."""
         return list(dict.fromkeys((file.kind, file.path) for node in nodes for file in node.files_of(*kinds)))
 
+    def drivers_with(hook: Hook) -> list[EndpointDriver]:
+        """Return the endpoint's drivers that have this hook, and a file on these nodes."""
+        return [driver for driver in ENDPOINT_DRIVERS if hook in driver.hooks and files_of(driver.kind)]
+
     mapping = change.cluster.mapping
     addons = change.cluster.addons
     hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
@@ -54,6 +66,10 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "gains_address": any(node.gains_address for node in nodes),
         "loses_address": any(node.loses_address for node in nodes),
         "files_of": files_of,
+        "balancer_files": files_of(*BALANCER_KINDS),
+        "vip_files": files_of(*VIP_KINDS),
+        "vip_manifests": [path for _, path in files_of(*MANIFEST_KINDS)],
+        "drivers_with": drivers_with,
         "vip": change.new_vip,
         "addons": addons,
         "references": change.cluster.references,

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.application_checks import ApplicationCheck, application_checks
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS, EndpointDriver
 from etcd_renumber.model.name_servers import NameServerUse, affected_name_servers
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
@@ -45,6 +46,7 @@ class ClusterMove:
     pods: str
     checks: list[ApplicationCheck]
     kinds: set[str]  # of the nodes' files
+    endpoint_drivers: list[EndpointDriver]  # whose files change
     router_id: int  # of the new VIP
     files: list[ShownFile]
     files_left_out: int
@@ -81,6 +83,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         pods=join_names(addons.pods_with_node_address, MAX_PODS),
         checks=application_checks(mapping),
         kinds={file.kind for node in nodes for file in node.files},
+        endpoint_drivers=[driver for driver in ENDPOINT_DRIVERS if any(node.files_of(driver.kind) for node in nodes)],
         router_id=change.new_vip.router_id,
         files=files,
         files_left_out=files_left_out,

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address, renumber
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.endpoint_drivers import VRRP_KINDS
 from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.nodes import NETWORK_KINDS, ConfigFile, Node
 from etcd_renumber.render.markdown import code, join_names, verbatim
@@ -69,7 +70,7 @@ def _show_file(change: Change, file: ConfigFile, nodes: list[Node], moves: Mappi
             after = renumber(before, {node.old: node.new} | name_servers)
         else:
             after = _in_new_network(before, node)
-        if file.kind == "keepalived" and mapping.api_address:
+        if file.kind in VRRP_KINDS and mapping.api_address:
             after = _with_vip_prefix(after, mapping.api_address.new, change.new_vip.prefix)
         if after != before:
             stays = file.kind in NETWORK_KINDS and node.old_stays and renumber(before, {node.old: node.new}) != before

@@ -6,9 +6,10 @@ from collections.abc import Sequence
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS, VIP_KINDS
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member
-from etcd_renumber.model.nodes import VIP_KINDS, Node
+from etcd_renumber.model.nodes import Node
 from etcd_renumber.render.markdown import join_names
 
 AFTER_ROLLBACK = (
@@ -21,7 +22,6 @@ AFTER_ROLLBACK = (
 SEVERAL_HOSTS = ""
 
 CONFIRMS_REMOVAL = "Run this in a new ssh session. It stops the timer, and saves the removal for the next boot. "
-ENDPOINT_PROGRAMS = {"haproxy": "HAProxy", "nginx": "nginx", "keepalived": "keepalived", "kube-vip": "kube-vip"}
 
 PLACEHOLDERS = {
     "host": "the node",
@@ -88,7 +88,7 @@ def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
     return {
         "services": "etcd, the Kubernetes control plane and kubelet",
         "switched": join_names(restarted),
-        "endpoint_programs": join_names([name for kind, name in ENDPOINT_PROGRAMS.items() if kind in kinds]),
+        "endpoint_programs": join_names([driver.title for driver in ENDPOINT_DRIVERS if driver.kind in kinds]),
         "new_vip": f" The VIP {moves_vip.new} comes up beside the old one." if moves_vip else "",
         "old_vip": f" Clients of the VIP {moves_vip.old} are cut off." if moves_vip else "",
         "confirms_removal": CONFIRMS_REMOVAL if change.topology.automates_network else "",

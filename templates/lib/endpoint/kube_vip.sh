@@ -17,9 +17,9 @@ readonly AWK_READ_KUBE_VIP='
   function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
 '
 
-# set_kube_vip STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
+# kube_vip_install STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
 # NUMBER tells the second pod from the first. The prefix "-" keeps the old one.
-set_kube_vip() {
+kube_vip_install() {
   local stage=$1 file=$2 number=$3
   local second
 
@@ -145,4 +145,13 @@ kube_vip_obstacles() {
       }
     }
   ' "$1"
+}
+
+# kube_vip_repair VIP_PREFIX FILE
+kube_vip_repair() {
+  without_former_addresses "$2"
+}
+
+kube_vip_process_names() {
+  echo kube-vip
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The API's VIP on a node that can hold it: its arrival, its clients and its departure.
 #
-# These functions do nothing on a node whose keepalived or kube-vip has only other addresses.
+# These functions do nothing on a node whose VIP manager has only other addresses.
 
 manages_vip() {
   local file
@@ -10,7 +10,7 @@ manages_vip() {
     if mentions "$(without_comments "$(original_of "$file")")" "$OLD_API_ADDRESS"; then
       return 0
     fi
-  done < <(config_files keepalived kube-vip)
+  done < <(config_files "${VIP_KINDS[@]}")
   return 1
 }
 
@@ -26,20 +26,6 @@ wait_for_vip() {
   if manages_vip; then
     wait_for_stable 120 "$1 answers" api_address_answers "$1"
   fi
-}
-
-# require_single_holder_of ADDRESS
-# If a firewall blocks VRRP between the new addresses, every node takes the VIP, and it still
-# answers. Another holder replies to this host's ARP request. With IPv6, the kernel drops the reply.
-require_single_holder_of() {
-  local vip=$1
-  local interface
-
-  interface=$(address_lines "$vip" | awk 'NR == 1 { print $2 }')
-  if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
-    blocking_reference split-vip "this node has $vip, and another machine answers on it too"
-  fi
-  refuse_blocking_references 'Allow VRRP (IP protocol 112) between the new addresses.'
 }
 
 # vip_connections ADDRESS
@@ -123,12 +109,12 @@ wait_for_removal_of_vip() {
 vip_is_gone() {
   if has_address "$1"; then
     problem address-still-present "$1 is still on this host"
-    hint 'See the log of keepalived or kube-vip.'
+    hint 'See the log of the VIP manager.'
     return 1
   fi
 }
 
-# keepalived or kube-vip can put a VIP on this host at any time.
+# A VIP manager can put a VIP on this host at any time.
 may_hold_vip() {
-  is_running keepalived kube-vip
+  [[ -n $(processes_of "${VIP_KINDS[@]}") ]]
 }

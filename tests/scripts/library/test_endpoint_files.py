@@ -153,7 +153,7 @@ def test_nginx_gets_the_new_backends_and_a_second_listen(tmp_path: Path) -> None
 
 @pytest.mark.parametrize(("kind", "text"), [("haproxy", HAPROXY_CFG), ("nginx", NGINX_CONF)], ids=["haproxy", "nginx"])
 def test_a_balancer_ends_as_the_original_with_new_addresses(tmp_path: Path, kind: str, text: str) -> None:
-    assert output_of(tmp_path, f"balancer_obstacles {kind}", text) == ""
+    assert output_of(tmp_path, f"{kind}_obstacles", text) == ""
     assert output_of(tmp_path, f"balancer_config closed {kind}", text) == renumbered(text)
 
 
@@ -267,7 +267,7 @@ def kube_vip_pods(tmp: Path, stage: str) -> dict[str, dict[str, str]]:
     """Take kube-vip to a stage. Return the variables of each pod that has a manifest then, by its name."""
     manifest = tmp / "manifests/kube-vip.yaml"
     code = f"""has_config() {{ :; }}
-        set_kube_vip {stage} {manifest} {SETTINGS}
+        kube_vip_install {stage} {manifest} {SETTINGS}
         for file in {manifest.parent}/*; do
           cmp -s "$file" "$(original_of {manifest})" || is_own_version "$file"
         done

@@ -248,7 +248,7 @@ def test_both_pods_of_kube_vip_have_the_password(host: Host) -> None:
     def set_stage(stage: str, status: int = 0) -> None:
         code = f"""whole_cluster; api_address {VIP} 192.168.110.5
             require_known_configs
-            set_kube_vip {stage} "$PWD/kube-vip.yaml" 137 - eth0 eth0"""
+            kube_vip_install {stage} "$PWD/kube-vip.yaml" 137 - eth0 eth0"""
         host.run(code, status)
 
     set_stage("opened")

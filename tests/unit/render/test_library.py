@@ -12,6 +12,7 @@ import pytest
 
 from etcd_renumber.artifacts.lint import lint
 from etcd_renumber.inputs.mapping import load
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.bash import command
@@ -75,10 +76,16 @@ def test_every_function_of_the_library_is_reachable_from_a_runbook(runbooks: lis
     for file in BASH:
         for function, names in references(file).items():
             graph.setdefault(function, set()).update(names)
-    used |= graph[""]
+    used |= graph[""] | endpoint_hooks()
     while callees := {name for function in used for name in graph.get(function, ())} - used:
         used |= callees
     assert functions() - used == set()
+
+
+def endpoint_hooks() -> set[str]:
+    """Return the functions that `endpoint_hook KIND HOOK` can call."""
+    hooks = {call.words[2] for file in BASH for call in calls(file) if call.name == "endpoint_hook"}
+    return {driver.function(hook) for driver in ENDPOINT_DRIVERS for hook in hooks}
 
 
 def test_no_function_is_defined_twice(runbooks: list[Path]) -> None:

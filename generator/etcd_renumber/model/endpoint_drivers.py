@@ -1,0 +1,80 @@
+"""The load balancers and VIP managers. Each has one record here, and one file in templates/lib/endpoint/."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
+
+# The hooks of a VIP manager that runbook.sh calls. lib/endpoint/drivers.sh lists those that the library calls.
+#   preflight NUMBER             Refuses if the new VIP cannot get this number.
+#   confirm                      Requires the operator's confirmation for side effects of a second VIP.
+#   stage STAGE FILE SETTINGS    Stages a file, which the program then checks and reloads.
+#   install STAGE FILE SETTINGS  Installs a file that takes effect at once.
+#   test_paths VIP               Checks the new VIP before any client uses it.
+Hook = Literal["preflight", "confirm", "stage", "install", "test_paths"]
+VIP_SETTINGS = "NUMBER VIP_PREFIX {old_interface} {new_interface}"
+
+
+@dataclass(frozen=True)
+class EndpointDriver:
+    """A program that serves the API's endpoint."""
+
+    kind: EndpointKind
+    title: str
+    role: Literal["balancer", "vip"]
+    # The patterns of the commands that print a new version of its file. STAGE stands for the stage.
+    editors: tuple[str, ...]
+    hooks: tuple[Hook, ...] = ()
+    uses_vrrp: bool = False
+    is_manifest: bool = False  # its file is the manifest of its static pod
+    # For RUNBOOK.md, if the VIP moves. {number} is that of the new VIP.
+    file_change: str = ""
+    confirmation: str = ""
+
+    def function(self, hook: Hook) -> str:
+        """Return the name of a hook's bash function."""
+        return f"{self.kind.replace('-', '_')}_{hook}"
+
+
+HAPROXY = EndpointDriver("haproxy", "HAProxy", "balancer", editors=("balancer_config STAGE haproxy",))
+
+NGINX = EndpointDriver("nginx", "nginx", "balancer", editors=("balancer_config STAGE nginx",))
+
+KEEPALIVED = EndpointDriver(
+    "keepalived",
+    "keepalived",
+    "vip",
+    editors=(f"keepalived_config STAGE {VIP_SETTINGS}",),
+    hooks=("preflight", "confirm", "stage", "test_paths"),
+    uses_vrrp=True,
+    file_change=(
+        "The new VIP gets a copy of the old VIP's `vrrp_instance`, with `virtual_router_id {number}` and the node's "
+        "address as its source. `close-endpoint` removes the first instance."
+    ),
+    confirmation=(
+        "If keepalived has `notify` scripts for the API's VIP, `open-endpoint` also needs `--confirm`. These scripts "
+        "will run for both instances, and with FAULT when the old one is removed. Check that this does no harm."
+    ),
+)
+
+KUBE_VIP = EndpointDriver(
+    "kube-vip",
+    "kube-vip",
+    "vip",
+    editors=(f"kube_vip_manifest second {VIP_SETTINGS}", f"kube_vip_manifest services {VIP_SETTINGS}"),
+    hooks=("install",),
+    is_manifest=True,
+    file_change=(
+        "The new VIP gets a second manifest, kube-vip-{number}.yaml, **which keeps that name**. `close-endpoint` "
+        "deletes this file. If it also serves Services, it stays, without the API's VIP."
+    ),
+)
+
+ENDPOINT_DRIVERS = (HAPROXY, NGINX, KEEPALIVED, KUBE_VIP)
+ENDPOINT_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS)
+BALANCER_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "balancer")
+VIP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "vip")
+VRRP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.uses_vrrp)
+MANIFEST_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.is_manifest)
