@@ -34,26 +34,36 @@ vip_connections() {
   connections src "$(url_host "$1")" | awk '{ print $4 }' | sort -u
 }
 
+# unanswered_connections ADDRESS
+# Like vip_connections, for those on which at least three retransmissions in a row have failed.
+unanswered_connections() {
+  # The details follow on an indented line. Example: cubic rto:3264 backoff:4 rtt:0.1/0.05
+  connections -i src "$(url_host "$1")" |
+    awk '/^[0-9]/ { peer = $4 } / backoff:([3-9]|[1-9][0-9])/ { print peer }' | sort -u
+}
+
 # lasting_peers_of ADDRESS
-# Prints the clients that keep a connection for two seconds. A health check does not.
+# Prints the clients that keep a live connection for two seconds. A health check does not.
 lasting_peers_of() {
-  local before after
+  local before after dead
 
   before=$(vip_connections "$1") || return 1
   if [[ -n $before ]]; then
     sleep 2
+    dead=$(unanswered_connections "$1") || return 1
     after=$(vip_connections "$1") || return 1
-    comm -12 <(printf '%s\n' "$before") <(printf '%s\n' "$after") | without_ports | sort -u
+    comm -12 <(printf '%s\n' "$before") <(printf '%s\n' "$after") |
+      without_lines "$dead" | without_ports | sort -u
   fi
 }
 
 # require_no_node_on_vip ADDRESS
-# Only the holder of the VIP sees its connections.
+# Only the holder of the VIP sees its connections. A former holder keeps dead ones for minutes.
 require_no_node_on_vip() {
   local vip=$1
   local peers peer name
 
-  if ! manages_vip; then
+  if ! manages_vip || ! has_address "$vip"; then
     return 0
   fi
   if ! peers=$(lasting_peers_of "$vip"); then

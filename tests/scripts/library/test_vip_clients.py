@@ -1,0 +1,31 @@
+"""Which connections to the old VIP stop its removal."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.lib_call import call
+
+CONNECTION = "0 0 [::ffff:192.168.100.5]:6443 [::ffff:192.168.100.11]:40112"
+
+
+@pytest.mark.parametrize(
+    ("own_address", "details", "status"),
+    [
+        pytest.param("192.168.100.5", "rto:204", 3, id="live"),
+        pytest.param("192.168.100.5", "rto:408 backoff:1", 3, id="one lost packet"),
+        pytest.param("192.168.100.10", "rto:204", 0, id="the VIP has left"),
+        pytest.param("192.168.100.5", "rto:120000 backoff:10", 0, id="the VIP has left and returned"),
+    ],
+)
+def test_only_a_live_connection_blocks(tmp_path: Path, own_address: str, details: str, status: int) -> None:
+    code = f"""whole_cluster
+        manages_vip() {{ :; }}
+        sleep() {{ :; }}
+        has_address() {{ [[ $1 == {own_address} ]]; }}
+        ss() {{ echo '{CONNECTION}'; [[ $* != *' -i '* ]] || echo '\t cubic {details} mss:1448'; }}
+        require_no_node_on_vip 192.168.100.5"""
+    result = call(tmp_path, code)
+    assert (result.returncode, "vip-client:master2" in result.stderr) == (status, status == 3)
