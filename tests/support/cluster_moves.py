@@ -84,6 +84,11 @@ def only_one_member(tmp: Path) -> Change:
     return plan_move(tmp, members, [], CALICO)
 
 
+def one_member_behind_kube_vip(tmp: Path) -> Change:
+    members = [node("master1", 10, NETPLAN), *masters(2, moves=False)[1:]]
+    return plan_move(tmp, members, [], replace(FLANNEL, vip_managers=("kube-vip",)))
+
+
 def other_interface(tmp: Path) -> Change:
     """Return a plan in which every host already has both addresses, and keeps them."""
     fields = {"new_link": Link(24, "eth1"), "has_new_address": True, "old_stays": True}
@@ -141,5 +146,6 @@ PLANS: dict[str, Callable[[Path], Change]] = {
     "whole cluster with name servers": with_name_servers,
     "only the VIP": only_the_vip,
     "only one member": only_one_member,
+    "one member behind kube-vip": one_member_behind_kube_vip,
     "another interface": other_interface,
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Literal
 
@@ -12,8 +13,10 @@ EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 #   confirm                      Requires the operator's confirmation for side effects of a second VIP.
 #   stage STAGE FILE SETTINGS    Stages a file, which the program then checks and reloads.
 #   install STAGE FILE SETTINGS  Installs a file that takes effect at once.
+#   settle STAGE                 Follows `install`, and waits for that effect.
 #   test_paths VIP               Checks the new VIP before any client uses it.
-Hook = Literal["preflight", "confirm", "stage", "install", "test_paths"]
+#   hand_over                    Gives this node's VIPs to another node before its API server stops.
+Hook = Literal["preflight", "confirm", "stage", "install", "settle", "test_paths", "hand_over"]
 VIP_SETTINGS = "NUMBER VIP_PREFIX {old_interface} {new_interface}"
 
 
@@ -32,6 +35,7 @@ class EndpointDriver:
     # For RUNBOOK.md, if the VIP moves. {number} is that of the new VIP.
     file_change: str = ""
     confirmation: str = ""
+    impact: str = ""  # of a move of three or more members, as measured in the lab
 
     def function(self, hook: Hook) -> str:
         """Return the name of a hook's bash function."""
@@ -49,6 +53,10 @@ KEEPALIVED = EndpointDriver(
     editors=(f"keepalived_config STAGE {VIP_SETTINGS}",),
     hooks=("preflight", "confirm", "stage", "test_paths"),
     uses_vrrp=True,
+    impact=(
+        "No step hands the VIP to another node, so a load balancer behind it must skip the API server that restarts. "
+        "With HAProxy on a test cluster, the longest gap between API writes was 0.35 s."
+    ),
     file_change=(
         "The new VIP gets a copy of the old VIP's `vrrp_instance`, with `virtual_router_id {number}` and the node's "
         "address as its source. `close-endpoint` removes the first instance."
@@ -64,8 +72,14 @@ KUBE_VIP = EndpointDriver(
     "kube-vip",
     "vip",
     editors=(f"kube_vip_manifest second {VIP_SETTINGS}", f"kube_vip_manifest services {VIP_SETTINGS}"),
-    hooks=("install",),
+    hooks=("install", "settle", "hand_over"),
     is_manifest=True,
+    impact=(
+        "In `move`, a node that has a VIP first hands it to another node, and restarts kubelet once more for that. "
+        "All connections through that VIP are reset. With kube-vip 1.2 and ARP on a test cluster, the longest gap "
+        "between API writes was 0.45 s. Addresses that kube-vip announces for Services may fail for up to 20 s in "
+        "each `move`, and when the old VIP is removed; that was not measured."
+    ),
     file_change=(
         "The new VIP gets a second manifest, kube-vip-{number}.yaml, **which keeps that name**. `close-endpoint` "
         "deletes this file. If it also serves Services, it stays, without the API's VIP."
@@ -78,3 +92,8 @@ BALANCER_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role
 VIP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "vip")
 VRRP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.uses_vrrp)
 MANIFEST_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.is_manifest)
+
+
+def drivers_of(kinds: Collection[str]) -> list[EndpointDriver]:
+    """Return the drivers of these kinds, and ignore other kinds of file."""
+    return [driver for driver in ENDPOINT_DRIVERS if driver.kind in kinds]

@@ -91,6 +91,7 @@ class Addons:
     other_node_addresses: tuple[Address, ...] = ()  # InternalIPs of Nodes that are not in the mapping
     server_tls_bootstrap: bool = False  # kubelets request their serving certificates from the API
     external_endpoint: bool = False  # a load balancer or DNS name that no file on a node configures
+    vip_managers: tuple[EndpointKind, ...] = ()  # also those whose VIP stays
     service_address: Address | None = None  # of the Service `kubernetes`
     pods_with_node_address: tuple[str, ...] = ()  # "NAMESPACE/NAME" of pods that took it from the downward API
 

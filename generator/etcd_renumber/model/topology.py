@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from etcd_renumber.model.endpoint_drivers import EndpointDriver, EndpointKind, drivers_of
 from etcd_renumber.model.mapping import Mapping
 
 
@@ -34,6 +35,7 @@ class Topology:
     has_name_servers: bool = False
     switches_name_servers: bool = False  # the runbook replaces a name server on some node
     single_api_server: bool = False
+    vip_managers: tuple[EndpointKind, ...] = ()
     external_endpoint: bool = False  # a load balancer or DNS name that the operator must change
     plugin: str = ""  # the name of the network plugin
     plugin_hooks: frozenset[str] = frozenset()  # empty if no node moves
@@ -44,6 +46,13 @@ class Topology:
     def prepares_addons(self) -> bool:
         """Whether the network plugin or kube-proxy must accept both networks during the change."""
         return "widen" in self.plugin_hooks or self.limits_node_ports
+
+    @property
+    def handover_drivers(self) -> list[EndpointDriver]:
+        """The VIP managers that must give up their VIPs before an API server stops."""
+        if self.single_api_server:
+            return []
+        return [driver for driver in drivers_of(self.vip_managers) if "hand_over" in driver.hooks]
 
 
 Condition = Callable[[Topology], bool]

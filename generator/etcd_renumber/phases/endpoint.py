@@ -19,6 +19,17 @@ INSTALL_AND_RELOAD = (
     Command("kill -USR2 NUMBER"),
 )
 
+# For `move`. See templates/lib/endpoint/handover.sh.
+HAND_OVER_VIPS = tuple(
+    Command(pattern, when=lambda topology: bool(topology.handover_drivers))
+    for pattern in (
+        "ip address replace ADDRESS dev lo valid_lft NUMBER preferred_lft 0",
+        "ss -Kt state established src ADDRESS",
+        "ss -Kt state established src [ADDRESS]",
+        "ip address del ADDRESS/NUMBER dev lo",
+    )
+)
+
 
 def _change_to(stage: str) -> tuple[Command, ...]:
     """Return the commands that take the endpoint's files to a stage. See templates/lib/endpoint/stages.sh."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import cluster, finish, host_network, move, name_servers, preflight, prepare
+from etcd_renumber.phases.endpoint import HAND_OVER_VIPS
 from etcd_renumber.phases.shared_commands import (
     DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
@@ -76,8 +77,8 @@ WITHDRAW_API_SERVER = (
 
 MOVE = replace(
     move.MOVE,
-    commands=(*move.MOVE.commands, *WITHDRAW_API_SERVER),
-    undo_commands=(*move.MOVE.undo_commands, *WITHDRAW_API_SERVER),
+    commands=(*move.MOVE.commands, *HAND_OVER_VIPS, *WITHDRAW_API_SERVER),
+    undo_commands=(*move.MOVE.undo_commands, *HAND_OVER_VIPS, *WITHDRAW_API_SERVER),
 )
 
 SWITCH_COMMANDS = (

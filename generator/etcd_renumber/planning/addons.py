@@ -13,6 +13,7 @@ from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.host_layout import api_flags, service_address_of
+from etcd_renumber.planning.vip import vip_managers_of
 from etcd_renumber.plugins.record import NetworkPlugin
 from etcd_renumber.plugins.registry import NO_PLUGIN, PLUGINS, PLUGINS_BY_LABEL, UNKNOWN
 
@@ -46,6 +47,7 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
         other_node_addresses=_other_node_addresses(cluster.mapping, api) if limits_node_ports else (),
         server_tls_bootstrap=any(about.server_tls_bootstrap for about in hosts),
         external_endpoint=_has_external_endpoint(cluster.mapping, hosts),
+        vip_managers=vip_managers_of(hosts),
         service_address=_service_address(cluster),
         pods_with_node_address=tuple(sorted(name for name in pods if not name.startswith(restarted))),
     )

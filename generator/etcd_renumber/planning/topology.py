@@ -36,6 +36,7 @@ def topology_of(cluster: Cluster) -> Topology:
         phases_with_edits=frozenset(edit.phase for edit in cluster.references.edits),
         has_name_servers=any(node.name_servers for node in cluster.nodes.values()),
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
+        vip_managers=addons.vip_managers,
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         plugin=addons.plugin,

@@ -1,14 +1,16 @@
-"""The settings of a new VIP, which must be the same on every node."""
+"""The VIP managers of a cluster, and the settings of a new VIP, which must be the same on every node."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from ipaddress import ip_interface
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.endpoint_drivers import VRRP_KINDS
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS, VRRP_KINDS, EndpointKind
+from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.nodes import NewVip, Node
 
 # Matches "virtual_router_id 51".
@@ -25,6 +27,12 @@ def new_vip_of(cluster: Cluster) -> NewVip:
     if api_address is None:
         return NewVip(0, "-")
     return NewVip(_free_router_id(cluster, api_address.new), _prefix_of(cluster, api_address.new))
+
+
+def vip_managers_of(hosts: Iterable[HostFacts]) -> tuple[EndpointKind, ...]:
+    """Return the VIP managers that run on any node."""
+    programs = {program for about in hosts for program, _ in about.programs}
+    return tuple(kind for kind in VIP_KINDS if kind in programs)
 
 
 def has_vrrp_source(node: Node) -> bool:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.application_checks import ApplicationCheck, application_checks
 from etcd_renumber.model.change import Change
-from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS, EndpointDriver
+from etcd_renumber.model.endpoint_drivers import EndpointDriver, drivers_of
 from etcd_renumber.model.name_servers import NameServerUse, affected_name_servers
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
@@ -45,7 +45,7 @@ class ClusterMove:
     plugin_is_tested: bool
     pods: str
     checks: list[ApplicationCheck]
-    kinds: set[str]  # of the nodes' files
+    vip_managers: list[EndpointDriver]
     endpoint_drivers: list[EndpointDriver]  # whose files change
     router_id: int  # of the new VIP
     files: list[ShownFile]
@@ -82,8 +82,8 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         plugin_is_tested=plugin.is_tested(addons.plugin_setup),
         pods=join_names(addons.pods_with_node_address, MAX_PODS),
         checks=application_checks(mapping),
-        kinds={file.kind for node in nodes for file in node.files},
-        endpoint_drivers=[driver for driver in ENDPOINT_DRIVERS if any(node.files_of(driver.kind) for node in nodes)],
+        vip_managers=drivers_of(addons.vip_managers),
+        endpoint_drivers=drivers_of({file.kind for node in nodes for file in node.files}),
         router_id=change.new_vip.router_id,
         files=files,
         files_left_out=files_left_out,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
-from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS, VIP_KINDS
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS, drivers_of
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.nodes import Node
@@ -88,7 +88,7 @@ def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
     return {
         "services": "etcd, the Kubernetes control plane and kubelet",
         "switched": join_names(restarted),
-        "endpoint_programs": join_names([driver.title for driver in ENDPOINT_DRIVERS if driver.kind in kinds]),
+        "endpoint_programs": join_names([driver.title for driver in drivers_of(kinds)]),
         "new_vip": f" The VIP {moves_vip.new} comes up beside the old one." if moves_vip else "",
         "old_vip": f" Clients of the VIP {moves_vip.old} are cut off." if moves_vip else "",
         "confirms_removal": CONFIRMS_REMOVAL if change.topology.automates_network else "",

@@ -34,6 +34,11 @@ vip_connections() {
   connections src "$(url_host "$1")" | awk '{ print $4 }' | sort -u
 }
 
+# reset_vip_connections ADDRESS
+reset_vip_connections() {
+  run ss -Kt state established src "$(url_host "$1")"
+}
+
 # unanswered_connections ADDRESS
 # Like vip_connections, for those on which at least three retransmissions in a row have failed.
 unanswered_connections() {
@@ -98,7 +103,7 @@ prepare_removal_of_vip() {
   clients=$(query vip_connections "$vip" | without_ports | sort -u | paste -sd ' ')
   if [[ -n $clients ]]; then
     note "WARNING: these clients still use $vip, and lose their connection: $clients [vip-clients]"
-    run ss -Kt state established src "$(url_host "$vip")"
+    reset_vip_connections "$vip"
   fi
 }
 
@@ -112,7 +117,7 @@ wait_for_removal_of_vip() {
   wait_for 120 "this host no longer has $vip" vip_is_gone "$vip"
   # A client may have connected again just before the address was removed.
   if [[ $VERB != plan && -n $(query vip_connections "$vip") ]]; then
-    run ss -Kt state established src "$(url_host "$vip")"
+    reset_vip_connections "$vip"
   fi
 }
 

@@ -307,6 +307,12 @@ def test_kube_vip_gets_a_second_pod_that_is_never_restarted(tmp_path: Path, serv
     assert (tmp_path / "manifests/kube-vip.yaml").read_text() == original
 
 
+def test_the_second_kube_vip_declares_its_own_port(tmp_path: Path) -> None:
+    text = KUBE_VIP.replace("    image:", "    ports:\n    - containerPort: 2112\n    image:")
+    pod = yaml.safe_load(output_of(tmp_path, f"kube_vip_manifest second {SETTINGS}", text))
+    assert pod["spec"]["containers"][0]["ports"] == [{"containerPort": 2113}]
+
+
 def test_the_router_id_is_free_on_every_node(tmp_path: Path) -> None:
     cluster = plan_complete_move(tmp_path).cluster
     first = new_vip_of(cluster)

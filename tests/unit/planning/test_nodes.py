@@ -45,6 +45,7 @@ def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path
         plugin="flannel",
         plugin_selector="app=flannel",
         kube_proxy_mode="iptables",
+        vip_managers=("keepalived",),
         service_address=ip_address("10.96.0.1"),
     )
     assert from_json(change.json).cluster.nodes == change.cluster.nodes
@@ -147,7 +148,13 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
 @pytest.mark.parametrize("case", ADDONS)
 def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
     old, new, added, fields = ADDONS[case]
-    defaults = Addons("flannel", "app=flannel", kube_proxy_mode="iptables", service_address=ip_address("10.96.0.1"))
+    defaults = Addons(
+        "flannel",
+        "app=flannel",
+        kube_proxy_mode="iptables",
+        vip_managers=("keepalived",),
+        service_address=ip_address("10.96.0.1"),
+    )
     assert addons_of(load_cluster(tmp_path, old, new, added)) == replace(defaults, **fields)
 
 

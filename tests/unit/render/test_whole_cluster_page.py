@@ -98,7 +98,7 @@ def test_the_page_does_not_grow_with_the_workers(tmp_path: Path) -> None:
         ("whole cluster with one member and add-ons", True, True, True),
         ("whole cluster by hand", True, True, False),
         ("only workers, in their subnet", False, True, True),
-        ("only the VIP", False, False, True),
+        ("only the VIP", False, False, False),
     ],
 )
 def test_the_summary_has_an_outage_in_bold(topology: str, api_outage: bool, pod_outage: bool, untested: bool) -> None:

@@ -10,6 +10,7 @@ from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
+from etcd_renumber.validation.whole_cluster.kube_vip import check_kube_vip
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, leaves_subnet_of, subnets_after, subnets_before
 
 MANUAL_API_ADDRESS_HINT = (
@@ -25,7 +26,7 @@ def check_api_address(survey: NodeSurvey) -> Iterator[Problem]:
     if api := survey.mapping.api_address:
         yield from _check_old_address_is_used(survey, api)
         yield from _check_new_address(survey, api)
-    yield from _check_kube_vip(survey)
+    yield from check_kube_vip(survey)
     yield from _check_external_endpoint(survey)
 
 
@@ -122,13 +123,6 @@ def _check_new_address(survey: NodeSurvey, api: ApiAddress) -> Iterator[Problem]
 def _is_using(about: HostFacts, address: Address) -> bool:
     others = [*(vip for vip, _ in about.vips), *(route.gateway for route in about.default_routes)]
     return address in others or about.interface_of(address) is not None
-
-
-def _check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
-    if names := [node.name for node, _ in survey.hosts if node.files_of("kube-vip")]:
-        fact = f"kube-vip on {format_list(names)} announces the VIP, and its move has not been tested on a cluster"
-        hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
-        yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
 
 
 def _check_external_endpoint(survey: NodeSurvey) -> Iterator[Problem]:
