@@ -235,6 +235,15 @@ SERVICE_ADDRESS_RULES = (
         rewrite="pin",
         advice=MOVE_SERVICE,
     ),
+    Rule(
+        "kube-vip-service",
+        "check-references",
+        SERVICES,
+        "services",
+        field="/metadata/annotations/kube-vip[.]io~1loadbalancerIPs",
+        meaning="announced",
+        advice=f"{MOVE_SERVICE} kube-vip prefers this annotation to spec.loadBalancerIP, so change both.",
+    ),
 )
 
 # Rook writes this ConfigMap, but cannot change the address of a monitor.

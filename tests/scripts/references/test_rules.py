@@ -20,6 +20,7 @@ SUBNET = "192.168.100.0/24"
 FILER = "192.168.100.60"
 URL = {"url": f"https://{NODE}:8443/check"}
 MONITORS = {"data": f"a={NODE}:6789,b=10.96.3.4:6789"}
+KUBE_VIP_ADDRESSES = {"annotations": {"kube-vip.io/loadbalancerIPs": "192.168.100.97,fd00::97"}}
 LAST_APPLIED = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": f'{{"a":"{NODE}"}}'}}
 
 # The rule, the treatment, and the object. Each object has its own name. None means that it is not listed.
@@ -59,6 +60,7 @@ OBJECTS = [
     ("service-address", "rewritten", load_balancer("a/assigned", "192.168.100.243")),
     ("service-address", "manual", load_balancer("a/of-kube-vip", "192.168.100.99")),
     ("service-pin", "manual", load_balancer("a/pending", loadBalancerIP="192.168.100.98")),
+    ("kube-vip-service", "manual", api_object("Service", "a/announced", KUBE_VIP_ADDRESSES)),
     ("other-pool", "manual", api_object("CiliumLoadBalancerIPPool", "front", spec={"blocks": [{"start": FILER}]})),
     ("pool-configmap", "manual", api_object("ConfigMap", "kube-system/kubevip", data={"cidr": "192.168.100.96/29"})),
     ("ip-block", "rewritten", policy("a/to-node", f"{NODE}/32")),
