@@ -129,6 +129,10 @@ kube_vip_manifest() {
       } else {
         set("cp_enable", "false")
         set(address_variable(), "")
+        # Without cp_enable, kube-vip would leave its own API server for that of the kubeconfig.
+        if (variable["kubernetes_addr"] == "" && !is_on("cp_detect")) {
+          set("kubernetes_addr", "kubernetes:" (variable["port"] != "" ? variable["port"] : 6443))
+        }
       }
       for (n = 1; n <= NR; n++) {
         print line[n]

@@ -296,7 +296,9 @@ def test_kube_vip_gets_a_second_pod_that_is_never_restarted(tmp_path: Path, serv
         **({"svc_enable": "false"} if services == "true" else {}),
     }
     inode = (tmp_path / "manifests/kube-vip-137.yaml").stat().st_ino
-    only_services = {"kube-vip": opened["kube-vip"] | {"cp_enable": "false", "address": ""}}
+    only_services = {
+        "kube-vip": opened["kube-vip"] | {"cp_enable": "false", "address": "", "kubernetes_addr": "kubernetes:6443"}
+    }
     assert kube_vip_pods(tmp_path, "closed") == {
         "kube-vip-137": opened["kube-vip-137"],
         **(only_services if services == "true" else {}),
