@@ -8,7 +8,7 @@ import sys
 import threading
 from enum import Enum
 from pathlib import Path
-from typing import Annotated, cast
+from typing import Annotated, cast, get_args
 
 import typer
 
@@ -31,7 +31,7 @@ PASS_THROUGH = {"allow_interspersed_args": False}
 Name = Annotated[str, typer.Option(help="The cluster's name, if several run at a time.")]
 Applications = Annotated[bool, typer.Option(help="Include MetalLB, a webhook, a name server and their workloads.")]
 Command = Annotated[list[str] | None, typer.Argument(help="The command. The default is a shell.")]
-Endpoint = Enum("Endpoint", {name: name for name in ("vip", "lb", "dns", "first", "none")})  # type: ignore[misc]
+Endpoint = Enum("Endpoint", {name: name for name in get_args(specs.Endpoint)})  # type: ignore[misc]
 Action = Enum("Action", {name: name for name in ("add", "remove", "replace")})  # type: ignore[misc]
 
 app = typer.Typer(help=__doc__, add_completion=False, pretty_exceptions_enable=False, no_args_is_help=True)
@@ -68,7 +68,7 @@ def up(
         applications=applications,
         network_plugin=str(network_plugin.resolve()) if network_plugin else "",
         addons=tuple(str(directory.resolve()) for directory in addon or ()),
-        new_vip="192.168.110.5" if endpoint.value == "vip" else "",
+        new_vip="192.168.110.5" if endpoint.value in specs.VIP_PORTS else "",
     )
     _check(spec)
     requirements.check()

@@ -145,6 +145,8 @@ def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
         machine.write_text(endpoint.KEEPALIVED_FILE, endpoint.keepalived(spec, node))
         machine.enable("haproxy")
         machine.enable("keepalived")
+    if spec.endpoint == "kube-vip" and node == spec.nodes[0]:
+        machine.write_text(endpoint.KUBE_VIP_FILE, endpoint.kube_vip(spec, during_init=True))
 
 
 def _boot(cluster: LabCluster) -> None:
@@ -182,6 +184,9 @@ def _bootstrap(cluster: LabCluster) -> None:
         cluster.join(node)
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(cluster.join, spec.workers))
+    if spec.endpoint == "kube-vip":
+        for node in spec.nodes:
+            cluster[node.name].write_text(endpoint.KUBE_VIP_FILE, endpoint.kube_vip(spec))
     if programs.has_dns:
         # The scheduler of Kubernetes 1.24 takes five minutes to notice the new nodes for a pod that did not fit.
         unscheduled = ("--selector=k8s-app=kube-dns", "--field-selector=spec.nodeName=")

@@ -1,14 +1,16 @@
-"""The control plane endpoint of a lab cluster: HAProxy on the gateway, or HAProxy behind a keepalived VIP."""
+"""The control plane endpoint of a lab cluster: HAProxy on the gateway, HAProxy behind keepalived, or kube-vip."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
+from etcd_renumber.rehearsal.kubeadm.external_addons import ENDPOINT_POD, addon_text
 from etcd_renumber.rehearsal.kubeadm.spec import VIP_PORT, ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.lab.addresses import strip_prefix, url_host
 
 HAPROXY_FILE = "/etc/haproxy/haproxy.cfg"
 KEEPALIVED_FILE = "/etc/keepalived/keepalived.conf"
+KUBE_VIP_FILE = "/etc/kubernetes/manifests/kube-vip.yaml"
 HAPROXY = """global
   maxconn 4000
 defaults
@@ -63,6 +65,14 @@ def local_haproxy(spec: ClusterSpec, backends: Iterable[tuple[NodeSpec, str]]) -
 def keepalived(spec: ClusterSpec, node: NodeSpec) -> str:
     """Return keepalived's configuration. The first control plane node has the highest priority."""
     return KEEPALIVED.format(priority=150 - spec.nodes.index(node), address=spec.vip)
+
+
+def kube_vip(spec: ClusterSpec, during_init: bool = False) -> str:
+    """Return the add-on's static pod. From Kubernetes 1.29, admin.conf has no rights until `kubeadm init` has ended."""
+    manifest = addon_text(spec, ENDPOINT_POD)
+    if during_init and spec.minor >= (1, 29):
+        return manifest.replace(" path: /etc/kubernetes/admin.conf", " path: /etc/kubernetes/super-admin.conf")
+    return manifest
 
 
 def _haproxy(binds: Iterable[str], backends: Iterable[tuple[NodeSpec, str]]) -> str:

@@ -8,6 +8,8 @@ from pathlib import Path
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
+ENDPOINT_POD = "endpoint/pod.yaml"
+
 
 @dataclass(frozen=True)
 class AddonFiles:
@@ -48,7 +50,16 @@ def addon_problems(spec: ClusterSpec) -> list[Problem]:
                 code="lab-addon-manifest-missing",
             )
         )
+    if spec.endpoint == "kube-vip" and not addon_text(spec, ENDPOINT_POD):
+        hint = "add a directory with kube-vip's image and this manifest, as docs/lab.md describes under kube-vip"
+        problems.append(Problem("no add-on has this file", ENDPOINT_POD, hint=hint, code="lab-addon-manifest-missing"))
     return problems
+
+
+def addon_text(spec: ClusterSpec, name: str) -> str:
+    """Return the text of this file in the first add-on that has it, or "" if none does."""
+    paths = (Path(directory, name) for directory in spec.addons)
+    return next((path.read_text(encoding="utf-8") for path in paths if path.is_file()), "")
 
 
 def _directories(spec: ClusterSpec) -> list[str]:

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm import cache, spec
+from etcd_renumber.rehearsal.kubeadm.external_addons import ENDPOINT_POD, addon_text
 from etcd_renumber.rehearsal.kubeadm.lab import HERE, Lab
 from etcd_renumber.rehearsal.kubeadm.programs import Programs
 
@@ -36,6 +37,7 @@ def name_of(cluster: spec.ClusterSpec, programs: Programs) -> str:
             checksum.update(path.read_bytes())
     for manifest in programs.addons.manifests:
         checksum.update(manifest.read_bytes())
+    checksum.update(addon_text(cluster, ENDPOINT_POD).encode())
     return f"cluster-{checksum.hexdigest()[:12]}"
 
 

@@ -12,11 +12,12 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.rehearsal.lab.addresses import first_free, last_free, strip_prefix, url_host
 from etcd_renumber.rehearsal.subnets import prefix_length_of
 
-Endpoint = Literal["lb", "vip", "dns", "first", "none"]
+Endpoint = Literal["lb", "vip", "kube-vip", "dns", "first", "none"]
 # The etcd minor version that each Kubernetes minor version uses.
 ETCD_VERSIONS = {"1.20": "3.4", "1.24": "3.5", "1.34": "3.6", "1.37": "3.7"}
 GATEWAY = "lab_gateway"  # not a valid Node name, so no user's node can have it
 VIP_PORT = 8443  # kube-apiserver has 6443 on the same nodes
+VIP_PORTS = {"vip": VIP_PORT, "kube-vip": 6443}
 NODE_FIELDS = ("nodes", "joining", "workers", "etcd_hosts")
 
 
@@ -63,6 +64,7 @@ class ClusterSpec:
 
     `endpoint` is an external load balancer ("lb", with `name` and `port`), a VIP on keepalived with HAProxy ("vip"),
     a DNS name of the first node ("dns"), its address ("first"), or "none", which allows only one control plane node.
+    "kube-vip" is a VIP without a load balancer, and needs an add-on.
 
     `new_vip` is the VIP after the change, if it moves.
 
@@ -138,6 +140,7 @@ class ClusterSpec:
         default = {
             "lb": "api.cluster.test",
             "vip": self.vip,
+            "kube-vip": self.vip,
             "dns": f"{first.name}.cluster.test",
             "first": str(first.old),
             "none": "",
@@ -147,7 +150,7 @@ class ClusterSpec:
     @property
     def control_plane_endpoint(self) -> str:
         """kubeadm's controlPlaneEndpoint as "HOST:PORT", or "" if there is none."""
-        port = VIP_PORT if self.endpoint == "vip" else self.port
+        port = VIP_PORTS.get(self.endpoint, self.port)
         return f"{url_host(self.endpoint_name)}:{port}" if self.endpoint_name else ""
 
     @property
@@ -155,8 +158,8 @@ class ClusterSpec:
         """The addresses at which a client outside the cluster tries the API, and the port."""
         if self.endpoint == "lb":
             return [strip_prefix(self.balancer[0])], self.port
-        if self.endpoint == "vip":
-            return [self.vip, *filter(None, [self.new_vip])], VIP_PORT
+        if self.endpoint in VIP_PORTS:
+            return [self.vip, *filter(None, [self.new_vip])], VIP_PORTS[self.endpoint]
         return [str(self.nodes[0].old), str(self.nodes[0].new)], 6443
 
     @property
