@@ -31,6 +31,13 @@ def network_plugin(name: str) -> tuple[str, ...]:
     return ("plugins/registry.py", f"*plugins/{name}[._]*")
 
 
+def endpoint(name: str) -> tuple[str, ...]:
+    registries = ("model/endpoint_drivers.py", "lib/endpoint/drivers.sh", "collect/endpoint.sh")
+    return (*registries, f"lib/endpoint/{name}*.sh", f"validation/whole_cluster/{name}.py")
+
+
+NAMES_A_HOST = {"importers/tables/roles.py": "a host in a table can be named after it"}
+ON_THE_CONSOLE = {"cli/recover_messages.py": "the commands for a console list the files of installers"}
 PUBLISHES_ON_THE_NODE = {
     "collect/cluster.sh": "the one query of all Nodes includes its annotations",
     "validation/hosts.py": "a hint names its setting",
@@ -50,6 +57,36 @@ PRODUCTS = (
         "kube.ovn",
         network_plugin("kube_ovn"),
         {"validation/whole_cluster/addons.py": "its databases are refused, like those of Rook"},
+    ),
+    Product(
+        "haproxy",
+        endpoint("haproxy"),
+        NAMES_A_HOST | ON_THE_CONSOLE | {"lib/references/scanner.sh": "it writes IPv6 ports without brackets"},
+    ),
+    Product(
+        "nginx|kube-lb",
+        endpoint("nginx"),
+        NAMES_A_HOST | ON_THE_CONSOLE | {"manifests/static_pod.py": "it replaces its own command line"},
+    ),
+    Product(
+        "keepalived",
+        endpoint("keepalived"),
+        {
+            **NAMES_A_HOST,
+            "collect/files.sh": "the one filter for secrets knows its syntax",
+            "validation/address_ranges.py": "without host facts, only a manifest's text shows a VIP",
+            "validation/pods.py": "without host facts, only a manifest's text shows VRRP",
+            "validation/whole_cluster/api_address.py": "a hint names it",
+        },
+    ),
+    Product(
+        "kube.?vip",
+        endpoint("kube_vip"),
+        {
+            "collect/cluster.sh": "the one query of all DaemonSets recognises its image",
+            "model/host_facts.py": "a kind of line in host.txt has its name",
+            "validation/whole_cluster/api_address.py": "it calls the driver's check",
+        },
     ),
 )
 # The lab installs the products, and the rules for references are one ordered table.
