@@ -86,7 +86,8 @@ def only_one_member(tmp: Path) -> Change:
 
 def one_member_behind_kube_vip(tmp: Path) -> Change:
     members = [node("master1", 10, NETPLAN), *masters(2, moves=False)[1:]]
-    return plan_move(tmp, members, [], replace(FLANNEL, vip_managers=("kube-vip",)))
+    addons = replace(FLANNEL, vip_managers=("kube-vip",), vip_daemon_set="kube-system/kube-vip-ds")
+    return plan_move(tmp, members, [], addons, api_address=VIP)
 
 
 def other_interface(tmp: Path) -> Change:

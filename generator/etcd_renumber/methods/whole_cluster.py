@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.model.method import InBatches, Phase
-from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects, pod_paths
+from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects, pod_paths, vip_daemon_set
 from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
@@ -20,6 +20,7 @@ WHOLE_CLUSTER = replace(
         objects.WIDEN,
         addons.OPEN_NODE_PORTS,
         InBatches((endpoint.OPEN,), disruptive=True),
+        vip_daemon_set.OPEN,
         endpoint.CHECK_BALANCERS,
         InBatches((nodes.TEST_PATHS,)),
         # The pods that `move` and `switch` restart copy the host's name servers, so those come first.
@@ -40,6 +41,7 @@ WHOLE_CLUSTER = replace(
         InBatches((nodes.CHECK_REFERENCES,)),
         # Remove the old addresses.
         objects.NARROW,
+        vip_daemon_set.CLOSE,
         InBatches((endpoint.CLOSE,)),
         InBatches((host_network.REMOVE_ADDRESS, host_network.REMOVE_BY_HAND, nodes.RELEASE), disruptive=True),
         addons.RESTORE,

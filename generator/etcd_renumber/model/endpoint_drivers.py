@@ -32,6 +32,7 @@ class EndpointDriver:
     hooks: tuple[Hook, ...] = ()
     uses_vrrp: bool = False
     is_manifest: bool = False  # its file is the manifest of its static pod
+    address_variables: tuple[str, ...] = ()  # those with the VIP, if it can run as a DaemonSet
     # For RUNBOOK.md, if the VIP moves. {number} is that of the new VIP.
     file_change: str = ""
     confirmation: str = ""
@@ -74,6 +75,7 @@ KUBE_VIP = EndpointDriver(
     editors=(f"kube_vip_manifest second {VIP_SETTINGS}", f"kube_vip_manifest services {VIP_SETTINGS}"),
     hooks=("install", "settle", "hand_over"),
     is_manifest=True,
+    address_variables=("address", "vip_address"),
     impact=(
         "In `move`, a node that has a VIP first hands it to another node, and restarts kubelet once more for that. "
         "All connections through that VIP are reset. With kube-vip 1.2 and ARP on a test cluster, the longest gap "

@@ -92,6 +92,7 @@ class Addons:
     server_tls_bootstrap: bool = False  # kubelets request their serving certificates from the API
     external_endpoint: bool = False  # a load balancer or DNS name that no file on a node configures
     vip_managers: tuple[EndpointKind, ...] = ()  # also those whose VIP stays
+    vip_daemon_set: str = ""  # "NAMESPACE/NAME", if it announces the VIP that moves
     service_address: Address | None = None  # of the Service `kubernetes`
     pods_with_node_address: tuple[str, ...] = ()  # "NAMESPACE/NAME" of pods that took it from the downward API
 

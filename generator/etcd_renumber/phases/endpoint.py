@@ -47,11 +47,12 @@ def _change_to(stage: str) -> tuple[Command, ...]:
 
 
 def _remove_vip(address: str) -> tuple[Command, ...]:
-    return (
-        Command("sysctl -qw net.ipv4.conf.all.promote_secondaries=1"),
-        Command(f"ss -Kt state established src {address}"),
-        Command(f"ss -Kt state established src [{address}]"),
-    )
+    return (Command("sysctl -qw net.ipv4.conf.all.promote_secondaries=1"), *reset_connections(address))
+
+
+def reset_connections(vip: str) -> tuple[Command, ...]:
+    """Return the commands of `reset_vip_connections`, for IPv4 and IPv6."""
+    return (Command(f"ss -Kt state established src {vip}"), Command(f"ss -Kt state established src [{vip}]"))
 
 
 OPEN = Phase(

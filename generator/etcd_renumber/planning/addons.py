@@ -13,7 +13,7 @@ from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.host_layout import api_flags, service_address_of
-from etcd_renumber.planning.vip import vip_managers_of
+from etcd_renumber.planning.vip import daemon_set_vips, moving_daemon_set, vip_managers_of
 from etcd_renumber.plugins.record import NetworkPlugin
 from etcd_renumber.plugins.registry import NO_PLUGIN, PLUGINS, PLUGINS_BY_LABEL, UNKNOWN
 
@@ -46,8 +46,9 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
         node_port_addresses=api.kube_proxy.node_port_addresses if api.kube_proxy else (),
         other_node_addresses=_other_node_addresses(cluster.mapping, api) if limits_node_ports else (),
         server_tls_bootstrap=any(about.server_tls_bootstrap for about in hosts),
-        external_endpoint=_has_external_endpoint(cluster.mapping, hosts),
-        vip_managers=vip_managers_of(hosts),
+        external_endpoint=_has_external_endpoint(cluster.mapping, hosts, api),
+        vip_managers=vip_managers_of(hosts, api),
+        vip_daemon_set=moving_daemon_set(cluster.mapping, api),
         service_address=_service_address(cluster),
         pods_with_node_address=tuple(sorted(name for name in pods if not name.startswith(restarted))),
     )
@@ -99,10 +100,11 @@ def _moving_nodes(cluster: Cluster) -> set[str]:
     return names
 
 
-def _has_external_endpoint(mapping: Mapping, hosts: Collection[HostFacts]) -> bool:
-    """Return whether a kubeconfig has a server that no file on a node configures."""
+def _has_external_endpoint(mapping: Mapping, hosts: Collection[HostFacts], api: ClusterFacts) -> bool:
+    """Return whether a kubeconfig has a server that neither a file on a node nor a DaemonSet configures."""
     internal: set[Address | None] = {address for about in hosts for address, _ in about.vips}
     internal |= {address for member in mapping.members for address in (member.old, member.new)}
+    internal |= set(daemon_set_vips(api))
     moving = mapping.all_moves().keys()
     for about in hosts:
         for host in {url_of(server).host for _, server in about.servers}:

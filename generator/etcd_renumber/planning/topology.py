@@ -37,6 +37,7 @@ def topology_of(cluster: Cluster) -> Topology:
         has_name_servers=any(node.name_servers for node in cluster.nodes.values()),
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         vip_managers=addons.vip_managers,
+        moves_vip_daemon_set=bool(addons.vip_daemon_set) and not mapping.recovers,
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         plugin=addons.plugin,

@@ -6,11 +6,13 @@ import re
 from collections.abc import Iterable
 from ipaddress import ip_interface
 
-from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.endpoint_drivers import VIP_KINDS, VRRP_KINDS, EndpointKind
+from etcd_renumber.model.cluster_facts import ClusterFacts
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS, VRRP_KINDS, EndpointKind, drivers_of
 from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import NewVip, Node
 
 # Matches "virtual_router_id 51".
@@ -29,10 +31,26 @@ def new_vip_of(cluster: Cluster) -> NewVip:
     return NewVip(_free_router_id(cluster, api_address.new), _prefix_of(cluster, api_address.new))
 
 
-def vip_managers_of(hosts: Iterable[HostFacts]) -> tuple[EndpointKind, ...]:
+def vip_managers_of(hosts: Iterable[HostFacts], api: ClusterFacts) -> tuple[EndpointKind, ...]:
     """Return the VIP managers that run on any node."""
     programs = {program for about in hosts for program, _ in about.programs}
+    programs |= {daemon_set.label for daemon_set in api.daemon_sets or ()}
     return tuple(kind for kind in VIP_KINDS if kind in programs)
+
+
+def daemon_set_vips(api: ClusterFacts) -> dict[Address, str]:
+    """Return each VIP that a DaemonSet announces, with that DaemonSet's name."""
+    vips = {}
+    for daemon_set in api.daemon_sets or ():
+        wanted = [name for driver in drivers_of([daemon_set.label]) for name in driver.address_variables]
+        values = " ".join(value for name, value in daemon_set.variables if name in wanted)
+        vips.update({address: daemon_set.name for address, _ in addresses_in(values)})
+    return vips
+
+
+def moving_daemon_set(mapping: Mapping, api: ClusterFacts) -> str:
+    """Return the name of the DaemonSet whose VIP moves, or "" if there is none."""
+    return daemon_set_vips(api).get(mapping.api_address.old, "") if mapping.api_address else ""
 
 
 def has_vrrp_source(node: Node) -> bool:

@@ -3,9 +3,19 @@
 #
 # These functions do nothing on a node whose VIP manager has only other addresses.
 
+# Whether a DaemonSet on the members announces the VIP that moves.
+VIP_IS_IN_DAEMON_SET=no
+
+vip_in_daemon_set() {
+  VIP_IS_IN_DAEMON_SET=yes
+}
+
 manages_vip() {
   local file
 
+  if [[ $VIP_IS_IN_DAEMON_SET == yes ]]; then
+    return 0
+  fi
   while IFS= read -r file; do
     if mentions "$(without_comments "$(original_of "$file")")" "$OLD_API_ADDRESS"; then
       return 0

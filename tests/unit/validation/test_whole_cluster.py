@@ -311,6 +311,17 @@ def test_a_warning_or_note_does_not_stop_the_plan(case: str, tmp_path: Path) -> 
     assert change is not None
 
 
+def test_a_vip_in_a_daemon_set_gets_its_own_steps(tmp_path: Path) -> None:
+    name = "kube-system/kube-vip-ds"
+    lines = (f"daemonset|{name}|kube-vip", f"image|{name}|kube-vip:v1.2.3", f"variable|{name}|address|{VIP}")
+    edits = (*EXTERNAL, *map(fact, lines))
+    change, problems = plan_with(tmp_path / "moves", *edits)
+    assert problems == []
+    assert {"open-vip", "close-vip"} < {step.phase for step in change.order}
+    assert [driver.kind for driver in change.topology.handover_drivers] == ["kube-vip"]
+    assert "vip-left-behind" in {problem.code for problem in plan_with(tmp_path / "stays", *edits, NO_API)[1]}
+
+
 def test_all_errors_are_reported_at_once(tmp_path: Path) -> None:
     cases = ["an unlisted Node", "a gateway outside its subnet", "auto with DHCP", "Rook", "--bind-address"]
     _, problems = plan_with(tmp_path, *(edit for case in cases for edit in ERRORS[case][1]))

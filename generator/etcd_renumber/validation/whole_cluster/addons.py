@@ -96,13 +96,13 @@ def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
 
 
 def _check_daemon_sets(survey: NodeSurvey) -> Iterator[Problem]:
-    """Report settings such as Cilium's KUBERNETES_SERVICE_HOST, or the VIP of a kube-vip DaemonSet."""
+    """Report settings such as Cilium's KUBERNETES_SERVICE_HOST."""
     for daemon_set in survey.api.daemon_sets or ():
         settings = [*daemon_set.arguments, *(f"{name}={value}" for name, value in daemon_set.variables)]
         stale = [
             setting for setting in settings if any(address in survey.departing for address, _ in addresses_in(setting))
         ]
-        if stale:
+        if stale and daemon_set.name != survey.addons.vip_daemon_set:
             fact = f"the DaemonSet {daemon_set.name} has an old address in {format_list(stale)}"
             hint = (
                 "no step changes it. Update it, and any Helm values, after `test-paths` and before `check-references`"

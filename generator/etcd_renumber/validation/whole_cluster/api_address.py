@@ -9,6 +9,7 @@ from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.vip import daemon_set_vips
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
 from etcd_renumber.validation.whole_cluster.kube_vip import check_kube_vip
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, leaves_subnet_of, subnets_after, subnets_before
@@ -56,7 +57,7 @@ def _check_staying_vips(survey: NodeSurvey) -> Iterator[Problem]:
     api = survey.mapping.api_address
     holders: dict[Address, dict[str, bool]] = {}
     for node, about in survey.hosts:
-        for vip, _ in about.vips:
+        for vip in _vips_of(survey, about):
             if not api or vip != api.old:
                 holders.setdefault(vip, {})[node.name] = leaves_subnet_of(vip, node, about)
     for vip, leaves in holders.items():
@@ -74,6 +75,12 @@ def _check_staying_vips(survey: NodeSurvey) -> Iterator[Problem]:
             "error" if len(leaving) == len(leaves) else "warning",
             code="vip-left-behind",
         )
+
+
+def _vips_of(survey: NodeSurvey, about: HostFacts) -> list[Address]:
+    """Return the VIPs that this host can hold."""
+    of_daemon_sets = daemon_set_vips(survey.api) if about.role == "control-plane" else {}
+    return [*(vip for vip, _ in about.vips), *of_daemon_sets]
 
 
 def _api_addresses_of(about: HostFacts) -> Iterator[Address | None]:
@@ -104,7 +111,7 @@ def _check_new_address(survey: NodeSurvey, api: ApiAddress) -> Iterator[Problem]
     if outside := [
         node.name
         for node, about in survey.hosts
-        if any(vip == api.old for vip, _ in about.vips)
+        if api.old in _vips_of(survey, about)
         # A VIP outside the host's subnets is routed, for example by BGP.
         and any(api.old in subnet for subnet in subnets_before(about))
         and not any(api.new in subnet for subnet in subnets_after(node, about))
