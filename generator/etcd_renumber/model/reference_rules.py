@@ -316,6 +316,8 @@ BGP_PEER = Rule(
 OBJECT_RULES = (
     KUBEADM_CONFIGMAP,
     CALICO_CONFIGMAP,
+    # The phases close-vip and start-vip remove this address.
+    Rule("vip-daemonset", "now", BALANCERS, "daemonsets[.]apps", ".*/.*kube-?vip.*", text='"(vip_)?address"'),
     Rule("kubelet-configmap", "later", OTHER, "configmaps", "kube-system/kubelet-config.*"),
     Rule("configmap-comment", "later", OTHER, "configmaps", text='^( *"[^"]*": ")? *#'),
     Rule("machine", "now", KUBERNETES, "machine.*"),

@@ -45,6 +45,7 @@ OBJECTS = [
     ("kubeadm-configmap", "information", api_object("ConfigMap", "kube-system/kube-proxy", data=URL)),
     ("calico-configmap", "information", api_object("ConfigMap", "a/kubernetes-services-endpoint", data=URL)),
     ("kubelet-configmap", "information", api_object("ConfigMap", "kube-system/kubelet-config", data=URL)),
+    ("vip-daemonset", "information", workload("a/kube-vip-ds", "DaemonSet", address="192.168.100.5")),
     ("machine", "information", api_object("Machine", "a/machine", spec=URL)),
     ("host-endpoint", "information", api_object("HostEndpoint", "host", spec={"expectedIPs": [NODE]})),
     ("annotation", "information", workload("a/annotated", metadata={"annotations": URL})),
