@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from ipaddress import ip_address
 from pathlib import Path
 
 from etcd_renumber.cli.validated_change import load_validated_change
@@ -157,12 +158,22 @@ def plan_rewrite(directory: Path) -> Change:
     return load_validated_change(write_input(directory, assessment.diagnosis, assessment.mapping), None)[0]
 
 
+def plan_vip_in_no_file(directory: Path) -> Change:
+    survey = MovedCluster(
+        ("master1",), vip=VIP, edit=lambda node, path, text: text.replace("keepalived", "other")
+    ).survey()
+    addresses = {host.name: candidate_addresses(survey, host)[0] for host in survey.hosts}
+    diagnosis = diagnose(survey, addresses, ip_address(moved(VIP)))
+    return load_validated_change(write_input(directory, diagnosis), None)[0]
+
+
 WITH_VIP = MovedCluster(tuple(NODES), vip=VIP)
 PLANS: dict[str, Callable[[Path], Change]] = {
     "recovery of one member and workers": MovedCluster(
         extra_facts={"worker1": ("server-tls-bootstrap | true", "name-server | 192.168.110.1")}
     ).change,
     "recovery of three members and a VIP": WITH_VIP.change,
+    "recovery of a VIP that is in no file": plan_vip_in_no_file,
     "recovery of etcd as a service": MovedCluster(("master1",), etcd_service=True).change,
     "recovery of edited manifests and an earlier address": MovedCluster(
         edit=lambda node, path, text: text.replace("192.168.100.10", "192.168.105.10") if "manifests" in path else text

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.model.method import InBatches, Method
-from etcd_renumber.phases import name_servers, objects, recovery, webhooks
+from etcd_renumber.phases import name_servers, objects, recovery, vip_daemon_set, webhooks
 
 
 def describe_availability(size: int) -> str:
@@ -21,9 +21,11 @@ RECOVER = Method(
         InBatches((recovery.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
         recovery.REGISTER,
+        vip_daemon_set.LEND,
         webhooks.RELAX,
         recovery.CLUSTER,
         InBatches((recovery.SWITCH,)),
+        vip_daemon_set.START,
         recovery.APPROVE_CERTIFICATES,
         # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
         webhooks.RESTORE,

@@ -36,6 +36,7 @@ class Topology:
     switches_name_servers: bool = False  # the runbook replaces a name server on some node
     single_api_server: bool = False
     vip_managers: tuple[EndpointKind, ...] = ()
+    edits_vip_files: bool = False
     moves_vip_daemon_set: bool = False
     external_endpoint: bool = False  # a load balancer or DNS name that the operator must change
     plugin: str = ""  # the name of the network plugin

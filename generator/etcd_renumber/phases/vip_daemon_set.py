@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcd_renumber.model.command_pattern import KUBECTL, Command
-from etcd_renumber.model.endpoint_drivers import VIP_SETTINGS
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS, VIP_SETTINGS
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases.endpoint import reset_connections
 
@@ -51,4 +51,39 @@ CLOSE = Phase(
     ),
     undo_commands=(_submit("create", "original"), _submit("replace", "original"), DELETE_POD),
     when=OPEN.when,
+)
+
+ADD_ROUTE = Command("ip route replace local {new_api} dev lo metric 1")
+REMOVE_ROUTE = (Command("ip route del local {new_api} dev lo metric 1"), *reset_connections("{new_api}"))
+
+
+def _set_vip(address: str) -> tuple[Command, ...]:
+    names = [name for driver in ENDPOINT_DRIVERS for name in driver.address_variables]
+    return tuple(
+        Command(f"{KUBECTL} set env daemonset/OBJECT --namespace=NAMESPACE {name}={address}") for name in names
+    )
+
+
+LEND = Phase(
+    "lend-vip",
+    template="recovery/lend_vip",
+    hosts="first member",
+    needs_kubectl=True,
+    description="If a DaemonSet announces the API's address, this host answers on the new one until `start-vip`.",
+    rollback="`bash runbook.sh undo lend-vip`",
+    commands=(ADD_ROUTE,),
+    undo_commands=REMOVE_ROUTE,
+    when=lambda topology: topology.mapping.api_address is not None and not topology.edits_vip_files,
+)
+
+START = Phase(
+    "start-vip",
+    template="recovery/start_vip",
+    hosts="first member",
+    needs_kubectl=True,
+    description="If a DaemonSet announces the API's address, it gets the new one, and its pods are replaced.",
+    rollback="`bash runbook.sh undo start-vip`",
+    commands=(ADD_ROUTE, *_set_vip("{new_api}"), DELETE_POD, *REMOVE_ROUTE),
+    undo_commands=(ADD_ROUTE, *_set_vip("{old_api}")),
+    when=LEND.when,
 )

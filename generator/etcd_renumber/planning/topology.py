@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.model.change import Cluster, Facts
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS
 from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.host_layout import api_flags
@@ -37,6 +38,7 @@ def topology_of(cluster: Cluster) -> Topology:
         has_name_servers=any(node.name_servers for node in cluster.nodes.values()),
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         vip_managers=addons.vip_managers,
+        edits_vip_files=any(node.files_of(*VIP_KINDS) for node in cluster.nodes.values()),
         moves_vip_daemon_set=bool(addons.vip_daemon_set) and not mapping.recovers,
         single_api_server=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from etcd_renumber.model.command_pattern import matches
-from etcd_renumber.phases.vip_daemon_set import CLOSE, OPEN
+from etcd_renumber.phases.vip_daemon_set import CLOSE, OPEN, START
 from harness.api_server import api_server
 from tests.support import lib_call
 from tests.support.addon_phases import commands_of
@@ -19,6 +19,7 @@ NEW=127.0.0.1 API_PORT={api.port}
 kubectl() {{ {api.programs}/kubectl --kubeconfig={api.kubeconfig} --cache-dir={api.folder}/cache "${{@:2}}"; }}
 admin_api() {{ kubectl - delete --raw="$2"; }}
 roll_out() {{ :; }}
+ip() {{ :; }}
 """
 
 
@@ -88,3 +89,17 @@ def test_bgp_is_refused(api, tmp_path):
     install(api, address=OLD, bgp_enable="true")
     result = run(api, tmp_path, f"require_movable_vip_daemon_set {NAME}", status=3)
     assert "[unsupported-vip-daemonset]" in result.stderr
+
+
+@pytest.mark.parametrize("variable", ["address", "vip_address"])
+def test_a_recovery_replaces_the_address(api, tmp_path, variable):
+    install(api, **{variable: OLD})
+    run(api, tmp_path, "has_vip_daemon_set; repair_vip_daemon_set", START.commands)
+    assert addresses(api) == {"kube-vip": NEW}
+    run(api, tmp_path, "restore_vip_daemon_set", START.undo_commands)
+    assert addresses(api) == {"kube-vip": OLD}
+
+
+def test_a_recovery_leaves_another_vip_alone(api, tmp_path):
+    install(api, address="192.168.100.50")
+    run(api, tmp_path, "if has_vip_daemon_set; then repair_vip_daemon_set; fi")
