@@ -316,7 +316,7 @@ def test_a_vip_in_a_daemon_set_gets_its_own_steps(tmp_path: Path) -> None:
     lines = (f"daemonset|{name}|kube-vip", f"image|{name}|kube-vip:v1.2.3", f"variable|{name}|address|{VIP}")
     edits = (*EXTERNAL, *map(fact, lines))
     change, problems = plan_with(tmp_path / "moves", *edits)
-    assert problems == []
+    assert [problem.code for problem in problems] == ["kube-vip-untested"]
     assert {"open-vip", "close-vip"} < {step.phase for step in change.order}
     assert [driver.kind for driver in change.topology.handover_drivers] == ["kube-vip"]
     assert "vip-left-behind" in {problem.code for problem in plan_with(tmp_path / "stays", *edits, NO_API)[1]}

@@ -15,14 +15,14 @@ TESTED_IMAGE = re.compile(r"kube-vip[a-z-]*:v?1\.2\.")
 
 
 def check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
-    """Warn if the VIP moves under a version of kube-vip that has not been tested."""
+    """Warn if the VIP moves under a version or a form of kube-vip that has not been tested."""
     names = [node.name for node, _ in survey.hosts if node.files_of(KUBE_VIP.kind)]
     texts = [text for facts in survey.cluster.facts.values() for text in facts.manifests.values()]
-    for daemon_set in survey.api.daemon_sets or ():
-        if daemon_set.name == survey.addons.vip_daemon_set:
-            names.append(daemon_set.name)
-            texts.extend(daemon_set.images)
     if names and not any(TESTED_IMAGE.search(text) for text in texts):
         fact = f"kube-vip ({format_list(names)}) announces the VIP, and only version 1.2 has been tested on a cluster"
         hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
+        yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
+    if name := survey.addons.vip_daemon_set:
+        fact = f"the DaemonSet {name} announces the VIP, and its move has not been tested on a cluster"
+        hint = "try the change on a test cluster first"
         yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
