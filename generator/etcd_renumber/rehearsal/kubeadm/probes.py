@@ -29,7 +29,8 @@ from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.lab.addresses import url_host
 
 OUTSIDE = "outside"
-KUBELET_FLAGS = "/var/lib/kubelet/kubeadm-flags.env"
+# Where kubeadm and Kubespray put --node-ip.
+KUBELET_FLAGS = ("/var/lib/kubelet/kubeadm-flags.env", "/etc/kubernetes/kubelet.env")
 REFRESH_SECONDS = 0.5
 # An attempt is recorded when it ends. After this time, an attempt to connect has succeeded or timed out.
 SETTLE_SECONDS = 1.2
@@ -112,12 +113,13 @@ class Probes:
 
     def _current_address(self, node: NodeSpec) -> str:
         """Return the address that an outside client uses: the new one once kubelet has it, or the old one is gone."""
+        if node.new == node.old:
+            return str(node.old)
         machine = self.cluster[node.name]
         # The node may lose power between the check and the command.
         with suppress(RuntimeError, OSError):
-            if node.new != node.old and (
-                f"--node-ip={node.new}" in machine.read_text(KUBELET_FLAGS) or not machine.has_address(str(node.old))
-            ):
+            flags = "".join(machine.read_text(path) for path in KUBELET_FLAGS if machine.path(path).exists())
+            if f"--node-ip={node.new}" in flags or not machine.has_address(str(node.old)):
                 return str(node.new)
         return str(node.old)
 

@@ -1,16 +1,6 @@
 # shellcheck shell=bash
-# Finds HAProxy, nginx and keepalived, lets them check a configuration, and reloads them.
+# Finds the programs that reload their files, lets them check a configuration, and reloads them.
 # Each can be a service of the host or a static pod.
-
-# processes_of KIND
-# kubeasz installs nginx under the name kube-lb.
-processes_of() {
-  if [[ $1 == nginx ]]; then
-    pids_of nginx kube-lb
-  else
-    pids_of "$1"
-  fi
-}
 
 # main_processes_of KIND
 # Prints each main process that can see a reviewed file. An ingress controller cannot.
@@ -69,7 +59,7 @@ is_mounted_in_container() {
   local file=$1
   local pid mount_point
 
-  for pid in $(pids_of haproxy nginx keepalived); do
+  for pid in $(processes_of "${RELOADING_KINDS[@]}"); do
     for mount_point in $(mount_points_of "$pid"); do
       if [[ /proc/$pid/root$mount_point -ef $file ]]; then
         return 0
@@ -82,9 +72,11 @@ is_mounted_in_container() {
 # service_of PID
 # Prints nothing for a process in a container, or one that another service such as sshd has started.
 service_of() {
-  # Matches the end of "0::/system.slice/haproxy.service".
-  local own_service='/([^/]*(haproxy|nginx|kube-lb|keepalived)[^/]*[.]service)$'
+  local names own_service
 
+  names=$(process_names_of "${RELOADING_KINDS[@]}" | paste -sd '|')
+  # Matches the end of "0::/system.slice/haproxy.service".
+  own_service="/([^/]*($names)[^/]*[.]service)\$"
   if ! is_in_container "$1"; then
     sed -nE "s#.*$own_service#\\1#p" "/proc/$1/cgroup" | tail -n 1
   fi
@@ -105,23 +97,11 @@ require_valid_staged_files() {
     refuse_unless_confirmed
   fi
   for pid in $pids; do
-    require_reloadable "$kind" "$pid"
+    endpoint_hook "$kind" require_reloadable "$pid"
     if is_changing; then
       require_accepted_by "$kind" "$pid"
     fi
   done
-}
-
-# require_reloadable KIND PID
-require_reloadable() {
-  local kind=$1 pid=$2
-
-  # A HAProxy without workers cannot load its configuration again.
-  if [[ $kind == haproxy && -z $(service_of "$pid") && -z $(pgrep -P "$pid") ]]; then
-    problem cannot-reload "haproxy (process $pid) is no systemd service and has no master process"
-    hint 'Start it with the option -W, then run the same command again.'
-    refuse 3
-  fi
 }
 
 # require_accepted_by KIND PID
@@ -138,11 +118,10 @@ require_accepted_by() {
 
   if ((staged == 0)); then
     note "ok: $kind accepts the new configuration"
-  elif [[ $kind:$staged == keepalived:[56] && $staged == "$current" ]] &&
+  elif ((staged == current)) && endpoint_hook "$kind" runs_despite "$staged" &&
     [[ -z $(comm -23 <(message_kinds "$log.staged") <(message_kinds "$log.current")) ]]; then
-    # These two statuses stand for faults with which keepalived still runs.
     note "ok: $kind has the same warnings for the new configuration as for the current one"
-  elif ((current == 0)) || [[ $kind:$current == keepalived:[56] ]]; then
+  elif ((current == 0)) || endpoint_hook "$kind" runs_despite "$current"; then
     discard_staged_files
     problem invalid-configuration "$kind rejects the new configuration. Nothing was installed"
     hint "Its messages are in $log.staged. The rejected files are $STATE/config/*.written."
@@ -165,10 +144,12 @@ message_kinds() {
 check_configuration() {
   local kind=$1 pid=$2 version=$3
   local program file
-  local -a checker files=() replacements=()
+  local -a words checker files=() replacements=()
 
   program=$(readlink "/proc/$pid/exe")
-  mapfile -t checker < <(checker_arguments "$kind" "$pid")
+  # nginx joins its arguments with spaces.
+  read -ra words <<<"$(tr '\0' ' ' <"/proc/$pid/cmdline")"
+  mapfile -t checker < <(endpoint_hook "$kind" check_options "$pid" "${words[@]}")
   checker=("${program% (deleted)}" "${checker[@]}")
   mapfile -t files < <(staged_files_of "$kind")
 
@@ -186,32 +167,16 @@ check_configuration() {
   fi 9>&-
 }
 
-# checker_arguments KIND PID
-# Prints the option that only checks, and the process's options that select its configuration.
-checker_arguments() {
-  local kind=$1 pid=$2
+# options_with_values PATTERN WORD...
+# Prints those options of a command line that match the pattern, each with the word after it.
+options_with_values() {
+  local option="^($1)\$"
   local word previous=''
-  local -a words
 
-  # nginx joins its arguments with spaces.
-  read -ra words <<<"$(tr '\0' ' ' <"/proc/$pid/cmdline")"
-  if [[ $kind == haproxy ]]; then
-    printf '%s\n' -c
-  else
-    printf '%s\n' -t
-  fi
-  # check_in_container must find the file among the arguments, even if it is the default.
-  if is_in_container "$pid" && [[ ! " ${words[*]}" =~ \ (-[cf]\ |--use-file) ]]; then
-    case $kind in
-      nginx) printf '%s\n' -c /etc/nginx/nginx.conf ;;
-      keepalived) printf '%s\n' -f /etc/keepalived/keepalived.conf ;;
-    esac
-  fi
-  for word in "${words[@]}"; do
-    case $kind:$previous:$word in
-      haproxy:-[fC]:* | nginx:-[cp]:* | keepalived:-[fi]:*) printf '%s\n' "$previous" "$word" ;;
-      keepalived:--use-file:* | keepalived:*:--use-file=*) printf '%s\n' -f "${word#--use-file=}" ;;
-    esac
+  for word in "${@:2}"; do
+    if [[ $previous =~ $option ]]; then
+      printf '%s\n' "$previous" "$word"
+    fi
     previous=$word
   done
 }
@@ -232,7 +197,8 @@ check_on_host() {
 
 # check_in_container PID [SOURCE FILE]... -- COMMAND...
 # The container cannot see a staged file, so the checker reads it from standard input. That works
-# only for a file on its command line. Each of these programs refuses to load a faulty include.
+# only for a file on its command line, so the hook check_options must name even the default file.
+# Each of these programs refuses to load a faulty include.
 check_in_container() {
   local pid=$1
   local index inside word
@@ -262,26 +228,40 @@ check_in_container() {
 # --------------------------------------------------------------------------------------- reloading
 
 # reload_program KIND
-# The former workers of a load balancer keep their connections, and new workers take new ones.
 reload_program() {
   local kind=$1
-  local pid service before
+  local pid
 
   for pid in $(main_processes_of "$kind"); do
     heading "Reload $kind"
-    service=$(service_of "$pid")
-    before=$(processes_of "$kind")
-    if [[ -n $service ]]; then
-      run systemctl reload "$service"
-    elif [[ $kind == haproxy ]]; then
-      run kill -USR2 "$pid"
-    else
-      run kill -HUP "$pid"
-    fi
-    if [[ $kind != keepalived ]] && is_changing; then
-      wait_for 30 "$kind has loaded its configuration" has_new_worker "$kind" "$pid" "$before"
-    fi
+    endpoint_hook "$kind" reload "$pid"
   done
+}
+
+# reload_process PID SIGNAL
+reload_process() {
+  local pid=$1 signal=$2
+  local service
+
+  service=$(service_of "$pid")
+  if [[ -n $service ]]; then
+    run systemctl reload "$service"
+  else
+    run kill "-$signal" "$pid"
+  fi
+}
+
+# reload_balancer KIND PID SIGNAL
+# The former workers keep their connections, and new workers take new ones.
+reload_balancer() {
+  local kind=$1 pid=$2 signal=$3
+  local before
+
+  before=$(processes_of "$kind")
+  reload_process "$pid" "$signal"
+  if is_changing; then
+    wait_for 30 "$kind has loaded its configuration" has_new_worker "$kind" "$pid" "$before"
+  fi
 }
 
 # has_new_worker KIND MAIN_PID EARLIER_PIDS

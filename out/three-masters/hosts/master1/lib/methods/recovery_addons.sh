@@ -49,15 +49,12 @@ end_addon_restart() {
   remember addons-restarted yes
 }
 
-# flannel does not start if an annotation names an address that the host lacks. Calico may keep the
-# address in its annotation.
+# A plugin may keep the address in its annotation, or may not start with it.
 repair_tunnel_annotations() {
   local name values value new_value
-  local -a names=(
-    "$(flannel_annotation node-public-ip)" "$(flannel_annotation public-ip-overwrite)"
-    "$(calico_address_annotation)"
-  )
+  local -a names
 
+  mapfile -t names < <(run_hooks configured_annotations)
   if ! values=$(own_node "${names[@]/#/metadata.annotations.}"); then
     api_has_failed "the Node $(node_name)"
     refuse 5

@@ -6,10 +6,12 @@
 balancer_files() {
   # Matches "192.0.2.1", "fd00::1" and "fd00:0:0:0:0:0:0:1".
   local any_address='[0-9]+([.][0-9]+){3}|::|([0-9a-f]+:){7}'
-  local file
+  local names file
 
+  # lvscare and Envoy have no driver, so their files are only checked.
+  names="$(process_names_of "${ENDPOINT_KINDS[@]}" | paste -sd '|')|lvscare|envoy"
   while IFS= read -r -d '' file; do
-    if is_balancer_file "$file" && ! is_backup_file "$file" &&
+    if [[ $file =~ $names ]] && ! is_backup_file "$file" &&
       grep -qsiE "$any_address" "$file"; then
       printf '%s\n' "$file"
     fi
@@ -17,13 +19,6 @@ balancer_files() {
     find -H /etc /opt /usr/local -maxdepth 5 -xtype f -size -1024k \
       ! -name '*.key' ! -name '*.log' -print0 2>/dev/null
   )
-}
-
-is_balancer_file() {
-  case $1 in
-    *haproxy* | *nginx* | *keepalived* | *kube-lb* | *kube-vip* | *lvscare* | *envoy*) return 0 ;;
-    *) return 1 ;;
-  esac
 }
 
 # require_endpoint_leads_to_new_addresses [BACKEND_PORT]

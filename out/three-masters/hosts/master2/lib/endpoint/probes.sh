@@ -37,7 +37,7 @@ api_address_answers() {
     api_answers_at "$address" "$address" "$port"
   elif ! answers "$address" "$API_PORT"; then
     problem vip-unreachable "no machine answers on $address"
-    hint 'See the log of keepalived or kube-vip on each control plane node.'
+    hint 'See the log of the VIP manager on each control plane node.'
     return 1
   fi
 }

@@ -119,7 +119,7 @@ api_is_back() {
   done
   if ! endpoint_answers; then
     hint 'If that is a load balancer or a name in DNS, point it to the new addresses. For a VIP,' \
-      'see the log of keepalived or kube-vip. Then run the same command again.'
+      'see the log of the VIP manager. Then run the same command again.'
     return 1
   fi
 }

@@ -30,12 +30,13 @@ wait_for_network_plugin() {
 }
 
 # network_plugin_is_off ADDRESS...
-# flannel and Calico publish their address on the Node. Others are judged by their tunnel devices.
+# Some plugins publish their address on the Node. Others are judged by their tunnel devices.
 network_plugin_is_off() {
   local published address
+  local -a names
 
-  if ! published=$(own_node "metadata.annotations.$(flannel_annotation public-ip)" \
-    "metadata.annotations.$(calico_address_annotation)"); then
+  mapfile -t names < <(run_hooks published_annotation)
+  if ! published=$(own_node "${names[@]/#/metadata.annotations.}"); then
     api_has_failed "the Node $(node_name)"
     return 1
   fi
@@ -45,6 +46,44 @@ network_plugin_is_off() {
     hint "See the log of its pod on this node. The pod has the label $PLUGIN_SELECTOR."
     return 1
   fi
+}
+
+# destinations_have_switched DIRECTION ADDRESSES
+# The addresses are those to which the plugin sends the packets for other nodes, one on each line.
+destinations_have_switched() {
+  local direction=$1 addresses=$2
+  local address
+  local stale=''
+
+  for address in $(addresses_left "$direction" | grep -Fx -f <(echo "$addresses")); do
+    if ! is_left_out "$(node_with_address "$address")"; then
+      stale+=" $address"
+    fi
+  done
+  if [[ -n $stale ]]; then
+    problem tunnel-not-switched "the network plugin on this node still sends to:$stale"
+    hint 'Complete the earlier steps on those nodes. If they are done, delete the pod with the' \
+      "label $PLUGIN_SELECTOR on this node."
+    return 1
+  fi
+}
+
+# Passes on the lines that start with an address of a node which --without has not left out.
+of_active_nodes() {
+  local name address rest
+  local -A is_active=()
+
+  for name in "${NODES[@]}"; do
+    if ! is_left_out "$name"; then
+      is_active[${OLD_ADDRESS[$name]}]=yes
+      is_active[${NEW_ADDRESS[$name]}]=yes
+    fi
+  done
+  while read -r address rest; do
+    if [[ -n ${is_active[${address:--}]-} ]]; then
+      printf '%s\n' "$address${rest:+ $rest}"
+    fi
+  done
 }
 
 # require_network_plugin_has_left ADDRESS
@@ -58,11 +97,11 @@ require_network_plugin_has_left() {
   elif ! network_plugin_is_off "$address"; then
     if [[ $problem_code == plugin-not-restarted ]]; then
       hint 'Pods on this host cannot be reached from other nodes. Restart its pod on this node,' \
-        "and give the new pod some seconds to start. For flannel: $(plugin_restart_command)"
+        "and give the new pod some seconds to start. $(run_hooks restart_advice)"
     fi
     refuse 3
   elif [[ -z $plugin_addresses ]]; then
-    problem unknown-plugin 'the network plugin is neither flannel nor Calico, and cannot be checked'
+    problem unknown-plugin 'the network plugin publishes no known address, and cannot be checked'
     hint 'Restart its pod on this node, and test that a pod here can be reached from another' \
       'node. Then run the same command with --confirm.'
     refuse_unless_confirmed
@@ -74,8 +113,4 @@ require_network_plugin_has_left() {
 # Prints the source address of each VXLAN or IP-in-IP device.
 tunnel_sources() {
   query ip -d -o link show | sed -nE 's/.* local ([0-9a-f.:]+) .*/\1/p'
-}
-
-plugin_restart_command() {
-  printf 'kubectl delete pod -A -l app=flannel --field-selector spec.nodeName=%s\n' "$(node_name)"
 }

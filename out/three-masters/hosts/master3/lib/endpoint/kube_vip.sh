@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Moves a VIP that kube-vip holds as a static pod. This has not been tested with kube-vip itself.
+# The driver for kube-vip. drivers.sh describes the hooks, and stages.sh the stages.
 #
 # kube-vip reads its address only when it starts. So the new VIP gets a second pod, with a lease and
 # ports of its own. That pod stays for good: kubelet would restart it if its manifest got another
@@ -17,9 +17,9 @@ readonly AWK_READ_KUBE_VIP='
   function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
 '
 
-# set_kube_vip STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
+# kube_vip_install STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
 # NUMBER tells the second pod from the first. The prefix "-" keeps the old one.
-set_kube_vip() {
+kube_vip_install() {
   local stage=$1 file=$2 number=$3
   local second
 
@@ -100,14 +100,23 @@ kube_vip_manifest() {
       if (prefix == "-" || value ~ (new_vip ~ /:/ ? "128" : "32")) return
       if (sub(/[0-9]+/, prefix, value)) set(name, value)
     }
+    # Two pods on the host network cannot declare the same port. A probe must reach its own pod.
+    function set_next_port(name, address,  port, n) {
+      set(name, next_port(address))
+      port = address
+      sub(/.*:/, "", port)
+      for (n = 1; n <= NR; n++) {
+        if (line[n] ~ "[Pp]ort: " port "$") line[n] = next_port(line[n])
+      }
+    }
     function make_second_pod() {
       set(address_variable(), new_vip)
       set("pod", numbered("pod"))
       set("vip_leasename", numbered("vip_leasename", "plndr-cp-lock"))
       metrics = variable["prometheus_server"]
-      set("prometheus_server", next_port(metrics != "" ? metrics : ":2112"))
+      set_next_port("prometheus_server", metrics != "" ? metrics : ":2112")
       if (variable["health_check_port"] + 0) {
-        set("health_check_port", next_port(variable["health_check_port"]))
+        set_next_port("health_check_port", variable["health_check_port"])
       }
       if (is_on("svc_enable")) set("svc_enable", "false")
       if (variable["vip_interface"] == old_interface) set("vip_interface", new_interface)
@@ -120,6 +129,10 @@ kube_vip_manifest() {
       } else {
         set("cp_enable", "false")
         set(address_variable(), "")
+        # Without cp_enable, kube-vip would leave its own API server for that of the kubeconfig.
+        if (variable["kubernetes_addr"] == "" && !is_on("cp_detect")) {
+          set("kubernetes_addr", "kubernetes:" (variable["port"] != "" ? variable["port"] : 6443))
+        }
       }
       for (n = 1; n <= NR; n++) {
         print line[n]
@@ -145,4 +158,77 @@ kube_vip_obstacles() {
       }
     }
   ' "$1"
+}
+
+# kube_vip_repair VIP_PREFIX FILE
+kube_vip_repair() {
+  without_former_addresses "$2"
+}
+
+# ------------------------------------------------------------------------------------ the processes
+
+kube_vip_process_names() {
+  echo kube-vip
+}
+
+# Prints "PID VIP" for each running kube-vip and each VIP for which it can be elected.
+kube_vip_candidates() {
+  local pid names name vip
+
+  for pid in $(processes_of kube-vip); do
+    # The process may have exited by now. Example: address=192.0.2.5,api.example.com
+    names=$(tr '\0,' '\n ' 2>/dev/null <"/proc/$pid/environ" |
+      sed -nE 's/^(vip_)?address=([0-9A-Za-z.: -]+)$/\2/p') || continue
+    for name in $names; do
+      for vip in $(resolve "$name"); do
+        printf '%s %s\n' "$pid" "$vip"
+      done
+    done
+  done
+}
+
+# kube-vip does not check the API server. It keeps the VIP until it has failed to renew its lease
+# for 10 s, and its successor waits until that lease has expired. On SIGTERM, it releases the lease.
+kube_vip_hand_over() {
+  local pid vip interface
+  local -a holders=()
+
+  while read -r pid vip; do
+    # With BGP, every node has the VIP on lo.
+    interface=$(address_lines "$vip" | awk '$2 != "lo" && !found++ { print $2 }')
+    if [[ -n $interface ]]; then
+      holders+=("$pid $vip $interface")
+    fi
+  done < <(kube_vip_candidates)
+  hand_over_vips ${holders[@]+"${holders[@]}"}
+}
+
+# kube_vip_settle STAGE
+# A VIP that answers, or is not here, says nothing about this node's pods: they may be followers.
+kube_vip_settle() {
+  if [[ -n $(config_files kube-vip) ]]; then
+    wait_for_stable 120 "kubelet has applied kube-vip's manifests" kube_vip_is_at "$1"
+  fi
+}
+
+# kube_vip_is_at STAGE
+kube_vip_is_at() {
+  local expected running
+
+  case $1 in
+    reviewed) expected=$OLD_API_ADDRESS ;;
+    closed) expected=$NEW_API_ADDRESS ;;
+    *) expected=$(printf '%s\n' "$OLD_API_ADDRESS" "$NEW_API_ADDRESS" | sort | paste -sd ' ') ;;
+  esac
+  running=$(
+    kube_vip_candidates |
+      awk -v old="$OLD_API_ADDRESS" -v new="$NEW_API_ADDRESS" '
+        $2 == old || $2 == new { print $2 }
+      ' | sort -u | paste -sd ' '
+  )
+  if [[ $running != "$expected" ]]; then
+    problem vip-manager-not-ready "kube-vip runs for ${running:-no VIP} instead of $expected"
+    hint 'See the logs: journalctl -u kubelet; crictl ps -a; crictl logs ID.'
+    return 1
+  fi
 }

@@ -4,7 +4,7 @@
 # Their files pass through four stages. Each version is derived from the reviewed one.
 #   reviewed   As before the change.
 #   opened     Both addresses work.
-#   switched   keepalived's instances whose VIP stays send from the node's new address.
+#   switched   VRRP instances whose VIP stays send from the node's new address.
 #   closed     Only the new addresses are left.
 
 declare -rA RANK_OF_STAGE=([reviewed]=0 [opened]=1 [switched]=2 [closed]=3)
@@ -77,9 +77,9 @@ require_endpoint_files() {
 
   finish_interrupted_overwrite
   require_known_configs
-  for kind in haproxy nginx keepalived kube-vip; do
+  for kind in "${ENDPOINT_KINDS[@]}"; do
     while IFS= read -r file; do
-      reasons=$(obstacles_in "$kind" "$(original_of "$file")" | paste -sd ';')
+      reasons=$(endpoint_hook "$kind" obstacles "$(original_of "$file")" | paste -sd ';')
       if [[ -n $reasons ]]; then
         problem unsupported-endpoint-file "$file cannot be rewritten: ${reasons//;/; }"
         hint 'Change that, and reload the program. Then collect, render and review again.'
@@ -89,15 +89,6 @@ require_endpoint_files() {
   done
 }
 
-# obstacles_in KIND FILE
-obstacles_in() {
-  case $1 in
-    keepalived) keepalived_obstacles "$2" ;;
-    kube-vip) kube_vip_obstacles "$2" ;;
-    *) balancer_obstacles "$1" "$2" ;;
-  esac
-}
-
 # install_endpoint_files STAGE
 # Each program checks its staged files before the first one is installed.
 install_endpoint_files() {
@@ -105,7 +96,7 @@ install_endpoint_files() {
   local kind
 
   pending_reloads=$(remembered reloads '')
-  for kind in haproxy nginx keepalived; do
+  for kind in "${RELOADING_KINDS[@]}"; do
     if [[ -n $(staged_files_of "$kind") ]]; then
       require_valid_staged_files "$kind"
       pending_reloads+=" $kind "
@@ -167,14 +158,15 @@ reload_if_changed() {
 # A reload keeps connections to the former backends. In a rollback, no client restarts after it.
 close_backend_connections() {
   local direction=$1
-  local backends backend left
+  local names backends backend left
 
+  names=$(printf '"%s"\n' "${BALANCER_KINDS[@]}" | paste -sd '|')
   left=" $(addresses_left "$direction" | paste -sd ' ') "
   # The third field is this host's end. A client's connection has a listening port there.
   backends=$(
     query connections_with_processes |
-      awk -v listening=" $(listening_ports | paste -sd ' ') " '
-        /"(haproxy|nginx)"/ {
+      awk -v names="$names" -v listening=" $(listening_ports | paste -sd ' ') " '
+        $0 ~ names {
           sub(/.*:/, "", $3)
           if (!index(listening, " " $3 " ")) print $4
         }

@@ -1,16 +1,26 @@
 # shellcheck shell=bash
 # The API's VIP on a node that can hold it: its arrival, its clients and its departure.
 #
-# These functions do nothing on a node whose keepalived or kube-vip has only other addresses.
+# These functions do nothing on a node whose VIP manager has only other addresses.
+
+# Whether a DaemonSet on the members announces the VIP that moves.
+VIP_IS_IN_DAEMON_SET=no
+
+vip_in_daemon_set() {
+  VIP_IS_IN_DAEMON_SET=yes
+}
 
 manages_vip() {
   local file
 
+  if [[ $VIP_IS_IN_DAEMON_SET == yes ]]; then
+    return 0
+  fi
   while IFS= read -r file; do
     if mentions "$(without_comments "$(original_of "$file")")" "$OLD_API_ADDRESS"; then
       return 0
     fi
-  done < <(config_files keepalived kube-vip)
+  done < <(config_files "${VIP_KINDS[@]}")
   return 1
 }
 
@@ -28,46 +38,47 @@ wait_for_vip() {
   fi
 }
 
-# require_single_holder_of ADDRESS
-# If a firewall blocks VRRP between the new addresses, every node takes the VIP, and it still
-# answers. Another holder replies to this host's ARP request. With IPv6, the kernel drops the reply.
-require_single_holder_of() {
-  local vip=$1
-  local interface
-
-  interface=$(address_lines "$vip" | awk 'NR == 1 { print $2 }')
-  if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
-    blocking_reference split-vip "this node has $vip, and another machine answers on it too"
-  fi
-  refuse_blocking_references 'Allow VRRP (IP protocol 112) between the new addresses.'
-}
-
 # vip_connections ADDRESS
 # Prints "PEER:PORT" for each connection to this address of this host.
 vip_connections() {
   connections src "$(url_host "$1")" | awk '{ print $4 }' | sort -u
 }
 
+# reset_vip_connections ADDRESS
+reset_vip_connections() {
+  run ss -Kt state established src "$(url_host "$1")"
+}
+
+# unanswered_connections ADDRESS
+# Like vip_connections, for those on which at least three retransmissions in a row have failed.
+unanswered_connections() {
+  # The details follow on an indented line. Example: cubic rto:3264 backoff:4 rtt:0.1/0.05
+  connections -i src "$(url_host "$1")" |
+    awk '/^[0-9]/ { peer = $4 } / backoff:([3-9]|[1-9][0-9])/ { print peer }' | sort -u
+}
+
 # lasting_peers_of ADDRESS
-# Prints the clients that keep a connection for two seconds. A health check does not.
+# Prints the clients that keep a live connection for two seconds. A health check does not.
 lasting_peers_of() {
-  local before after
+  local before after dead
 
   before=$(vip_connections "$1") || return 1
   if [[ -n $before ]]; then
     sleep 2
+    dead=$(unanswered_connections "$1") || return 1
     after=$(vip_connections "$1") || return 1
-    comm -12 <(printf '%s\n' "$before") <(printf '%s\n' "$after") | without_ports | sort -u
+    comm -12 <(printf '%s\n' "$before") <(printf '%s\n' "$after") |
+      without_lines "$dead" | without_ports | sort -u
   fi
 }
 
 # require_no_node_on_vip ADDRESS
-# Only the holder of the VIP sees its connections.
+# Only the holder of the VIP sees its connections. A former holder keeps dead ones for minutes.
 require_no_node_on_vip() {
   local vip=$1
   local peers peer name
 
-  if ! manages_vip; then
+  if ! manages_vip || ! has_address "$vip"; then
     return 0
   fi
   if ! peers=$(lasting_peers_of "$vip"); then
@@ -102,7 +113,7 @@ prepare_removal_of_vip() {
   clients=$(query vip_connections "$vip" | without_ports | sort -u | paste -sd ' ')
   if [[ -n $clients ]]; then
     note "WARNING: these clients still use $vip, and lose their connection: $clients [vip-clients]"
-    run ss -Kt state established src "$(url_host "$vip")"
+    reset_vip_connections "$vip"
   fi
 }
 
@@ -116,19 +127,19 @@ wait_for_removal_of_vip() {
   wait_for 120 "this host no longer has $vip" vip_is_gone "$vip"
   # A client may have connected again just before the address was removed.
   if [[ $VERB != plan && -n $(query vip_connections "$vip") ]]; then
-    run ss -Kt state established src "$(url_host "$vip")"
+    reset_vip_connections "$vip"
   fi
 }
 
 vip_is_gone() {
   if has_address "$1"; then
     problem address-still-present "$1 is still on this host"
-    hint 'See the log of keepalived or kube-vip.'
+    hint 'See the log of the VIP manager.'
     return 1
   fi
 }
 
-# keepalived or kube-vip can put a VIP on this host at any time.
+# A VIP manager can put a VIP on this host at any time.
 may_hold_vip() {
-  is_running keepalived kube-vip
+  [[ -n $(processes_of "${VIP_KINDS[@]}") ]]
 }

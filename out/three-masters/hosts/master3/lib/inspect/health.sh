@@ -147,8 +147,9 @@ has_no_new_fault() {
 
 # can_be_accepted ID
 # A Node or a network that does not work cannot be accepted. --without leaves out a lost node.
+# A "path" may not have existed in the baseline, so a firewall may drop only its test.
 can_be_accepted() {
-  contains_word "${1%%:*}" deployment statefulset daemonset apiservice service kubelet check
+  contains_word "${1%%:*}" deployment statefulset daemonset apiservice service kubelet check path
 }
 
 # advice_for_faults ID...
@@ -217,7 +218,7 @@ node_faults() {
   if [[ -n $SERVICE_ADDRESS ]]; then
     test_service default/kubernetes "$SERVICE_ADDRESS" 443
   fi
-  flannel_peers | for_each_line test_tunnel
+  run_hooks faults
   endpoint_chain_faults
 }
 

@@ -42,7 +42,7 @@ repair_config_files() {
   require_known_configs
   repair_hosts_file
   stage_backup_scripts new
-  for kind in haproxy nginx keepalived kube-vip; do
+  for kind in "${ENDPOINT_KINDS[@]}"; do
     while IFS= read -r file; do
       stage_config "$file" repaired_config "$kind" "$prefix"
     done < <(config_files "$kind")
@@ -83,7 +83,7 @@ restore_config_files() {
   remember config-files reviewed
   while IFS= read -r file; do
     stage_original "$file"
-  done < <(config_files hosts etcd-backup haproxy nginx keepalived kube-vip)
+  done < <(config_files hosts etcd-backup "${ENDPOINT_KINDS[@]}")
   install_and_load_config_files
   forget hosts-file-repaired
 }
@@ -92,17 +92,17 @@ install_and_load_config_files() {
   local kind
 
   pending_reloads=$(remembered reloads '')
-  for kind in haproxy nginx keepalived; do
+  for kind in "${RELOADING_KINDS[@]}"; do
     if [[ -n $(staged_files_of "$kind") ]]; then
       pending_reloads+=" $kind "
     fi
   done
   remember reloads "$pending_reloads"
   install_staged_configs
-  for kind in haproxy nginx keepalived; do
+  for kind in "${RELOADING_KINDS[@]}"; do
     start_failed_service "$kind"
   done
-  reload_if_changed haproxy nginx keepalived
+  reload_if_changed "${RELOADING_KINDS[@]}"
 }
 
 # start_failed_service KIND
@@ -123,22 +123,7 @@ start_failed_service() {
 
 # repaired_config KIND VIP_PREFIX FILE
 repaired_config() {
-  local kind=$1 prefix=$2 file=$3
-
-  # shellcheck disable=SC2016 # This is awk.
-  awk_with_addresses "$(unnamed_pairs new)" -v kind="$kind" -v prefix="$prefix" \
-    -v vip="$NEW_API_ADDRESS" '
-    BEGIN { bare_ports = (kind == "haproxy") }
-    {
-      text = renumber($0)
-      # A VIP without a subnet keeps its prefix length.
-      has_subnet = text ~ (vip "/[0-9]") && text !~ (vip (vip ~ /:/ ? "/128" : "/32"))
-      if (kind == "keepalived" && prefix != "-" && has_subnet) {
-        sub(vip "/[0-9]+", vip "/" prefix, text)
-      }
-      print text
-    }
-  ' "$file"
+  endpoint_hook "$1" repair "${@:2}"
 }
 
 # -------------------------------------------------------------------------------------------- undo

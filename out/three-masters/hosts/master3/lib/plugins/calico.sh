@@ -9,20 +9,44 @@
 readonly CALICO_NODE_METHOD=kubernetes-internal-ip
 readonly CALICO_LABEL=k8s-app=calico-node
 
+register_hook published_annotation calico_address_annotation
+register_hook configured_annotations calico_address_annotation
+
 # What read_calico has found. The group is that of Calico's resources in the API.
 calico_namespace='' calico_group='' calico_version=''
 # The values of calico-node's variables IP and IP_AUTODETECTION_METHOD, or those for IPv6.
 calico_ip='' calico_method='' calico_method_source=''
 
-require_readable_calico() {
+# calico_widen manifest|operator
+calico_widen() {
+  require_switchable_calico
+  set_calico_tunnel_sources both
+  make_calico_follow_nodes "$1"
+}
+
+# calico_undo_widen manifest|operator
+calico_undo_widen() {
+  restore_calico_method "$1"
+  set_calico_tunnel_sources registered
+}
+
+calico_narrow() {
+  set_calico_tunnel_sources registered
+}
+
+calico_undo_narrow() {
+  set_calico_tunnel_sources both
+}
+
+calico_require_settings() {
   require 3 read_calico
 }
 
-# require_admitted_calico_settings manifest|operator
-require_admitted_calico_settings() {
+# calico_check_cluster manifest|operator
+calico_check_cluster() {
   local installer=$1
 
-  require_readable_calico
+  calico_require_settings
   require_admitted calico_update_is_admitted "felixconfigurations.$calico_group" default
   if [[ $calico_ip != autodetect || $calico_method == "$CALICO_NODE_METHOD" ]]; then
     return 0
@@ -80,6 +104,10 @@ read_calico_variables() {
   IFS=';' read -r calico_ip calico_method_source calico_method <<<"$values"
 }
 
+calico_address_annotation() {
+  printf 'projectcalico.org/IPv%sAddress\n' "$FAMILY"
+}
+
 calico_ip_variable() {
   if [[ $FAMILY == 6 ]]; then
     echo IP6
@@ -93,11 +121,11 @@ calico_ip_variable() {
 # Set by require_switchable_calico.
 calico_needs_node_method=no
 
-# Without autodetection, Calico keeps the address that switch_calico writes or takes its pod's.
+# Without autodetection, Calico keeps the address that calico_switch writes or takes its pod's.
 require_switchable_calico() {
   local nodes
 
-  require_readable_calico
+  calico_require_settings
   if [[ $calico_ip != autodetect || $calico_method == "$CALICO_NODE_METHOD" ]]; then
     return 0
   fi
@@ -277,17 +305,17 @@ moving_node_cidrs() {
 
 # ---------------------------------------------------------------------------------------- one node
 
-# require_admitted_calico_annotation ADDRESS
-require_admitted_calico_annotation() {
+# calico_check_node ADDRESS
+calico_check_node() {
   if ! this_node_stays; then
     require_admitted annotation_is_admitted "$(calico_address_annotation)" "$1"
   fi
 }
 
-# switch_calico FROM TO
-# The other nodes watch the annotation. calico-node would update it only once a minute, and never
-# without autodetection.
-switch_calico() {
+# calico_switch FROM TO
+# The other nodes watch the annotation. A running calico-node updates it once a minute at best:
+# never in version 3.28, and never without autodetection.
+calico_switch() {
   local from=$1 to=$2
   local published cidr
 
@@ -308,9 +336,9 @@ switch_calico() {
   restart_network_plugin
 }
 
-# in_calico_configmap ADDRESS...
+# calico_references ADDRESS...
 # Without kube-proxy, Calico connects to the API by the address in this ConfigMap.
-in_calico_configmap() {
+calico_references() {
   local name=kubernetes-services-endpoint
   local configmaps namespace server
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Rewrites the configuration of keepalived. stages.sh explains the stages.
+# The driver for keepalived. drivers.sh describes the hooks, and stages.sh the stages.
 #
 # A VIP that moves gets a second instance. With both VIPs in one instance, nodes would ignore each
 # other's advertisements until all have reloaded, and there would be two masters. A reload
@@ -42,9 +42,9 @@ readonly AWK_READ_KEEPALIVED='
   }
 '
 
-# stage_keepalived STAGE FILE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE
+# keepalived_stage STAGE FILE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE
 # ROUTER_ID and PREFIX are those of the new VIP. The prefix "-" keeps the old one.
-stage_keepalived() {
+keepalived_stage() {
   local stage=$1 file=$2
 
   if [[ $stage == reviewed ]]; then
@@ -117,7 +117,6 @@ keepalived_config() {
 }
 
 # keepalived_obstacles FILE
-# Prints why the file cannot be rewritten. It never quotes the file.
 keepalived_obstacles() {
   awk_with_moves "$AWK_READ_KEEPALIVED"'
     END {
@@ -145,6 +144,22 @@ keepalived_obstacles() {
   ' "$1"
 }
 
+# keepalived_repair VIP_PREFIX FILE
+keepalived_repair() {
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_repairs -v prefix="$1" '
+    {
+      text = renumber($0)
+      # A VIP without a subnet keeps its prefix length.
+      has_subnet = text ~ (new_vip "/[0-9]") && text !~ (new_vip (new_vip ~ /:/ ? "/128" : "/32"))
+      if (prefix != "-" && has_subnet) sub(new_vip "/[0-9]+", new_vip "/" prefix, text)
+      print text
+    }
+  ' "$2"
+}
+
+# ------------------------------------------------------------------------------------------- checks
+
 # Prints the keyword of each line of the instances that have the old VIP.
 vip_instance_keywords() {
   local file
@@ -156,8 +171,8 @@ vip_instance_keywords() {
   done < <(config_files keepalived)
 }
 
-# require_free_router_id ROUTER_ID
-require_free_router_id() {
+# keepalived_preflight ROUTER_ID
+keepalived_preflight() {
   local id=$1
   local file
 
@@ -171,7 +186,7 @@ require_free_router_id() {
 }
 
 # A script that stops the load balancer on a backup would now do so on the old VIP's master too.
-require_notify_scripts_confirmed() {
+keepalived_confirm() {
   if [[ $'\n'$(vip_instance_keywords) == *$'\n'notify* ]]; then
     problem notify-scripts "keepalived's instance for $OLD_API_ADDRESS has notify scripts." \
       'They will also run for the new VIP, and for a fault when the old one is removed'
@@ -179,4 +194,51 @@ require_notify_scripts_confirmed() {
       'remove them. Then collect, render and review again.'
     refuse_unless_confirmed
   fi
+}
+
+# keepalived_test_paths VIP
+# If a firewall blocks VRRP between the new addresses, every node takes the VIP, and it still
+# answers. Another holder replies to this host's ARP request. With IPv6, the kernel drops the reply.
+keepalived_test_paths() {
+  local vip=$1
+  local interface
+
+  interface=$(address_lines "$vip" | awk 'NR == 1 { print $2 }')
+  if [[ -n $interface ]] && answers_on_link "$vip" "$interface"; then
+    blocking_reference split-vip "this node has $vip, and another machine answers on it too"
+  fi
+  refuse_blocking_references 'Allow VRRP (IP protocol 112) between the new addresses.'
+}
+
+# -------------------------------------------------------------------------------------- the process
+
+keepalived_process_names() {
+  echo keepalived
+}
+
+# keepalived_check_options PID WORD...
+keepalived_check_options() {
+  local pid=$1 line=${*:2}
+  local -a words
+
+  read -ra words <<<"${line//--use-file[= ]/-f }"
+  printf '%s\n' -t
+  if is_in_container "$pid" && ! contains_word -f "${words[@]}"; then
+    printf '%s\n' -f /etc/keepalived/keepalived.conf
+  fi
+  options_with_values '-f|-i' "${words[@]}"
+}
+
+# keepalived_runs_despite STATUS
+keepalived_runs_despite() {
+  contains_word "$1" 5 6
+}
+
+keepalived_require_reloadable() {
+  return 0
+}
+
+# keepalived_reload PID
+keepalived_reload() {
+  reload_process "$1" HUP
 }

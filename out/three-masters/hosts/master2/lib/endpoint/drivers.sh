@@ -1,0 +1,58 @@
+# shellcheck shell=bash
+# The load balancers and VIP managers. Each has one file here, with hooks named KIND_HOOK.
+#
+# Every driver has:
+#   process_names               Prints the names of its processes and services.
+#   obstacles FILE              Prints why the file cannot be rewritten. It never quotes the file.
+#   repair VIP_PREFIX FILE      Prints the file as a recovery writes it.
+# A program that reloads its files also has:
+#   check_options PID WORD...   Prints the options with which that command line only checks.
+#   runs_despite STATUS         Succeeds if this exit status of the check is only a warning.
+#   require_reloadable PID
+#   reload PID
+# A load balancer also has:
+#   open_rules                  Prints the awk rules that add a new address beside an old one.
+#
+# runbook.sh calls the other hooks by their full names.
+
+readonly -a BALANCER_KINDS=(haproxy nginx)
+readonly -a VIP_KINDS=(keepalived kube-vip)
+readonly -a RELOADING_KINDS=("${BALANCER_KINDS[@]}" keepalived)
+readonly -a ENDPOINT_KINDS=("${BALANCER_KINDS[@]}" "${VIP_KINDS[@]}")
+
+# endpoint_hook KIND HOOK [ARGUMENT...]
+endpoint_hook() {
+  "${1//-/_}_$2" "${@:3}"
+}
+
+# process_names_of KIND...
+process_names_of() {
+  local kind
+
+  for kind in "$@"; do
+    endpoint_hook "$kind" process_names
+  done
+}
+
+# processes_of KIND...
+processes_of() {
+  # shellcheck disable=SC2046 # One name per word.
+  pids_of $(process_names_of "$@")
+}
+
+# awk_with_moves [-v NAME=VALUE]... PROGRAM FILE
+awk_with_moves() {
+  awk_with_addresses "$(address_pairs new)" \
+    -v old_vip="$OLD_API_ADDRESS" -v new_vip="$NEW_API_ADDRESS" "$@"
+}
+
+# awk_with_repairs [-v NAME=VALUE]... PROGRAM FILE
+awk_with_repairs() {
+  awk_with_addresses "$(unnamed_pairs new)" -v new_vip="$NEW_API_ADDRESS" "$@"
+}
+
+# without_former_addresses [-v NAME=VALUE]... FILE
+without_former_addresses() {
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_repairs "${@:1:$#-1}" '{ print renumber($0) }' "${!#}"
+}
