@@ -165,9 +165,11 @@ class References:
         """The edits that give a LoadBalancer Service a new address."""
         return [edit for edit in self.edits if edit.action == "assign"]
 
-    def services_in(self, pool_range: str) -> list[str]:
-        """Return "NAME=ADDRESS" for each moved Service whose old or new address is in this range."""
-        span = span_of(pool_range)
+    def services_in(self, pool: Edit) -> list[str]:
+        """Return "NAME=ADDRESS" for each moved Service in the range that an edit adds to a pool, or removes."""
+        if RULES_BY_NAME[pool.rule_name].rewrite != "pool":
+            return []
+        span = span_of(pool.new if pool.action == "add" else pool.old)
         pairs = ((edit.name, address) for edit in self.moved_services for address in (edit.old, edit.new))
         return [f"{name}={address}" for name, address in pairs if span_of(address).first in span]
 

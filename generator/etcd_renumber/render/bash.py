@@ -29,14 +29,17 @@ def quote(value: object) -> str:
     return shlex.quote(_one_line(value))
 
 
-def command(name: str, *arguments: object, indent: int = 0) -> Code:
-    """Return a command that is continued on further lines if it is too long. `indent` is that of its first line."""
+def command(name: str, *arguments: object, indent: int = 0, end: str = "") -> Code:
+    """Return a command that is continued on further lines if it is too long.
+
+    `indent` is that of its first line, and `end` is code that follows the last argument.
+    """
     lines = [" " * indent + name]
     for word in map(quote, arguments):
-        if len(f"{lines[-1]} {word} \\") > WIDTH:
+        if len(f"{lines[-1]} {word}{end} \\") > WIDTH:
             lines.append(" " * (indent + 1))
         lines[-1] += f" {word}"
-    return Code(" \\\n".join(lines).lstrip())
+    return Code(" \\\n".join(lines).lstrip() + end)
 
 
 def comment(text: str) -> Code:
