@@ -8,6 +8,7 @@ print_endpoint_files() {
   for program in haproxy nginx keepalived; do
     print_program "$program"
   done
+  print_lvscare
   print_kube_vip
 }
 
@@ -224,6 +225,15 @@ print_virtual_addresses() {
     }'
 
   awk "$program" "$@"
+}
+
+print_lvscare() {
+  local manifest
+
+  while IFS= read -rd '' manifest; do
+    print_fact program lvscare static-pod
+    print_file lvscare "$manifest"
+  done < <(manifests_with_image lvscare)
 }
 
 print_kube_vip() {

@@ -68,6 +68,7 @@ PRODUCTS = (
         endpoint("nginx"),
         NAMES_A_HOST | ON_THE_CONSOLE | {"manifests/static_pod.py": "it replaces its own command line"},
     ),
+    Product("lvscare", endpoint("lvscare"), ON_THE_CONSOLE),
     Product(
         "keepalived",
         endpoint("keepalived"),

@@ -16,11 +16,12 @@ from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
 
-# The files in which a worker can have addresses: those of kubeadm, then of Kubespray, then of KubeKey.
+# The files in which a worker can have addresses: those of kubeadm, Kubespray, KubeKey and Sealos.
 WORKER_FILES = (
     "/etc/kubernetes/kubelet.conf /etc/hosts /var/lib/kubelet/kubeadm-flags.env /etc/{default,sysconfig}/kubelet",
     "/etc/kubernetes/{kubelet.env,kubelet-config.yaml} /etc/nginx/nginx.conf /etc/haproxy/haproxy.cfg",
     "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf /etc/kubekey/haproxy/haproxy.cfg",
+    "/etc/kubernetes/manifests/kube-sealos-lvscare.yaml",
 )
 
 

@@ -6,9 +6,9 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Literal
 
-EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
+EndpointKind = Literal["haproxy", "nginx", "lvscare", "keepalived", "kube-vip"]
 
-# The hooks of a VIP manager that runbook.sh calls. lib/endpoint/drivers.sh lists those that the library calls.
+# The hooks that runbook.sh calls. lib/endpoint/drivers.sh lists those that the library calls.
 #   preflight NUMBER             Refuses if the new VIP cannot get this number.
 #   confirm                      Requires the operator's confirmation for side effects of a second VIP.
 #   stage STAGE FILE SETTINGS    Stages a file, which the program then checks and reloads.
@@ -16,7 +16,8 @@ EndpointKind = Literal["haproxy", "nginx", "keepalived", "kube-vip"]
 #   settle STAGE                 Follows `install`, and waits for that effect.
 #   test_paths VIP               Checks the new VIP before any client uses it.
 #   hand_over                    Gives this node's VIPs to another node before its API server stops.
-Hook = Literal["preflight", "confirm", "stage", "install", "settle", "test_paths", "hand_over"]
+#   flush DIRECTION              Removes what a load balancer has left in the kernel for its former backends.
+Hook = Literal["preflight", "confirm", "stage", "install", "settle", "test_paths", "hand_over", "flush"]
 VIP_SETTINGS = "NUMBER VIP_PREFIX {old_interface} {new_interface}"
 
 
@@ -30,6 +31,9 @@ class EndpointDriver:
     # The patterns of the commands that print a new version of its file. STAGE stands for the stage.
     editors: tuple[str, ...]
     hooks: tuple[Hook, ...] = ()
+    flush_commands: tuple[str, ...] = ()  # the patterns of what that hook runs
+    flush_programs: tuple[str, ...] = ()  # `preflight` of a move requires them
+    has_virtual_address: bool = False  # it answers on an address that no interface has
     uses_vrrp: bool = False
     is_manifest: bool = False  # its file is the manifest of its static pod
     address_variables: tuple[str, ...] = ()  # those with the VIP, if it can run as a DaemonSet
@@ -46,6 +50,26 @@ class EndpointDriver:
 HAPROXY = EndpointDriver("haproxy", "HAProxy", "balancer", editors=("balancer_config STAGE haproxy",))
 
 NGINX = EndpointDriver("nginx", "nginx", "balancer", editors=("balancer_config STAGE nginx",))
+
+LVSCARE = EndpointDriver(
+    "lvscare",
+    "lvscare",
+    "balancer",
+    editors=("balancer_config STAGE lvscare",),
+    hooks=("flush",),
+    flush_commands=(
+        "ip route replace ADDRESS via ADDRESS metric 50",
+        "ipvsadm --delete-server --tcp-service BACKEND --real-server BACKEND",
+        "ss -Kt state established dst BACKEND",
+    ),
+    flush_programs=("ipvsadm",),
+    has_virtual_address=True,
+    is_manifest=True,
+    impact=(
+        "**Not tested with lvscare itself.** `open-endpoint` restarts it on each worker, and resets that worker's "
+        "connections to the API. Pods keep running. Each worker needs `ipvsadm`."
+    ),
+)
 
 KEEPALIVED = EndpointDriver(
     "keepalived",
@@ -88,7 +112,7 @@ KUBE_VIP = EndpointDriver(
     ),
 )
 
-ENDPOINT_DRIVERS = (HAPROXY, NGINX, KEEPALIVED, KUBE_VIP)
+ENDPOINT_DRIVERS = (HAPROXY, NGINX, LVSCARE, KEEPALIVED, KUBE_VIP)
 ENDPOINT_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS)
 BALANCER_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "balancer")
 VIP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "vip")

@@ -18,6 +18,7 @@ INSTALL_AND_RELOAD = (
     Command("kill -HUP NUMBER"),
     Command("kill -USR2 NUMBER"),
 )
+FLUSH_BALANCERS = tuple(Command(pattern) for driver in ENDPOINT_DRIVERS for pattern in driver.flush_commands)
 
 # For `move`. See templates/lib/endpoint/handover.sh.
 HAND_OVER_VIPS = tuple(
@@ -43,6 +44,7 @@ def _change_to(stage: str) -> tuple[Command, ...]:
         *(Command(f"{editor} {ORIGINAL} >{STAGED_MANIFEST}") for editor in (*manifests, "cat")),
         Command(f"rm {MANIFEST}"),
         *INSTALL_AND_RELOAD,
+        *FLUSH_BALANCERS,
     )
 
 

@@ -83,7 +83,7 @@ MOVE = replace(
 
 SWITCH_COMMANDS = (
     *stage_and_install("sed -E SERVER_SCRIPT DIR/FILE", "sed -E SCRIPT DIR/FILE"),
-    *stage_config("renumbered_backup_script", "cat"),
+    *stage_config("without_former_addresses", "cat"),
     Command("systemctl daemon-reload"),
     Command("systemctl restart kubelet"),
     *hook_commands("switch"),

@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import addons, cluster, prepare
+from etcd_renumber.phases.endpoint import FLUSH_BALANCERS
 from etcd_renumber.phases.shared_commands import (
     ADD_ROUTES,
     DELETE_ENDPOINT_CHAIN,
@@ -40,7 +41,7 @@ REPAIR_FILES = (
     *stage_and_install(
         "sed -E FORMER_SCRIPT DIR/FILE",
         "renumbered_hosts_file /etc/hosts new",
-        f"renumbered_backup_script {ORIGINAL}",
+        f"without_former_addresses {ORIGINAL}",
         f"repaired_config ENDPOINT_KIND VIP_PREFIX {ORIGINAL}",
     ),
     *LOAD_CONFIG_FILES,
@@ -189,6 +190,7 @@ SWITCH = Phase(
         *REMOVE_REDIRECTS,
         *REPAIR_FILES,
         Command("systemctl restart kubelet"),
+        *FLUSH_BALANCERS,
         Command("ss -Kt state established src {at_former}"),
         Command("ss -Kt state established dst {at_departing}"),
         *(command for plugin in PLUGINS for command in plugin.recovery_commands),

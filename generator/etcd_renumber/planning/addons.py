@@ -13,6 +13,7 @@ from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping, Member, Worker
 from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.host_layout import api_flags, service_address_of
+from etcd_renumber.planning.node_files import virtual_addresses_of
 from etcd_renumber.planning.vip import daemon_set_vips, moving_daemon_set, vip_managers_of
 from etcd_renumber.plugins.record import NetworkPlugin
 from etcd_renumber.plugins.registry import NO_PLUGIN, PLUGINS, PLUGINS_BY_LABEL, UNKNOWN
@@ -105,6 +106,7 @@ def _has_external_endpoint(mapping: Mapping, hosts: Collection[HostFacts], api: 
     internal: set[Address | None] = {address for about in hosts for address, _ in about.vips}
     internal |= {address for member in mapping.members for address in (member.old, member.new)}
     internal |= set(daemon_set_vips(api))
+    internal |= {address for about in hosts for address in virtual_addresses_of(about)}
     moving = mapping.all_moves().keys()
     for about in hosts:
         for host in {url_of(server).host for _, server in about.servers}:

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import cast
 
 from etcd_renumber.model.addresses import Address, addresses_in
-from etcd_renumber.model.endpoint_drivers import BALANCER_KINDS, VIP_KINDS, VRRP_KINDS
+from etcd_renumber.model.endpoint_drivers import BALANCER_KINDS, VIP_KINDS, VRRP_KINDS, drivers_of
 from etcd_renumber.model.host_facts import HostFacts, HostFile
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.name_servers import new_name_servers_of
@@ -57,6 +57,14 @@ class FileSelector:
         if lines not in self._moving_lines:
             self._moving_lines[lines] = _lines_with(lines, self._moving)
         return self._moving_lines[lines]
+
+
+def virtual_addresses_of(about: HostFacts) -> Iterator[Address]:
+    """Yield the address and the backends of each load balancer that answers on an address without an interface."""
+    for file in about.files:
+        if any(driver.has_virtual_address for driver in drivers_of([file.kind])):
+            for line in file.lines:
+                yield from addresses_of_line(line)
 
 
 def _lines_with(lines: tuple[str, ...], wanted: Collection[Address | None]) -> tuple[str, ...]:

@@ -8,8 +8,8 @@ balancer_files() {
   local any_address='[0-9]+([.][0-9]+){3}|::|([0-9a-f]+:){7}'
   local names file
 
-  # lvscare and Envoy have no driver, so their files are only checked.
-  names="$(process_names_of "${ENDPOINT_KINDS[@]}" | paste -sd '|')|lvscare|envoy"
+  # Envoy has no driver, so its files are only checked.
+  names="$(process_names_of "${ENDPOINT_KINDS[@]}" | paste -sd '|')|envoy"
   while IFS= read -r -d '' file; do
     if [[ $file =~ $names ]] && ! is_backup_file "$file" &&
       grep -qsiE "$any_address" "$file"; then

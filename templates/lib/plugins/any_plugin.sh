@@ -55,11 +55,11 @@ destinations_have_switched() {
   local address
   local stale=''
 
-  for address in $(addresses_left "$direction" | grep -Fx -f <(echo "$addresses")); do
+  while read -r address; do
     if ! is_left_out "$(node_with_address "$address")"; then
       stale+=" $address"
     fi
-  done
+  done < <(addresses_left "$direction" | grep -Fx -f <(echo "$addresses"))
   if [[ -n $stale ]]; then
     problem tunnel-not-switched "the network plugin on this node still sends to:$stale"
     hint 'Complete the earlier steps on those nodes. If they are done, delete the pod with the' \

@@ -168,6 +168,7 @@ def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
     host.write(f"{MANIFESTS}/c.yaml", pod.format("osixia/keepalived:2.0.20", f":\n      path: {KEEPALIVED}"))
     variables = f"    - name: address\n      value: {VIP}\n    - name: bgp_routerid\n      value: {OWN}\n"
     host.write(f"{MANIFESTS}/d.yaml", f"{variables}    image: ghcr.io/kube-vip/kube-vip:v0.8.0\n")
+    host.write(f"{MANIFESTS}/e.yaml", "    - --rs\n    - 192.0.2.1:6443\n    image: hub:5000/sealos/lvscare:v5\n")
     for path in (HAPROXY, "/etc/nginx/nginx.conf"):
         host.write(path, "server 192.0.2.1:6443\n")
     host.write(KEEPALIVED, "virtual_router_id 7\nunicast_peer {\nauth_pass 1111\n")
@@ -176,6 +177,7 @@ def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
         ("haproxy", HAPROXY): ("server 192.0.2.1:6443",),
         ("nginx", "/etc/nginx/nginx.conf"): ("server 192.0.2.1:6443",),
         ("keepalived", KEEPALIVED): ("virtual_router_id 7", "unicast_peer {"),
+        ("lvscare", f"{MANIFESTS}/e.yaml"): ("- 192.0.2.1:6443",),
         ("kube-vip", f"{MANIFESTS}/d.yaml"): (f"value: {VIP}", f"value: {OWN}"),
     }
     assert {how for _, how in host_facts.programs} == {"static-pod"}

@@ -137,6 +137,10 @@ ADDONS: dict[str, tuple[str, str, str, dict[str, object]]] = {
     "a member as server": (f"{VIP}:8443", "192.168.100.10:6443", "", {}),
     "a local load balancer": (f"{VIP}:8443", "localhost:6443", "", {}),
     "an external load balancer": (f"{VIP}:8443", "192.168.100.6:6443", "", {"external_endpoint": True}),
+    "the virtual address of lvscare": (
+        f"{VIP}:8443", "10.103.97.2:6443",
+        facts(f"file | lvscare | /lvscare.yaml | {'0' * 64}", "line | /lvscare.yaml | - 10.103.97.2:6443"), {},
+    ),
     "a name in DNS": (*NAME_AS_SERVER, "", {"external_endpoint": True}),
     "a name in /etc/hosts": (*NAME_AS_SERVER, facts(f"line | /etc/hosts | {VIP} API.example.com"), {}),
     "a name of an external load balancer": (

@@ -15,9 +15,9 @@
 #
 # runbook.sh calls the other hooks by their full names.
 
-readonly -a BALANCER_KINDS=(haproxy nginx)
+readonly -a BALANCER_KINDS=(haproxy nginx lvscare)
 readonly -a VIP_KINDS=(keepalived kube-vip)
-readonly -a RELOADING_KINDS=("${BALANCER_KINDS[@]}" keepalived)
+readonly -a RELOADING_KINDS=(haproxy nginx keepalived)
 readonly -a ENDPOINT_KINDS=("${BALANCER_KINDS[@]}" "${VIP_KINDS[@]}")
 
 # endpoint_hook KIND HOOK [ARGUMENT...]
@@ -44,15 +44,4 @@ processes_of() {
 awk_with_moves() {
   awk_with_addresses "$(address_pairs new)" \
     -v old_vip="$OLD_API_ADDRESS" -v new_vip="$NEW_API_ADDRESS" "$@"
-}
-
-# awk_with_repairs [-v NAME=VALUE]... PROGRAM FILE
-awk_with_repairs() {
-  awk_with_addresses "$(unnamed_pairs new)" -v new_vip="$NEW_API_ADDRESS" "$@"
-}
-
-# without_former_addresses [-v NAME=VALUE]... FILE
-without_former_addresses() {
-  # shellcheck disable=SC2016 # This is awk.
-  awk_with_repairs "${@:1:$#-1}" '{ print renumber($0) }' "${!#}"
 }

@@ -7,17 +7,10 @@ stage_backup_scripts() {
   local file
 
   while IFS= read -r file; do
-    require_known_configs
     if [[ $direction == new ]]; then
-      stage_config "$file" renumbered_backup_script
+      stage_config "$file" without_former_addresses
     else
       stage_config "$file" cat
     fi
   done < <(config_files etcd-backup)
-}
-
-# renumbered_backup_script FILE
-renumbered_backup_script() {
-  # shellcheck disable=SC2016 # This is awk.
-  awk_with_addresses "$(unnamed_pairs new)" '{ print renumber($0) }' "$1"
 }

@@ -68,6 +68,17 @@ unnamed_pairs() {
   api_pairs "$direction"
 }
 
+# awk_with_repairs [-v NAME=VALUE]... PROGRAM FILE
+awk_with_repairs() {
+  awk_with_addresses "$(unnamed_pairs new)" -v new_vip="$NEW_API_ADDRESS" "$@"
+}
+
+# without_former_addresses [-v NAME=VALUE]... FILE
+without_former_addresses() {
+  # shellcheck disable=SC2016 # This is awk.
+  awk_with_repairs "${@:1:$#-1}" '{ print renumber($0) }' "${!#}"
+}
+
 # former_addresses [NAME...]
 former_addresses() {
   list_moves new "$@" | cut -d ' ' -f 2
