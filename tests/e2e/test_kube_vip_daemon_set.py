@@ -60,15 +60,14 @@ def wait_for_rollout(cluster: LabCluster, name: str) -> None:
     cluster.kubectl_or_fail("rollout", "status", name, NAMESPACE, "--timeout=5s", seconds=180)
 
 
-def test_a_move_hardly_pauses_the_api(cluster: LabCluster, tmp_path: Path) -> None:
-    apply_under_probes(collect(cluster, tmp_path))
+def test_a_move_is_killed_and_rolled_back_and_then_hardly_pauses_the_api(cluster: LabCluster, tmp_path: Path) -> None:
+    move = collect(cluster, tmp_path)
+    kill_in_handover_and_roll_back(move)
+    acceptance.wait_until_working(cluster)
+
+    apply_under_probes(move)
     prepare_for_power_cut(cluster)
     accept_without_old_subnet(cluster)
-
-
-def test_a_move_that_is_killed_in_the_handover_is_rolled_back(cluster: LabCluster, tmp_path: Path) -> None:
-    kill_in_handover_and_roll_back(collect(cluster, tmp_path))
-    acceptance.wait_until_working(cluster)
 
 
 def test_a_recovery_starts_the_vip(cluster: LabCluster, tmp_path: Path) -> None:

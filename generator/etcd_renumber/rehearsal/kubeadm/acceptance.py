@@ -122,9 +122,11 @@ def _is_ready(item: dict[str, Any]) -> bool:
 
 
 def _daemonset_problems(cluster: LabCluster) -> list[str]:
-    wanted = len(cluster.kubernetes_nodes())
     problems = []
     for item in cluster.get("daemonsets", "--all-namespaces")["items"]:
+        affinity = item["spec"]["template"]["spec"].get("affinity", {})
+        only_control_plane = "node-role.kubernetes.io/control-plane" in str(affinity)
+        wanted = len(cluster.spec.nodes if only_control_plane else cluster.kubernetes_nodes())
         counts = (item["status"].get(key, 0) for key in ("numberAvailable", "updatedNumberScheduled"))
         if (available := min(counts)) != wanted:
             problems.append(f"{item['metadata']['name']} has {available} of {wanted} pods")
