@@ -199,6 +199,16 @@ def codes(fake_evidence: FakeEvidence) -> list[str]:
     return [p.code for p in render_change_report(fake_evidence.scenario.folder)[1]]
 
 
+@pytest.mark.parametrize(("status", "severity"), [(0, "note"), (3, "error")])
+def test_a_killed_run_is_no_error_once_its_phase_has_succeeded(
+    fake_evidence: FakeEvidence, status: int, severity: str
+) -> None:
+    kill_finish(fake_evidence)
+    fake_evidence.run("master2", "finish", START + timedelta(hours=2), status, by_hand=True)
+    problems = render_change_report(fake_evidence.scenario.folder)[1]
+    assert [problem.severity for problem in problems if problem.code == "run-without-end"] == [severity]
+
+
 def test_a_member_that_rejoin_has_added_may_have_another_id(fake_evidence: FakeEvidence) -> None:
     for name in NAMES:
         fake_evidence.edit(f"{name}/before.txt", "member c2bde6fe848e75b1 master2", "member ffff master2")

@@ -120,7 +120,13 @@ def _check_run_ends(evidence: Evidence) -> Iterator[Problem]:
     for run in evidence.attempts:
         if run.exit is None:
             fact = f"{run.host}: {run.verb} {run.phase} started at {run.began} and has no recorded end"
-            yield Problem(fact, hint="it was killed or is still running", code="run-without-end")
+            # A host's lock admits one run at a time, so a later one proves that this one is over.
+            later = [other for other in evidence.attempts_at(run.host, run.phase) if other.began > run.began]
+            if any(other.exit == 0 and other.verb in ("apply", "undo") for other in later):
+                hint = "it was killed, and a later run completed the phase or rolled it back"
+                yield Problem(fact, hint=hint, severity="note", code="run-without-end")
+            else:
+                yield Problem(fact, hint="it was killed or is still running", code="run-without-end")
         elif run.ended and run.seconds < 0:
             fact = f"{run.host}: {run.verb} {run.phase} ended at {run.ended}, before it started at {run.began}"
             yield Problem(fact, code="run-ends-before-start")
