@@ -36,7 +36,7 @@ SINGLE_WITH_APPLICATIONS = replace(SINGLE, joining=(), applications=True)
 # What a node reads at boot. Certificates keep the old addresses, and so do kubeadm's records of the installation.
 BOOT_FILES = (
     "/etc/hosts /etc/netplan /etc/haproxy /etc/keepalived /etc/default /etc/kubernetes/*.conf "
-    "/etc/kubernetes/manifests /var/lib/kubelet/*.env /var/lib/kubelet/*.yaml"
+    "/etc/etcd.env /etc/kubernetes/manifests /var/lib/kubelet/*.env /var/lib/kubelet/*.yaml"
 )
 
 
@@ -147,14 +147,14 @@ def without_disruption(
 def files_with(cluster: LabCluster, addresses: list[str]) -> list[str]:
     """Return "NODE FILE" for each file that a node reads at boot and that contains one of these addresses."""
     search = f"grep -rlFw {' '.join(f'-e {address}' for address in addresses)} {BOOT_FILES} 2>/dev/null"
-    nodes = (*cluster.spec.nodes, *cluster.spec.workers)
+    nodes = cluster.spec.installed_machines
     return [f"{n.name} {file}" for n in nodes for file in cluster[n.name].run(["bash", "-c", search]).out.split()]
 
 
 def assert_cluster_is_on(cluster: LabCluster, side: str) -> None:
     """Check that the nodes and the VIP use their "old" or their "new" addresses, and nothing has the others."""
     spec = cluster.spec
-    nodes = (*spec.nodes, *spec.workers)
+    nodes = spec.installed_machines
     other = "old" if side == "new" else "new"
     unused_addresses = [str(getattr(node, other)) for node in nodes if node.old != node.new]
     if spec.new_vip:
@@ -166,7 +166,7 @@ def assert_cluster_is_on(cluster: LabCluster, side: str) -> None:
         assert set(addresses) & set(unused_addresses) == set(), node.name
     reported = {item["metadata"]["name"]: item["status"]["addresses"][0] for item in cluster.get("nodes")["items"]}
     assert {name: entry["address"] for name, entry in reported.items()} == {
-        n.name: str(getattr(n, side)) for n in nodes
+        n.name: str(getattr(n, side)) for n in (*spec.nodes, *spec.workers)
     }
 
 

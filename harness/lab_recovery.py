@@ -35,7 +35,7 @@ NOT_INSTALLED = (
 
 
 def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
-    return (*cluster.spec.nodes, *cluster.spec.workers)
+    return cluster.spec.installed_machines
 
 
 def boot_in_new_subnet(cluster: LabCluster, keep_name_server: bool = False) -> None:
@@ -50,7 +50,9 @@ def plan_next_addresses(cluster: LabCluster, **addresses: str) -> None:
         return tuple(NodeSpec(node.name, node.new, ip_address(addresses.get(node.name, node.new))) for node in nodes)
 
     spec = cluster.spec
-    cluster.spec = replace(spec, nodes=moved(spec.nodes), workers=moved(spec.workers))
+    cluster.spec = replace(
+        spec, nodes=moved(spec.nodes), workers=moved(spec.workers), etcd_hosts=moved(spec.etcd_hosts), new_vip=""
+    )
 
 
 def start_recover(cluster: LabCluster, directory: Path, nodes: Iterable[NodeSpec], *options: str) -> RunningCommand:

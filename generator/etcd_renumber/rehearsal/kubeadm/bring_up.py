@@ -134,7 +134,7 @@ def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
     _write(machine, files.identity(node.name, machine.number, spec.host_names()))
     machine.add_address(f"{node.old}/{prefix_length_of(node.old)}")
     cluster.workstation.authorize(machine, str(node.old))
-    if spec.etcd_service and node in spec.etcd_hosts:
+    if machine.spec.unit_files and node not in (*spec.nodes, *spec.workers):
         return
     _write(machine, files.runtime(cluster.programs.pause, spec) | files.kubelet(spec))
     machine.enable("containerd")

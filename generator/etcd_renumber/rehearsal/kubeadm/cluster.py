@@ -51,7 +51,7 @@ class LabCluster:
         return Machine(host, self.lab, number, self.programs.node_image.root, self.programs.etcd, gateways)
 
     def _host_spec(self, node: NodeSpec) -> HostSpec:
-        has_service = self.spec.etcd_service and node in self.spec.members
+        has_service = self.spec.etcd_service and node in self.spec.members and node.name not in self.spec.etcd_pods
         return HostSpec(node.name, unit_files=external.service_files(self.spec, node) if has_service else {})
 
     def kubernetes_nodes(self) -> list[NodeSpec]:
@@ -154,7 +154,7 @@ class LabCluster:
         waiting = [self[node.name] for node in self.spec.members]
         while waiting := [m for m in waiting if not m.etcd_pid() or not m.healthy()]:
             if time.monotonic() > deadline:
-                journal = waiting[0].log("etcd" if self.spec.etcd_service else "kubelet")
+                journal = waiting[0].log("etcd" if waiting[0].spec.unit_files else "kubelet")
                 raise TimeoutError(f"Timed out after {seconds:g} s waiting for etcd on {waiting[0].name}\n{journal}")
             time.sleep(0.5)
 

@@ -41,7 +41,7 @@ def start_etcd(spec: ClusterSpec, machines: list[Machine], etcd_tag: str) -> Non
         for name in CERTIFICATES:
             machine.run_or_fail(["kubeadm", "init", "phase", "certs", name, f"--config={CONFIG}"])
     for machine in machines:
-        if spec.etcd_service:
+        if machine.spec.unit_files:
             _start_service(machine)
         else:
             _start_static_pod(spec, machine)

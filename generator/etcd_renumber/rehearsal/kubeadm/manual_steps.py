@@ -30,7 +30,7 @@ def boot_with_addresses(cluster: LabCluster, side: str = "new", keep_name_server
 
     In a cluster with applications, the name server changes with the gateway unless `keep_name_server` is set.
     """
-    nodes = (*cluster.spec.nodes, *cluster.spec.workers)
+    nodes = cluster.spec.installed_machines
     for node in nodes:
         cluster[node.name].down()
     for node in nodes:

@@ -61,6 +61,8 @@ class ClusterSpec:
 
     `nodes` are the control plane nodes. `joining` are prepared to become control plane nodes but have not joined.
     `etcd_hosts` run an external etcd. With `etcd_service`, etcd is a systemd service instead of a static pod.
+    A machine in `nodes` or `workers` can be in `etcd_hosts` too; it needs `etcd_service`. `etcd_pods` names the hosts
+    that keep the static pod in spite of that setting.
 
     `endpoint` is an external load balancer ("lb", with `name` and `port`), a VIP on keepalived with HAProxy ("vip"),
     a DNS name of the first node ("dns"), its address ("first"), or "none", which allows only one control plane node.
@@ -91,6 +93,7 @@ class ClusterSpec:
     workers: tuple[NodeSpec, ...] = ()
     etcd_hosts: tuple[NodeSpec, ...] = ()
     etcd_service: bool = False
+    etcd_pods: tuple[str, ...] = ()
     docker: bool = False
     new_vip: str = ""
     applications: bool = False
@@ -110,7 +113,12 @@ class ClusterSpec:
     @property
     def control_plane(self) -> tuple[NodeSpec, ...]:
         """The machines that run etcd, kube-apiserver or both at the start."""
-        return (*self.etcd_hosts, *self.nodes)
+        return tuple(dict.fromkeys((*self.etcd_hosts, *self.nodes)))
+
+    @property
+    def installed_machines(self) -> tuple[NodeSpec, ...]:
+        """The machines that belong to the cluster at the start."""
+        return tuple(node for node in self.machines if node not in self.joining)
 
     @property
     def minor(self) -> tuple[int, int]:
@@ -131,7 +139,7 @@ class ClusterSpec:
     @property
     def machines(self) -> tuple[NodeSpec, ...]:
         """Every machine except the gateway."""
-        return (*self.all_control_plane_nodes, *self.workers, *self.etcd_hosts)
+        return tuple(dict.fromkeys((*self.all_control_plane_nodes, *self.workers, *self.etcd_hosts)))
 
     @property
     def endpoint_name(self) -> str:
@@ -217,4 +225,5 @@ def from_json(text: str) -> ClusterSpec:
     for key in NODE_FIELDS:
         fields[key] = tuple(NodeSpec(n["name"], ip_address(n["old"]), ip_address(n["new"])) for n in fields[key])
     fields["addons"] = tuple(fields["addons"])
+    fields["etcd_pods"] = tuple(fields["etcd_pods"])
     return ClusterSpec(**fields)
