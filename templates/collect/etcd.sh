@@ -13,8 +13,20 @@ print_etcd_facts() {
   print_fact space "$(optional free_kibibytes)" "$(optional database_kibibytes "$dir")"
   record_failure certificates print_certificate "$(etcd_path "$dir" cert-file)"
   record_failure certificates print_certificate "$(etcd_path "$dir" peer-cert-file)"
-  record_failure certificates print_certificate "$(process_flag kube-apiserver tls-cert-file)"
   record_failure callers print_etcd_clients "$dir"
+}
+
+# print_etcd_ca DIR
+# A host of external etcd lacks Kubernetes' CA. This one shows to which API servers it belongs.
+print_etcd_ca() {
+  local dir=$1
+  local file
+
+  file=$(etcd_flag "$dir" etcd-cafile)
+  file=${file:-$(etcd_path "$dir" trusted-ca-file)}
+  if [[ -f $file ]]; then
+    print_fingerprint etcd-ca "$file"
+  fi
 }
 
 # print_members DIR CA_FILE

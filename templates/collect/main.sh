@@ -72,6 +72,10 @@ main() {
       print_etcd_facts "$dir" "$ca"
       print_members "$dir" "$ca"
     fi
+    if [[ $role != worker ]]; then
+      record_failure certificates print_certificate "$(process_flag kube-apiserver tls-cert-file)"
+      record_failure etcd-ca print_etcd_ca "$dir"
+    fi
     if [[ $role == control-plane ]]; then
       print_cluster_facts "$temporary"
     fi

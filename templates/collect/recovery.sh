@@ -11,7 +11,7 @@ print_node_state() {
   print_fact hostname-override "$(configured_kubelet_flag hostname-override)"
   print_fact configured-node-ip "$(configured_kubelet_flag node-ip)"
   if [[ -f /etc/kubernetes/pki/ca.crt ]]; then
-    record_failure cluster-ca print_cluster_ca /etc/kubernetes/pki/ca.crt
+    record_failure cluster-ca print_fingerprint cluster-ca /etc/kubernetes/pki/ca.crt
   fi
   print_ssh_keys
   print_distribution
@@ -30,7 +30,7 @@ print_earlier_changes() {
   local program='
     sub(/\\$/, "") { start = start $0; next }
     { $0 = start $0; start = ""; gsub(/\047/, "") }
-    $1 == "etcd_member" || $1 == "cluster_worker" { new_of[$2] = $4; report($2, $3, $4) }
+    $1 ~ /^(etcd_member|control_plane_node|cluster_worker)$/ { new_of[$2] = $4; report($2, $3, $4) }
     $1 == "earlier_addresses" { for (n = 3; n <= NF; n++) report($2, $n, new_of[$2]) }
     $1 == "api_address" { report("(api)", $2, $3) }
     $1 == "edit_object" && $2 == "assign" { report("(service)", $6, $7) }
@@ -82,12 +82,12 @@ configured_kubelet_flag() {
   printf '%s\n' "$value"
 }
 
-# print_cluster_ca FILE
-print_cluster_ca() {
+# print_fingerprint KIND FILE
+print_fingerprint() {
   local fingerprint
 
-  fingerprint=$(openssl x509 -noout -fingerprint -sha256 -in "$1" | sed 's/.*=//; s/://g') || return
-  print_fact cluster-ca "$fingerprint"
+  fingerprint=$(openssl x509 -noout -fingerprint -sha256 -in "$2" | sed 's/.*=//; s/://g') || return
+  print_fact "$1" "$fingerprint"
 }
 
 # With these public keys, run.sh recognises the host at its new address.

@@ -26,7 +26,7 @@ main() {
   load_hosts
   load_steps
   parse_options "$@"
-  reassign_first_member_steps
+  reassign_single_steps
 
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null

@@ -9,6 +9,9 @@ CONFIRMING_STEP=() ARMING_STEP=()
 # The numbers of the selected steps that are not done.
 open_steps=' '
 
+# The numbers of the steps whose planned host is left out, with a space before and after each.
+reassigned_steps=' '
+
 load_steps() {
   local row step batch host kind name instruction confirming
 
@@ -27,17 +30,19 @@ load_steps() {
   done
 }
 
-# A step that runs once per cluster goes to the first member that --without has not left out.
-reassign_first_member_steps() {
-  local host step
+# A step that runs once per cluster goes to the first of its hosts that --without has not left out.
+reassign_single_steps() {
+  local row step candidates host
 
-  for host in "${HOST_NAMES[@]}"; do
-    if is_member "$host" && ! is_left_out "$host"; then
-      for step in $FIRST_MEMBER_STEPS; do
+  for row in ${SINGLE_STEPS[@]+"${SINGLE_STEPS[@]}"}; do
+    read -r step candidates <<<"$row"
+    for host in $candidates; do
+      if ! is_left_out "$host"; then
         STEP_HOST[step]=$host
-      done
-      return 0
-    fi
+        break
+      fi
+      reassigned_steps+="$step "
+    done
   done
 }
 

@@ -58,10 +58,9 @@ has_started() {
   esac
 }
 
-# If the first member is lost, so is the journal that shows whether its step has run.
+# If the planned host is lost, so is the journal that shows whether its step has run.
 was_taken_over() {
-  [[ " $FIRST_MEMBER_STEPS " == *" $1 "* ]] && is_left_out "${HOST_NAMES[0]}" &&
-    ! is_reversed_manual_step "$1"
+  [[ $reassigned_steps == *" $1 "* ]] && ! is_reversed_manual_step "$1"
 }
 
 # The host cannot know that the operator has reversed a manual step. Only the evidence shows it.

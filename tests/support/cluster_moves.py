@@ -7,11 +7,16 @@ from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 
+import pytest
+
+from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import ApiAddress, NameServer, Network
 from etcd_renumber.model.nodes import ConfigFile, Node, PluginSetup
+from etcd_renumber.planning.plan import plan
 from tests.support.references import with_references
+from tests.support.separate_etcd import SeparateCluster
 from tests.support.whole_cluster import (
     CHECKSUM,
     FLANNEL,
@@ -137,6 +142,13 @@ def with_name_servers(tmp: Path) -> Change:
     return plan_move(tmp, [member], [worker], networks=(replace(NETWORK, name_servers=(server,)),))
 
 
+def with_external_etcd(tmp: Path) -> Change:
+    site = SeparateCluster(edit=lambda name, text: text.replace("etcd-ca\t", "name-server\t192.168.100.1\netcd-ca\t"))
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        site.answer_ssh(monkeypatch)
+        return plan(load(site.collect(tmp / "prod")))
+
+
 PLANS: dict[str, Callable[[Path], Change]] = {
     "whole cluster": plan_complete_move,
     "whole cluster with one member and add-ons": one_member_with_addons,
@@ -146,6 +158,7 @@ PLANS: dict[str, Callable[[Path], Change]] = {
     "only workers, in their subnet": only_workers_in_their_subnet,
     "whole cluster with name servers": with_name_servers,
     "only the VIP": only_the_vip,
+    "whole cluster with external etcd": with_external_etcd,
     "only one member": only_one_member,
     "one member behind kube-vip": one_member_behind_kube_vip,
     "another interface": other_interface,

@@ -19,7 +19,7 @@ from etcd_renumber.manifests.verify import verify_manifest_file, verify_unit_fil
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.change_json import moves_of
+from etcd_renumber.planning.change_json import moves_of, servers_in
 
 API_SERVER_HINT = "render the folder again; its files differ from the reviewed ones"
 # The start of a member's manifest path: hosts/master1/manifests/
@@ -32,8 +32,8 @@ def check_member_manifests(files: dict[str, str], change: dict[str, Any]) -> Ite
     """Check that the new manifests differ from the old ones only in addresses, and that no old address remains."""
     planned_paths = set()
     all_moves = moves_of(change)
-    for member in change["members"]:
-        moves = {} if member["old"] == member["new"] else all_moves
+    for member in servers_in(change):
+        moves = {} if member["old"] == member["new"] and member in change["members"] else all_moves
         for file, entry in sorted(member["manifests"].items()):
             path = _manifest_path(member, file)
             planned_paths.add(path)

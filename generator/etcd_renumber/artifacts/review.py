@@ -27,7 +27,7 @@ from etcd_renumber.artifacts.manifest_review import (
 from etcd_renumber.assets import templates_sha256
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
-from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan
+from etcd_renumber.planning.change_json import read_change, refuse_unusable_plan, servers_in
 from etcd_renumber.planning.plan import from_json
 from etcd_renumber.render.change_folder import render
 from etcd_renumber.render.library import library_checksum, release_checksum
@@ -98,7 +98,7 @@ def _runbooks(files: dict[str, str]) -> list[str]:
 
 def _check_host_folders(files: dict[str, str], change: dict[str, Any]) -> Iterator[Problem]:
     """Check that the members, the workers and the API servers have complete folders, and that no other exists."""
-    expected = [f"hosts/{member['name']}/" for member in change["members"]]
+    expected = [f"hosts/{server['name']}/" for server in servers_in(change)]
     expected += [f"{key}/" for key in SHARED_FOLDERS if change["mapping"].get(key)]
     for prefix in expected:
         for name in (prefix + "runbook.sh", prefix + SHA256SUMS):

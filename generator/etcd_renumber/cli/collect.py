@@ -148,11 +148,14 @@ def _create_mapping(folder: Path, targets: list[str], destination: Destination |
 
 def _summarize_draft(draft: Draft) -> Iterator[str]:
     """Yield the lines that describe a new mapping."""
-    yield f"found {format_count(len(draft.members), 'member')} and {format_count(len(draft.workers), 'worker')}"
+    servers = format_count(len(draft.members), "member")
+    if draft.control_plane:
+        servers += f", {format_count(len(draft.control_plane), 'control plane node')} without etcd"
+    yield f"found {servers} and {format_count(len(draft.workers), 'worker')}"
     if not draft.networks:
         return
     network = draft.networks[0]
-    hosts = (*draft.members, *draft.workers)
+    hosts = (*draft.members, *draft.control_plane, *draft.workers)
     moving_count = sum(host.old != host.new for host in hosts)
     yield f"{network.old} -> {network.new}: {moving_count} of {format_count(len(hosts), 'node')}"
     if draft.api_address:

@@ -44,7 +44,9 @@ class ClusterResult:
     def with_change(self, change: Change, warnings: Sequence[Problem]) -> ClusterResult:
         """Return a copy with the name, the digest, the summary and the warnings of a change."""
         mapping = change.cluster.mapping
-        summary = f"{mapping.change}, {mapping.method}, {len(mapping.moves())} of {len(mapping.members)} members move"
+        summary = (
+            f"{mapping.change}, {mapping.method}, {len(mapping.moving_members)} of {len(mapping.members)} members move"
+        )
         return replace(self, problems=tuple(warnings), cluster=mapping.cluster, digest=change.digest, summary=summary)
 
 

@@ -39,6 +39,8 @@ from etcd_renumber.model.name_servers import affected_name_servers
 from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
+from etcd_renumber.render.node_values import workers_of
+from etcd_renumber.render.page_cluster import nodes_by_kind
 
 
 def plan_command(
@@ -129,21 +131,16 @@ def _format_members(change: Change) -> str:
 
 
 def _format_nodes(change: Change) -> str:
-    """Return a table with each member and the first workers. Workers that move come before those that stay."""
-    members, workers = _members_and_workers_of(change)
+    """Return a table with each server and the first workers. Workers that move come before those that stay."""
+    servers = [change.cluster.nodes[name] for name in change.server_plans]
+    workers = workers_of(change)
     shown_workers = sorted(workers, key=lambda node: not node.moves)[:MAX_WORKERS_SHOWN]
     rows = [("NODE", "ROLE", "OLD ADDRESS", "NEW ADDRESS")]
-    for role, nodes in (("control plane", members), ("worker", shown_workers)):
-        rows += [(node.name, role, str(node.old), _format_new_address(node, node.moves)) for node in nodes]
+    for node in (*servers, *shown_workers):
+        rows.append((node.name, change.roles_of(node.name).title, str(node.old), _format_new_address(node, node.moves)))
     if hidden_count := len(workers) - len(shown_workers):
         rows.append((f"({hidden_count} more)", "worker", "", ""))
     return format_table(rows)
-
-
-def _members_and_workers_of(change: Change) -> tuple[list[Node], list[Node]]:
-    nodes = change.cluster.nodes
-    mapping = change.cluster.mapping
-    return [nodes[member.name] for member in mapping.members], [nodes[worker.name] for worker in mapping.workers]
 
 
 def _format_new_address(host: Member | Node, moves: bool) -> str:
@@ -155,8 +152,8 @@ def _format_new_address(host: Member | Node, moves: bool) -> str:
 def _format_cluster_summary(change: Change) -> str:
     """Return a table with one row for each part of the cluster that a move of the whole cluster affects."""
     mapping = change.cluster.mapping
-    members, workers = _members_and_workers_of(change)
-    rows = [("Control plane nodes:", _format_move_count(members)), ("Workers:", _format_move_count(workers))]
+    titles = {"control plane node": "Control plane nodes:", "worker": "Workers:", "etcd host": "etcd hosts:"}
+    rows = [(titles[kind], _format_move_count(nodes)) for kind, nodes in nodes_by_kind(change).items()]
     if api_address := mapping.api_address:
         rows.append(("API address:", f"{api_address.old} -> {api_address.new}"))
     for network in mapping.networks:
@@ -247,7 +244,7 @@ def _format_availability(change: Change) -> str:
     The time without writes depends on the election timeout of this cluster.
     """
     mapping = change.cluster.mapping
-    if not mapping.moves():
+    if not mapping.moving_members:
         return "No member moves, so etcd does not restart."
     if change.topology.one_address_at_a_time:
         return "Each member is down from its `leave` until it has its new address and its `move` has run."

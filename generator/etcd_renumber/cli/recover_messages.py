@@ -27,11 +27,11 @@ WORKER_FILES = (
 
 def format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
     """Return a table of the addresses, and the kinds of locations that still contain old ones."""
-    nodes = sorted(diagnosis.nodes, key=lambda node: (not node.host.is_member, not node.stale))
-    shown = nodes[: len(survey.members) + MAX_WORKERS_SHOWN]
+    nodes = sorted(diagnosis.nodes, key=lambda node: (not node.host.roles.server, not node.stale))
+    shown = nodes[: len(survey.servers) + MAX_WORKERS_SHOWN]
     rows = [("NODE", "ROLE", "OLD ADDRESS", "NEW ADDRESS")]
     for node in shown:
-        role = "control plane" if node.host.is_member else "worker"
+        role = node.host.roles.title
         if node.former:
             rows.append((node.host.name, role, ", ".join(map(str, node.former)), str(node.address)))
         else:
@@ -51,7 +51,8 @@ def format_impact(change: Change) -> str:
     sentences = []
     restarted = [name for name, files in change.manifests.items() if any(file.changes for file in files)]
     if restarted:
-        sentences.append(f"The control plane restarts on {format_names(restarted)}, after etcd's data has been copied.")
+        programs = "The control plane" if change.topology.is_stacked else "etcd or the control plane"
+        sentences.append(f"{programs} restarts on {format_names(restarted)}, after etcd's data has been copied.")
     sentences.append("On each node that is cut off, kubelet, kube-proxy and the network plugin restart.")
     return " ".join(sentences)
 
@@ -79,6 +80,8 @@ def lost_node_error(node: MissingNode) -> Problem:
     hint = "if it is switched off, start it. Otherwise run this command again with --host USER@ADDRESS for that node"
     if node.is_member:
         hint += ". If it is permanently lost, remove it with `etcdctl member remove` and `kubectl delete node`"
+    elif node.is_control_plane:
+        hint += f". If it is permanently lost, run `kubectl delete node {node.name}`"
     else:
         hint += f", or run the commands below. If it is permanently lost, run `kubectl delete node {node.name}`"
     return Problem(message, hint=hint, code="node-not-recovered")

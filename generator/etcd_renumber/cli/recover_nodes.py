@@ -131,12 +131,12 @@ class NodeRepair:
     def _exclude_blocked_workers(self, survey: RecoverySurvey) -> RecoverySurvey:
         """Return the survey without the workers that have a fault which no address change explains.
 
-        Before the first repair, such a fault on any node raises Refused. After it, only a fault on a member does,
+        Before the first repair, such a fault on any node raises Refused. After it, only a fault on a server does,
         because one worker must not delay the others.
         """
         problems_by_host = {host: list(obstacles.find_host_faults(host)) for host in survey.hosts}
         all_problems = list(chain.from_iterable(problems_by_host.values()))
-        if all_problems and (not self.session.applied or any(problems_by_host[member] for member in survey.members)):
+        if all_problems and (not self.session.applied or any(problems_by_host[server] for server in survey.servers)):
             raise Refused(*all_problems)
         self.blocked_workers |= {host.name: problems for host, problems in problems_by_host.items() if problems}
         return replace(survey, hosts=tuple(host for host in survey.hosts if not problems_by_host[host]))
@@ -200,7 +200,7 @@ class NodeRepair:
         """Return the present address for each former address of the API."""
         moves = {}
         for node in diagnosis.nodes:
-            if node.host.is_member:
+            if node.host.roles.control_plane:
                 for former in possible_former_addresses(survey, node.host):
                     moves[former] = node.address
         for recovery in self.session.applied:
@@ -211,7 +211,7 @@ class NodeRepair:
         """Replace former API addresses in the user's kubeconfig. If no recovery has run, only print a warning."""
         path = kubeconfig.own_kubeconfig()
         try:
-            text = kubeconfig.renumber_servers(path, survey.members[0].about.state.cluster_ca, moves)
+            text = kubeconfig.renumber_servers(path, survey.control_plane[0].about.state.cluster_ca, moves)
         except (OSError, ValueError) as error:
             self.session.warn(
                 [Problem(f"{path} cannot be read: {error}", hint="check its `server:`", code="not-checked")]
@@ -241,7 +241,7 @@ class NodeRepair:
             print_text("No changed address was found on the nodes that were reached.")
         print_problems([*chain.from_iterable(self.blocked_workers.values()), *map(lost_node_error, lost_nodes)])
         for node in lost_nodes:
-            if not node.is_member:
+            if not node.is_member and not node.is_control_plane:
                 commands = worker_repair_commands(node, api_moves, diagnosis.nodes[0].address)
                 print_text(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
         print_text("The cluster is NOT recovered. When those nodes are repaired, run this command again.")

@@ -20,7 +20,7 @@ from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE, WHOLE_CLUSTER
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import digest_of, sha256
 from etcd_renumber.model.problem import Problem, Refused, refuse_os_errors
-from etcd_renumber.planning.change_json import read_change
+from etcd_renumber.planning.change_json import read_change, servers_in
 from etcd_renumber.render.change_folder import format_checksums
 
 INVENTORY = "inventory.yml"
@@ -203,7 +203,7 @@ def _inventory(clusters: dict[str, Any], nodes: dict[str, Any]) -> dict[str, Any
 
 def _node_inventory(mapping: dict[str, Any], folder: Path) -> dict[str, Any]:
     """Return the hosts of one cluster for hosts.yml, by their inventory name."""
-    hosts = [(member, f"hosts/{member['name']}") for member in mapping["members"]]
+    hosts = [(server, f"hosts/{server['name']}") for server in servers_in(mapping)]
     for key in ("workers", "apiservers"):
         hosts += [(host, key) for host in mapping.get(key, ())]
     return {

@@ -24,8 +24,9 @@ from etcd_renumber.inputs.facts import HOST_FILE, has_private_key
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
 from etcd_renumber.inputs.mapping import read_plain_mapping
 from etcd_renumber.manifests.etcd import environment_flags_of, flags_of_variables, is_etcd, parse_flags, program_flags
+from etcd_renumber.manifests.pod_schema import is_pod
 from etcd_renumber.manifests.secrets import secret_names
-from etcd_renumber.manifests.static_pod import container_of
+from etcd_renumber.manifests.static_pod import container_of, process_of_pod
 from etcd_renumber.manifests.systemd_service import unit_of
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import fingerprint
@@ -94,7 +95,7 @@ class Hosts:
     facts: Path  # the facts folder
     targets: dict[str, list[str]]  # the SSH targets of each host, in the order in which they are tried
     members: frozenset[str]
-    workers: frozenset[str]
+    workers: frozenset[str]  # with the control plane nodes that have no member
 
 
 def hosts_of(mapping: Path) -> Hosts:
@@ -103,7 +104,7 @@ def hosts_of(mapping: Path) -> Hosts:
     if problems:
         raise Refused(*problems)
     # Only a move of the whole cluster needs the facts of workers, and only there they have addresses.
-    workers = [entry for entry in data.get("workers", ()) if "old" in entry]
+    workers = [entry for key in ("control_plane", "workers") for entry in data.get(key, ()) if "old" in entry]
     targets = {}
     for entry in [*data["members"], *data.get("apiservers", ()), *workers]:
         name = entry["name"]
@@ -170,7 +171,7 @@ def _collect_host(name: str, targets: list[str], is_member: bool, is_worker: boo
         except Refused as refused:
             problems += refused.problems
             continue
-        if is_worker:
+        if is_worker and about_of(files).role != "control-plane":
             files = {HOST_FILE: files.get(HOST_FILE, b"")}
         mismatch = None
         if is_member:
@@ -367,6 +368,13 @@ def flags_of_etcd(files: Files) -> Mapping[str, str]:
         return flags_of_variables(unit.variables) | parse_flags(unit.arguments)
     pods = [text for path, text in sorted(texts.items()) if path.startswith("manifests/") and is_etcd(text)]
     return environment_flags_of(container_of(pods[0])) | dict(program_flags(pods[0])) if pods else {}
+
+
+def flags_of_api_server(files: Files) -> Mapping[str, str]:
+    """Return the flags of the host's kube-apiserver, or no flags if it has none."""
+    manifests = (text for path, text in sorted(_texts(files).items()) if path.startswith("manifests/"))
+    pods = [text for text in manifests if is_pod(text) and process_of_pod(text).name == "kube-apiserver"]
+    return program_flags(pods[0]) if pods else {}
 
 
 def write(folder: Path, files: Files) -> int:

@@ -33,28 +33,30 @@ class Destination:
 def open_draft(cluster: str, change: str, discovered: FoundCluster) -> Draft:
     """Return a draft without new addresses.
 
-    Workers and the API's address are comments, so that only the members move.
+    The other nodes and the API's address are comments, so that only the members move.
     """
     members = tuple(
         DraftHost(host.name, host.address, None, host.target, _other_addresses(host)) for host in discovered.members
     )
     workers = tuple(DraftHost(host.name, host.address, None, host.target) for host in discovered.workers)
     api = next(_api_addresses(discovered), None)
+    optional_keys = ("control_plane", "workers", "api_address")
     return Draft(
         cluster,
         change,
         members,
         workers,
         api_address=DraftAddress(api) if api else None,
-        comments={"workers": OPTIONAL, "api_address": OPTIONAL},
-        as_comments=("workers", "api_address"),
+        comments=dict.fromkeys(optional_keys, OPTIONAL),
+        as_comments=optional_keys,
+        control_plane=tuple(DraftHost(host.name, host.address, None, host.target) for host in discovered.control_plane),
     )
 
 
 def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Destination) -> Draft:
-    """Return a draft in which the subnet of the first member moves. Raises Refused if that is not possible."""
+    """Return a draft in which the subnet of the control plane moves. Raises Refused if that is not possible."""
     _require_nodes(discovered)
-    network = Network(_old_subnet(discovered.members[0], to), to.subnet, to.gateway)
+    network = Network(_old_subnet(_first_control_plane_node(discovered), to), to.subnet, to.gateway)
     api = next((address for address in _api_addresses(discovered) if address in network.old), None)
     moving = [host for host in discovered.hosts if host.address in network.old]
     olds = {host.address: host.name for host in moving} | ({api: THE_API} if api else {})
@@ -67,6 +69,9 @@ def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Dest
         cluster,
         change,
         members=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.members),
+        control_plane=tuple(
+            _moved_host(host, moves.get(host.address, host.address)) for host in discovered.control_plane
+        ),
         workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.workers),
         networks=(replace(network, name_servers=_proposed_name_servers(moving, network, moves)),),
         api_address=DraftAddress(api, moves[api]) if api else None,
@@ -115,15 +120,20 @@ def _api_addresses(discovered: FoundCluster) -> Iterator[Address]:
             yield address
 
 
+def _first_control_plane_node(discovered: FoundCluster) -> FoundHost:
+    """Return the first host with kube-apiserver, or else the first member."""
+    return next((host for host in discovered.hosts if host.about.role == "control-plane"), discovered.members[0])
+
+
 def _require_nodes(discovered: FoundCluster) -> None:
     if discovered.api.nodes is not None:
         return
-    first = discovered.members[0]
+    first = _first_control_plane_node(discovered)
     reason = next((reason for query, reason in first.about.not_checked if query in ("api", "nodes")), "")
     fact = f"could not list the Nodes, so the workers are unknown: {reason or 'no member runs kube-apiserver'}"
     hint = (
-        "--to needs stacked etcd, and a member on which `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` "
-        "works. Without --to, collect writes a mapping for the members"
+        "--to needs --host with a control plane node on which `kubectl --kubeconfig /etc/kubernetes/admin.conf get "
+        "nodes` works. Without --to, collect writes a mapping for the members"
     )
     raise Refused(Problem(fact, first.target, first.name, hint, code="cluster-facts-missing"))
 
@@ -131,7 +141,7 @@ def _require_nodes(discovered: FoundCluster) -> None:
 def _old_subnet(member: FoundHost, to: Destination) -> Subnet:
     own = member.about.interface_of(member.address)
     if own is None:
-        fact = f"{member.name} does not have its member's address {member.address}, so its old subnet is unknown"
+        fact = f"{member.name} does not have its configured address {member.address}, so its old subnet is unknown"
         hint = "if the addresses have already changed, run `etcd-renumber recover`"
         raise Refused(Problem(fact, member.target, member.name, hint, code="old-subnet-unknown"))
     old = own[0].network

@@ -1,4 +1,4 @@
-"""Finds all nodes of a cluster from one of its hosts: the members through etcd, and the workers through the API."""
+"""Finds all nodes of a cluster from one of its hosts: the members through etcd, and the others through the API."""
 
 from __future__ import annotations
 
@@ -6,8 +6,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from etcd_renumber.inputs.collect import Files, about_of, fetch, flags_of_etcd, without_other_clusters
-from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.inputs.collect import (
+    Files,
+    about_of,
+    fetch,
+    flags_of_api_server,
+    flags_of_etcd,
+    without_other_clusters,
+)
+from etcd_renumber.manifests.apiserver import servers_in_flags
+from etcd_renumber.model.addresses import Address, is_loopback, url_of
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts
@@ -17,7 +25,7 @@ from etcd_renumber.model.problem import Problem
 
 @dataclass(frozen=True)
 class FoundHost:
-    """A member or a worker. `files` is empty if it could not be reached."""
+    """A server or a worker. `files` is empty if it could not be reached."""
 
     name: str
     address: Address
@@ -37,31 +45,84 @@ class FoundCluster:
     members: tuple[FoundHost, ...] = ()
     workers: tuple[FoundHost, ...] = ()
     api: ClusterFacts = field(default_factory=ClusterFacts)
+    control_plane: tuple[FoundHost, ...] = ()  # without a member
 
     @property
     def hosts(self) -> tuple[FoundHost, ...]:
-        """Return the members, and then the workers."""
-        return (*self.members, *self.workers)
+        """Return the servers, and then the workers."""
+        return (*self.members, *self.control_plane, *self.workers)
 
 
 def discover(targets: Sequence[str]) -> tuple[FoundCluster, list[Problem], list[Problem]]:
     """Return the cluster, the problems of the given hosts, and the problems of the hosts that were discovered."""
     collected, problems = fetch({target: [target] for target in targets})
+    # A control plane node without a member leads to etcd through its --etcd-servers.
+    without_etcd = {target: collected.pop(target) for target in list(collected) if _uses_remote_etcd(collected[target])}
+    if without_etcd and not collected:
+        collected, etcd_problems = _fetch_first_etcd_server(without_etcd)
+        problems += etcd_problems
     given, member_problems = _given_members(collected)
     if not given:
         return FoundCluster(), problems + member_problems, []
 
-    login = given[0].target
+    login = next(iter(without_etcd), given[0].target)
     # A VIP can move to another host at any time, so it is no SSH target.
-    settled = [member for member in given if not _was_reached_at_vip(member)]
+    settled = [member for member in given if not _was_reached_at_vip(member.about)]
     members, unreached = _reach(list(_listed_members(given, settled, login)), login, are_members=True)
     members, ca_problems = _of_one_cluster([*settled, *members])
 
-    api = merge_cluster_facts(member.about.cluster for member in members)
-    workers, unreached_workers = _reach(list(_listed_workers(api, members, login)), login, are_members=False)
+    given_nodes = {target: about_of(files) for target, files in without_etcd.items()}
+    api = merge_cluster_facts(about.cluster for about in (*(member.about for member in members), *given_nodes.values()))
+    if api.nodes is None:
+        problems += [_api_not_read(target, about) for target, about in given_nodes.items()]
+    listed = [_with_given_target(node, given_nodes) for node in _listed_nodes(api, members, login)]
+    nodes, unreached_nodes = _reach(listed, login, are_members=False)
+    labelled = {node.name for node in api.nodes or () if node.is_control_plane}
+    control_plane = tuple(node for node in nodes if _is_control_plane(node, labelled))
+    workers = tuple(node for node in nodes if node not in control_plane)
     missing = [_not_collected(member) for member in members if not member.files]
-    cluster = FoundCluster(tuple(members), tuple(workers), api)
-    return cluster, problems + member_problems, [*unreached, *ca_problems, *missing, *unreached_workers]
+    cluster = FoundCluster(tuple(members), workers, api, control_plane)
+    return cluster, problems + member_problems, [*unreached, *ca_problems, *missing, *unreached_nodes]
+
+
+def _uses_remote_etcd(files: Files) -> bool:
+    return not flags_of_etcd(files) and bool(_etcd_hosts_of(files))
+
+
+def _etcd_hosts_of(files: Files) -> list[str]:
+    hosts = (url_of(server).host for server in servers_in_flags(flags_of_api_server(files)))
+    return [host for host in hosts if host and not is_loopback(host)]
+
+
+def _fetch_first_etcd_server(control_plane: dict[str, Files]) -> tuple[dict[str, Files], list[Problem]]:
+    """Return the files of the first host in --etcd-servers that answers, by target. It lists the other members."""
+    targets = (as_same_user(login, host) for login, files in control_plane.items() for host in _etcd_hosts_of(files))
+    all_problems = []
+    for target in dict.fromkeys(targets):
+        collected, problems = fetch({target: [target]})
+        if collected:
+            return collected, []
+        all_problems += problems
+    return {}, all_problems
+
+
+def _with_given_target(node: FoundHost, given: dict[str, HostFacts]) -> FoundHost:
+    """Return the node with the SSH target that the user has given for it, unless that is a VIP."""
+    for target, about in given.items():
+        if about.node_name == node.name and not _was_reached_at_vip(about):
+            return replace(node, target=target)
+    return node
+
+
+def _is_control_plane(node: FoundHost, labelled: set[str]) -> bool:
+    """Return whether the node runs kube-apiserver. If it was not reached, the label of its Node decides."""
+    return node.about.role == "control-plane" if node.files else node.name in labelled
+
+
+def _api_not_read(target: str, about: HostFacts) -> Problem:
+    reason = next((reason for query, reason in about.not_checked if query in ("api", "nodes")), "no result")
+    hint = "check that `kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes` works there"
+    return Problem(f"could not list the Nodes on {target}: {reason}", target, hint=hint, code="cluster-facts-missing")
 
 
 def _given_members(collected: dict[str, Files]) -> tuple[list[FoundHost], list[Problem]]:
@@ -72,7 +133,7 @@ def _given_members(collected: dict[str, Files]) -> tuple[list[FoundHost], list[P
         member = _member(flags.get("name", ""), flags.get("initial-advertise-peer-urls", ""), target)
         if member is None:
             fact = f"{target} has no etcd member with a name and an IP address in its peer URL"
-            hint = "use --host only for etcd members. Workers are found through the API"
+            hint = "use --host only for control plane nodes and etcd members. Workers are found through the API"
             problems.append(Problem(fact, target, hint=hint, code="host-not-a-member"))
         elif member.name in members:
             fact = f"{target} and {members[member.name].target} both have an etcd member named {member.name}"
@@ -88,8 +149,8 @@ def _member(name: str, peer_urls: str, target: str) -> FoundHost | None:
     return FoundHost(name, address, target) if address and NAME.fullmatch(name) else None
 
 
-def _was_reached_at_vip(member: FoundHost) -> bool:
-    return any(str(vip) == member.about.reached for vip, _ in member.about.vips)
+def _was_reached_at_vip(about: HostFacts) -> bool:
+    return any(str(vip) == about.reached for vip, _ in about.vips)
 
 
 def _listed_members(given: Sequence[FoundHost], settled: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
@@ -100,7 +161,7 @@ def _listed_members(given: Sequence[FoundHost], settled: Sequence[FoundHost], lo
         yield FoundHost(name, addresses[name], as_same_user(login, addresses[name]))
 
 
-def _listed_workers(api: ClusterFacts, members: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
+def _listed_nodes(api: ClusterFacts, members: Sequence[FoundHost], login: str) -> Iterator[FoundHost]:
     """Yield the Linux Nodes that are not on a member's host. `plan` reports Nodes that are missing from the mapping."""
     names = {name for member in members for name in (member.name, member.about.node_name)}
     addresses = {member.address for member in members}

@@ -36,11 +36,11 @@ REMOVE_KEY_HINT = "remove the file from the facts folder, because every reviewer
 
 
 def facts_of(
-    folder: Path, members: list[str], other_hosts: Collection[str] = ()
+    folder: Path, members: list[str], other_hosts: Collection[str] = (), control_plane: Collection[str] = ()
 ) -> tuple[dict[str, Facts], list[Problem]]:
-    """Return the facts of each member by name, and their problems. A folder with a private key is not read.
+    """Return the facts of each server by name, and their problems. A folder with a private key is not read.
 
-    `other_hosts` are not members, but may also have a subfolder.
+    `control_plane` are the servers without a member. `other_hosts` may also have a subfolder.
     """
     if not folder.is_dir():
         hint = (
@@ -54,9 +54,9 @@ def facts_of(
     facts: dict[str, Facts] = {}
     problems = []
     subfolders = {p.name for p in folder.iterdir() if p.is_dir()}
-    for name in sorted(subfolders - {*members, *other_hosts}):
-        # `collect` also finds workers that the mapping does not need to list.
-        if _is_worker_folder(folder / name):
+    for name in sorted(subfolders - {*members, *control_plane, *other_hosts}):
+        # `collect` also finds nodes that the mapping does not need to list.
+        if _is_node_without_etcd(folder / name):
             continue
         hint = "add the member to the mapping (with `stays: true` if it keeps its address), or remove this folder"
         problems.append(
@@ -68,7 +68,7 @@ def facts_of(
                 code="facts-of-unknown-host",
             )
         )
-    for name in members:
+    for name in (*members, *control_plane):
         if name not in subfolders:
             hint = f"run `etcd-renumber collect {folder.parent}`. A VIP is not a member: move it with `api_address`"
             problems.append(
@@ -78,7 +78,7 @@ def facts_of(
             )
             continue
         try:
-            facts[name], host_problems = _read_host(folder / name, name)
+            facts[name], host_problems = _read_host(folder / name, name, is_member=name in members)
             problems += host_problems
         except Refused as refused:
             problems += refused.problems
@@ -127,11 +127,12 @@ def _is_stray(file: str, text: str) -> bool:
     return main_command_of(text).program not in PROGRAMS
 
 
-def _is_worker_folder(folder: Path) -> bool:
+def _is_node_without_etcd(folder: Path) -> bool:
     try:
-        return b"role\tworker" in (folder / HOST_FILE).read_bytes().splitlines()
+        lines = (folder / HOST_FILE).read_bytes().splitlines()
     except OSError:
         return False
+    return b"role\tworker" in lines or (b"role\tcontrol-plane" in lines and not any(folder.rglob("etcd*.*")))
 
 
 def find_private_keys(folder: Path) -> list[Problem]:
@@ -165,7 +166,7 @@ def _file_has_private_key(path: str) -> bool:
         return False
 
 
-def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
+def _read_host(folder: Path, name: str, is_member: bool) -> tuple[Facts, list[Problem]]:
     """Read the facts of one host. Every manifest that kubelet would run is kept as text, byte for byte."""
     manifests = folder / "manifests"
     service_files = {
@@ -204,8 +205,10 @@ def _read_host(folder: Path, name: str) -> tuple[Facts, list[Problem]]:
     problems += damaged
     if unit_files:
         etcd = _etcd_of_unit(unit_files, pods, folder, problems)
-    else:
+    elif is_member or any(map(is_etcd, pods.values())):
         etcd = _etcd_of_pods(pods, manifests, name, problems, all_are_readable=not damaged)
+    else:
+        etcd = None
     host_file = folder / HOST_FILE
     about = parse_host_facts(located_yaml.read_text(host_file)) if host_file.is_file() else None
     return Facts(name, folder, texts, ca_pem, etcd, unit_files, about), problems

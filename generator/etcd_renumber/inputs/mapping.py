@@ -12,7 +12,7 @@ from pydantic import TypeAdapter, ValidationError
 from etcd_renumber.inputs import located_yaml, mapping_form, mapping_rules
 from etcd_renumber.inputs.facts import facts_of, read_apiserver_manifests, read_worker_facts
 from etcd_renumber.model.change import Cluster
-from etcd_renumber.model.mapping import Mapping, adapter
+from etcd_renumber.model.mapping import SERVER_KEYS, Mapping, adapter
 from etcd_renumber.model.problem import Problem, Refused
 
 FILE = "mapping.yaml"
@@ -56,7 +56,9 @@ def read(path: Path, method: str | None = None) -> tuple[Cluster, list[Problem]]
         place = mapping_form.place_of("change", mapping.places)
         problems.append(Problem("the change has no ID", place, "change", hint, code="change-id-missing"))
     others = [*_names(document, "workers"), *_names(document, "apiservers")]
-    facts, fact_problems = facts_of(mapping.facts, _names(document, "members"), others)
+    facts, fact_problems = facts_of(
+        mapping.facts, _names(document, "members"), others, _names(document, "control_plane")
+    )
     api_manifests, missing = read_apiserver_manifests(mapping) if mapping.facts.is_dir() else ({}, [])
     workers, unreadable = read_worker_facts(mapping)
     problems += [*fact_problems, *missing, *unreadable]
@@ -113,7 +115,7 @@ def _build_mapping(document: _Document) -> tuple[Mapping, list[Problem]]:
         raise Refused(*document.form_problems)
     problems = [*document.form_problems, *mapping_rules.check_method_keys(data, places)]
     wrong = _top_keys(problems)
-    if "members" not in data or wrong & {"members", "facts", "apiservers"}:
+    if "members" not in data or wrong & {*SERVER_KEYS, "facts", "apiservers"}:
         raise Refused(*problems, *document.address_problems)
     data = {key: value for key, value in data.items() if key not in wrong}
     incomplete = [*mapping_rules.check_missing_addresses(data, places), *document.address_problems]
@@ -143,7 +145,7 @@ def _with_new_addresses(data: Any) -> Any:
         return data
     if data.get("stays") is True and "old" in data:
         return {"new": data["old"], **data}
-    return data | {key: _with_new_addresses(data[key]) for key in ("members", "workers") if key in data}
+    return data | {key: _with_new_addresses(data[key]) for key in (*SERVER_KEYS, "workers") if key in data}
 
 
 def _names(document: _Document, key: str) -> list[str]:

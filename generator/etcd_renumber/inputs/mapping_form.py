@@ -75,7 +75,7 @@ def check_ssh_ports(data: Any, places: dict[str, str]) -> Iterator[Problem]:
 
     This is not a rule of the type, because change.json of earlier releases may contain such a target.
     """
-    for kind in ("members", "workers", "apiservers"):
+    for kind in ("members", "control_plane", "workers", "apiservers"):
         for number, host in enumerate(_list_at(data, kind)):
             for target in _list_at(host, "ssh"):
                 if isinstance(target, str) and (match := WITH_PORT.fullmatch(target)):

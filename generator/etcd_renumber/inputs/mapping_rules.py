@@ -10,7 +10,7 @@ from typing import Any
 
 from etcd_renumber.inputs.mapping_form import place_of
 from etcd_renumber.methods import METHODS
-from etcd_renumber.model.mapping import Mapping
+from etcd_renumber.model.mapping import SERVER_KEYS, Mapping
 from etcd_renumber.model.mapping_keys import keys_of
 from etcd_renumber.model.problem import Problem
 
@@ -87,7 +87,7 @@ def check_missing_addresses(data: Data, places: Places) -> Iterator[Problem]:
             "write the addresses after `old:` and `new:`. If the host keeps its address, write `stays: true` instead "
             "of `new:`"
         )
-        if path.startswith("members"):
+        if path.startswith(SERVER_KEYS):
             yield from missing(path, host, host["name"], "address", hint, "member-address-missing")
         # A worker needs no addresses. But an empty `old:` or `new:` shows that they were meant to be filled in.
         elif any(host.get(key) or f"{path}.{key}:blank" in places for key in ("old", "new", "stays", "old_stays")):
@@ -105,8 +105,8 @@ def check_missing_addresses(data: Data, places: Places) -> Iterator[Problem]:
 
 
 def _hosts_in(data: Data) -> Iterator[tuple[str, Data]]:
-    """Yield the path and the entry of each member and worker."""
-    for key in ("members", "workers"):
+    """Yield the path and the entry of each server and worker."""
+    for key in (*SERVER_KEYS, "workers"):
         yield from ((f"{key}.{number}", host) for number, host in enumerate(data.get(key, ())))
 
 

@@ -75,6 +75,7 @@ class Draft:
     comments: Dict[str, str] = field(default_factory=dict)
     suggested_networks: tuple[Network, ...] = ()
     as_comments: tuple[str, ...] = ()
+    control_plane: tuple[DraftHost, ...] = ()
 
 
 def mapping_text(draft: Draft) -> str:
@@ -119,6 +120,8 @@ def _paragraphs(draft: Draft) -> Iterator[str]:
         yield paragraph("api_address", f"api_address: {_braces(old=api.old, new=api.new)}{todo}")
     members = draft.members or tuple(DraftHost(f"master{number}") for number in (1, 2, 3))
     yield paragraph("members", "members:", *map(_host, members))
+    if draft.control_plane:
+        yield paragraph("control_plane", "control_plane:", *map(_host, draft.control_plane))
     if draft.workers:
         lines = [_host(worker, has_addresses=worker.old is not None) for worker in draft.workers]
         yield paragraph("workers", "workers:", *lines)

@@ -30,6 +30,11 @@ def servers_of(text: str) -> list[str]:
     return [server for server in values[-1].split(",") if server] if values else []
 
 
+def servers_in_flags(flags: Mapping[str, str]) -> list[str]:
+    """Return the URLs in --etcd-servers of a kube-apiserver with these flags."""
+    return [server for server in flags.get("etcd-servers", "").split(",") if server]
+
+
 def address_of(server: str) -> Address | None:
     """Return the IP address in a URL, or None if it has a host name."""
     return url_of(server).address

@@ -12,7 +12,7 @@ from etcd_renumber.manifests.systemd_service import process_of_unit, unit_of
 from etcd_renumber.manifests.verify import verify_manifest_file, verify_unit_file
 from etcd_renumber.model.addresses import Address, renumber
 from etcd_renumber.model.change import Facts, Manifest
-from etcd_renumber.model.mapping import Member
+from etcd_renumber.model.mapping import ControlPlaneNode, Member
 from etcd_renumber.model.problem import Problem, Refused
 
 
@@ -23,7 +23,8 @@ def rewrite_host_files(facts: Facts, member: Member, moves: dict[Address, Addres
 
     Raises Refused with every file that fails verification, and if the member's name is a moving address.
     """
-    own_moves = {} if member.stays else moves
+    # An API server without a local member must follow etcd even if its own address stays.
+    own_moves = {} if member.stays and not isinstance(member, ControlPlaneNode) else moves
     problems = []
     if renumber(member.name, moves) != member.name:
         fact = f"the member name {member.name} is an IP address that changes"

@@ -255,7 +255,7 @@ def kept_values_of(cluster: Cluster) -> dict[tuple[str, str, str], list[FilePosi
     """Map each kept (name, value, code) to its places on the hosts that move."""
     moves = cluster.mapping.moves()
     positions: dict[tuple[str, str, str], list[FilePosition]] = {}
-    for member in cluster.mapping.members:
+    for member in cluster.mapping.servers:
         facts = cluster.facts[member.name]
         files: Mapping[str, str] = {} if member.stays else {**facts.unit_files, **facts.manifests}
         for file, text in files.items():

@@ -41,5 +41,5 @@ def _before_and_after(url: Url, mapping: Mapping) -> tuple[Url | None, Url]:
 
 def kept_addresses(mapping: Mapping) -> set[Address]:
     """Return the old addresses that nodes still have after the change."""
-    nodes: list[Member | Worker] = [*mapping.members, *mapping.workers]
+    nodes: list[Member | Worker] = [*mapping.servers, *mapping.workers]
     return {node.old for node in nodes if node.old and (node.stays or node.old_stays)}

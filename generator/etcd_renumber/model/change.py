@@ -18,13 +18,14 @@ from etcd_renumber.model.method import Action, Method, Phase, folders_of
 from etcd_renumber.model.nodes import Addons, NewVip, Node, NodePorts
 from etcd_renumber.model.reference_scope import Scope
 from etcd_renumber.model.references import References
+from etcd_renumber.model.roles import WORKER, Roles
 from etcd_renumber.model.topology import Topology
 
 
 # Facts are compared by identity, so that they can be the key of a cache.
 @dataclass(frozen=True, eq=False)
 class Facts:
-    """The files that were collected from a member's host.
+    """The files that were collected from a server.
 
     These are its manifests by name, etcd's CA certificate if available, and the files of etcd's systemd service.
     """
@@ -54,7 +55,7 @@ class HostNetwork:
 
 @dataclass(frozen=True)
 class Cluster:
-    """The mapping with the facts of its hosts, by member name. A host without facts is missing from `facts`.
+    """The mapping with the facts of its hosts, by server name. A host without facts is missing from `facts`.
 
     `apiservers` are the manifests of kube-apiserver on the hosts of that name.
     `workers` are the facts of the workers. Only a move of the whole cluster has them, and the last three fields.
@@ -130,10 +131,10 @@ class PlanStep:
 
 
 @dataclass(frozen=True)
-class MemberPlan:
-    """The values that planning derives for one member."""
+class ServerPlan:
+    """The values that planning derives for one server."""
 
-    # The topology as it applies to this member. For example, systemd may run etcd only on some members.
+    # The topology as it applies to this host. For example, systemd may run etcd only on some members.
     topology: Topology
     layout: HostLayout
     # The manifests in which placeholders replace secrets.
@@ -184,7 +185,7 @@ class Change:
     json: str
     digest: str
     apiservers: Dict[str, ApiManifests]
-    member_plans: Dict[str, MemberPlan]
+    server_plans: Dict[str, ServerPlan]
     api_server_plans: Dict[str, ApiServerPlan]
     # None if reconnect.sh cannot work for this mapping.
     reconnect: ReconnectPlan | None
@@ -203,6 +204,21 @@ class Change:
         """The directory in which this change keeps its files on every host."""
         mapping = self.cluster.mapping
         return f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{self.digest}"
+
+    def roles_of(self, host: str) -> Roles:
+        """Return the roles of a server or a worker."""
+        return self.server_plans[host].topology.roles if host in self.server_plans else WORKER
+
+    @property
+    def control_plane(self) -> list[str]:
+        """The names of the servers that run kube-apiserver."""
+        return [name for name in self.server_plans if self.roles_of(name).control_plane]
+
+    def candidates_for(self, step: Phase | Action) -> list[str]:
+        """Return the hosts that can run a once-per-cluster step. The first one that is not left out runs it."""
+        if step.hosts == "first member":
+            return [member.name for member in self.cluster.mapping.members]
+        return self.control_plane if step.hosts == "first control plane node" else []
 
     def folder_of(self, host: str) -> str:
         """Return the part of the change folder that is copied to this host."""

@@ -27,7 +27,7 @@ class Command:
     pattern: str
     required: bool = False
     when: Condition = always
-    members_only: bool = False
+    servers_only: bool = False
     placeholders: tuple[tuple[str, str], ...] = ()  # further ones, which only this pattern has
 
 

@@ -108,6 +108,11 @@ class HostFacts:
     state: NodeState = field(default_factory=NodeState)
     references: ReferenceFacts = field(default_factory=ReferenceFacts)
 
+    @property
+    def is_kubernetes_node(self) -> bool:
+        """Whether its kubelet belongs to a cluster. A host of external etcd has none, or a standalone one."""
+        return self.role != "etcd" or any(path.endswith("/kubelet.conf") for path, _ in self.servers)
+
     def interface_of(self, address: Address) -> tuple[Interface, str] | None:
         """Return this address with its prefix, and the name of its interface, if the host has it."""
         return next(((own, name) for own, name in self.interfaces if own.ip == address), None)

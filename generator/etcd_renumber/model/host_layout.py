@@ -1,4 +1,4 @@
-"""The paths and ports of etcd and the API server on a member's host."""
+"""The paths and ports of etcd and the API server on a server."""
 
 from __future__ import annotations
 
@@ -19,16 +19,17 @@ class CertificatePaths:
 
 @dataclass(frozen=True)
 class HostLayout:
-    """What a runbook needs to know about a member's host, apart from names and addresses."""
+    """What a runbook needs to know about a server, apart from names and addresses."""
 
     # The directory with the API server's ca.crt.
     pki_dir: str
+    # Empty if the host has no member.
     data_dir: str
     # Empty if etcd has no --wal-dir.
     wal_dir: str
     peer_port: int
     client_port: int
-    # If the host has no API server, this is etcd's client port.
+    # If the host has no API server, this is the port of the control plane, or else etcd's client port.
     api_port: int
     certificates: tuple[CertificatePaths, ...]
     # The certificate, the key and the CA for connections to the peer port, and to the client port.

@@ -39,6 +39,8 @@ OLD_STAYS = "true: the host keeps its old address in addition to the new one, fo
 EARLIER = "For a recovery: further former addresses of the host that some files still contain."
 SSH = "How to connect to the host: [USER@]HOST, or a list of such targets."
 NODE = "The name of the Node, as `kubectl get nodes` shows it."
+# The keys whose entries are in `Mapping.servers`.
+SERVER_KEYS = ("members", "control_plane")
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,13 @@ class Member(Section):
     ssh: SshTargets = key(SSH, (), stored=True)
     old_stays: StrictBool = key(OLD_STAYS, False)
     earlier: tuple[IpAddress, ...] = key(EARLIER, ())
+
+
+@dataclass(frozen=True)
+class ControlPlaneNode(Member):
+    """A node that runs kube-apiserver, but no etcd. It has the same keys as a member."""
+
+    name: NodeName = key(NODE)
 
 
 @dataclass(frozen=True)
@@ -169,7 +178,12 @@ class Mapping(Section):
     contacts: Contacts = key("The people whom RUNBOOK.md names.", default_factory=dict, hash=False)
     window: FreeText = key("When the change takes place. Free text for RUNBOOK.md.", "")
     notes: FreeText = key("What else the reviewers need to know. Free text for RUNBOOK.md.", "")
-    workers: tuple[Worker, ...] = key("The nodes that have no etcd member.", ())
+    control_plane: tuple[ControlPlaneNode, ...] = key(
+        "The control plane nodes that have no etcd member, in a move of the whole cluster or a recovery.",
+        (),
+        kw_only=True,
+    )
+    workers: tuple[Worker, ...] = key("The nodes that run neither etcd nor kube-apiserver.", ())
     apiservers: tuple[Apiserver, ...] | None = key(
         "The kube-apiserver hosts of a cluster with external etcd. [] means that no Kubernetes cluster uses this etcd.",
         None,
@@ -187,9 +201,19 @@ class Mapping(Section):
     # Not a key. The reader records `FILE:LINE:COLUMN` here for each path, such as `members.0.new`.
     places: Dict[str, str] = field(default_factory=dict, compare=False)
 
+    @property
+    def servers(self) -> tuple[Member, ...]:
+        """The hosts whose manifests are part of the plan: the members, then the control plane nodes without one."""
+        return (*self.members, *self.control_plane)
+
+    @property
+    def moving_members(self) -> tuple[Member, ...]:
+        """The members that get a new address, in the order in which they move."""
+        return tuple(member for member in self.members if not member.stays)
+
     def moves(self) -> dict[Address, Address]:
-        """Return the new address for each old one, of the members that move, in the order of the mapping."""
-        return {old: member.new for member in self.members if not member.stays for old in (member.old, *member.earlier)}
+        """Return the new address for each old one, of the servers that move, in the order of the mapping."""
+        return {old: server.new for server in self.servers if not server.stays for old in (server.old, *server.earlier)}
 
     @property
     def recovers(self) -> bool:
@@ -204,11 +228,11 @@ class Mapping(Section):
     @property
     def moves_cluster(self) -> bool:
         """Whether the change covers the whole cluster, with its workers, the API's address and the pod network."""
-        has_addresses = any(worker.old for worker in self.workers)
+        has_addresses = self.control_plane or any(worker.old for worker in self.workers)
         return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto" or self.recovers)
 
     def all_moves(self) -> dict[Address, Address]:
-        """Return the new address for each old one: of members, of workers and of the API."""
+        """Return the new address for each old one: of servers, of workers and of the API."""
         pairs = [(entry.old, entry.new) for entry in (*self.workers, self.api_address) if entry]
         pairs += [(address, worker.new) for worker in self.workers for address in worker.earlier]
         return {old: new for old, new in pairs if old and new and old != new} | self.moves()

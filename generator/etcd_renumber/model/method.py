@@ -12,15 +12,17 @@ from etcd_renumber.model.topology import Condition, Topology, always, never
 MemberHosts = Literal[
     "all members",
     "moving members",
-    "members with new certificates",
     "members that gain an address",
     "members that lose an address",
     "first member",
 ]
+# A server runs etcd, kube-apiserver or both.
+ServerHosts = Literal["all servers", "moving servers", "servers with new certificates", "first control plane node"]
 ApiServerHosts = Literal["api servers", "first api server"]
-# A node is a member or a worker.
+# A node is a server or a worker.
 NodeHosts = Literal[
     "all nodes",
+    "Kubernetes nodes",
     "nodes that switch",
     "nodes that gain an address",
     "nodes that lose an address",
@@ -29,7 +31,7 @@ NodeHosts = Literal[
     "nodes with a load balancer or VIP",
     "nodes whose VRRP source moves",
 ]
-Hosts = MemberHosts | ApiServerHosts | NodeHosts | Literal["workers"]
+Hosts = MemberHosts | ServerHosts | ApiServerHosts | NodeHosts | Literal["workers"]
 
 
 def folders_of(hosts: Hosts) -> tuple[str, ...]:
@@ -85,9 +87,9 @@ Step = Phase | Action
 
 @dataclass(frozen=True)
 class InBatches:
-    """Steps that run on one batch of nodes before the next: first on the members, then on the workers.
+    """Steps that run on one batch of nodes before the next: first on the servers, then on the workers.
 
-    `disruptive` steps restart something or can cut a node off. They take one member at a time, and fewer workers.
+    `disruptive` steps restart something or can cut a node off. They take one server at a time, and fewer workers.
     """
 
     steps: tuple[Step, ...]

@@ -31,6 +31,7 @@ class NodeState:
     kubelet_name: str = ""  # the name under which kubelet registers: --hostname-override, or else the host name
     configured_node_ips: tuple[Address, ...] = ()  # kubelet's --node-ip, even if kubelet is not running
     cluster_ca: str = ""  # the fingerprint of Kubernetes' CA
+    etcd_ca: str = ""  # the fingerprint of the CA for connections between kube-apiserver and etcd
     ssh_keys: tuple[str, ...] = ()  # its public host keys, as known_hosts has them
     distribution: str = ""  # such as "K3s", on a host that kubeadm has not set up
     expired: tuple[tuple[str, str], ...] = ()  # (file, expiry date) of certificates and kubeconfigs
@@ -49,6 +50,7 @@ def parse_node_state(lines: FactLines) -> NodeState:
         kubelet_name=(lines.value("hostname-override") or lines.value("host-name")).lower(),
         configured_node_ips=tuple(address for address in node_ips if not address.is_unspecified),
         cluster_ca=lines.value("cluster-ca"),
+        etcd_ca=lines.value("etcd-ca"),
         ssh_keys=tuple(key for key in map(" ".join, lines.pairs("ssh-key")) if SSH_KEY.fullmatch(key)),
         distribution=lines.value("distribution"),
         expired=lines.pairs("expired"),

@@ -33,7 +33,7 @@ class ConfigFile:
 
 @dataclass(frozen=True)
 class Node:
-    """A member or a worker. `new` equals `old` if it keeps its address."""
+    """A server or a worker. `new` equals `old` if it keeps its address."""
 
     name: str  # as in the mapping
     node_name: str  # as in the API
@@ -48,6 +48,7 @@ class Node:
     old_stays: bool = False
     files: tuple[ConfigFile, ...] = ()
     name_servers: tuple[Address, ...] = ()  # before the change
+    is_kubernetes_node: bool = True  # false for a host that only runs etcd
 
     @property
     def moves(self) -> bool:

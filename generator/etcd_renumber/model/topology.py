@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcd_renumber.model.endpoint_drivers import EndpointDriver, EndpointKind, drivers_of
 from etcd_renumber.model.mapping import Mapping
+from etcd_renumber.model.roles import STACKED, Roles
 
 
 @dataclass(frozen=True)
@@ -19,9 +20,11 @@ class Topology:
     """
 
     mapping: Mapping
+    roles: Roles = STACKED  # of one host
+    is_stacked: bool = True  # etcd and kube-apiserver run on the same hosts
     etcd_service: bool = False  # systemd runs etcd
     has_kubelet: bool = True
-    external_etcd: bool = False  # no member has a kube-apiserver
+    external_etcd: bool = False  # only the members move, and none of them has a kube-apiserver
     has_api_clients: bool = False  # the mapping lists kube-apiservers on other hosts
     may_have_load_balancer: bool = True  # false only if the facts show that no kubeconfig uses one
     one_address_at_a_time: bool = False  # `addresses: replace`
@@ -29,12 +32,13 @@ class Topology:
     narrows_certificates: bool = False  # `certificates: narrow`
     moves_cluster: bool = False  # workers, the API's address and the pod network move too
     recovers: bool = False  # the nodes already have their new addresses
-    moves_api: bool = True  # a member or the API's own address moves
+    moves_api: bool = True  # a server or the API's own address moves
     automates_network: bool = False  # `host_network: auto`
     phases_with_edits: frozenset[str] = frozenset()  # those of `objects: all` that have something to do
     has_name_servers: bool = False
     switches_name_servers: bool = False  # the runbook replaces a name server on some node
     single_api_server: bool = False
+    single_member: bool = False
     vip_managers: tuple[EndpointKind, ...] = ()
     edits_vip_files: bool = False
     moves_vip_daemon_set: bool = False
@@ -52,7 +56,7 @@ class Topology:
     @property
     def handover_drivers(self) -> list[EndpointDriver]:
         """The VIP managers that must give up their VIPs before an API server stops."""
-        if self.single_api_server:
+        if self.single_api_server or not self.roles.control_plane:
             return []
         return [driver for driver in drivers_of(self.vip_managers) if "hand_over" in driver.hooks]
 

@@ -26,7 +26,7 @@ APPROVE = Command(KUBECTL + " certificate approve -- OBJECT")
 WIDEN = Phase(
     "widen-addons",
     template="node/widen_addons",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="Prepares the add-ons for the time in which each node has both addresses.",
     rollback="`bash runbook.sh undo widen-addons`",
@@ -45,7 +45,7 @@ WIDEN = Phase(
 OPEN_NODE_PORTS = Phase(
     "open-node-ports",
     template="node/open_node_ports",
-    hosts="first member",
+    hosts="first control plane node",
     description="Restarts kube-proxy on one node after the other, so that NodePorts answer on both addresses.",
     commands=(*SET_NODE_PORTS, *RESTART_KUBE_PROXIES),
     when=lambda topology: topology.limits_node_ports,
@@ -54,7 +54,7 @@ OPEN_NODE_PORTS = Phase(
 APPROVE_CERTIFICATES = Phase(
     "approve-certificates",
     template="node/approve_certificates",
-    hosts="first member",
+    hosts="first control plane node",
     description="Approves the kubelets' requests for serving certificates with their new addresses.",
     rollback="Nothing to undo here. The undo of widen-addons approves certificates for the old addresses.",
     commands=(APPROVE,),
@@ -66,7 +66,7 @@ RESTORE_COMMANDS = (*SET_NODE_PORTS, *RESTART_KUBE_PROXIES)
 RESTORE = Phase(
     "restore-addons",
     template="node/restore_addons",
-    hosts="first member",
+    hosts="first control plane node",
     description="Removes the temporary settings of widen-addons.",
     rollback="`bash runbook.sh undo restore-addons`",
     commands=(*RESTORE_COMMANDS, *hook_commands("narrow")),

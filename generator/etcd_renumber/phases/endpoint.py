@@ -70,7 +70,7 @@ OPEN = Phase(
 CHECK_BALANCERS = Phase(
     "check-balancers",
     template="node/check_balancers",
-    hosts="first member",
+    hosts="first control plane node",
     manual=True,
     has_instructions=True,
     description=(

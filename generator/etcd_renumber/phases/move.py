@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
+from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases.shared_commands import (
     ADD_ROUTES,
     REMOVE_ROUTE,
@@ -16,10 +17,19 @@ from etcd_renumber.phases.shared_commands import (
     stage_and_install,
 )
 
+
+def _stops_static_pods(topology: Topology) -> bool:
+    return topology.has_kubelet and (topology.roles.control_plane or not topology.etcd_service)
+
+
 STOP = (
-    Command("ETCDCTL member update HEX --peer-urls=https://{at_new}:{peer_port}", required=True),
+    Command(
+        "ETCDCTL member update HEX --peer-urls=https://{at_new}:{peer_port}",
+        required=True,
+        when=lambda topology: topology.roles.member,
+    ),
     Command("systemctl stop kubelet", required=True, when=lambda topology: topology.has_kubelet),
-    Command("kill -TERM PIDS", required=True, when=lambda topology: topology.has_kubelet),
+    Command("kill -TERM PIDS", required=True, when=_stops_static_pods),
     Command("systemctl stop {unit}", required=True, when=lambda topology: topology.etcd_service),
 )
 START = (

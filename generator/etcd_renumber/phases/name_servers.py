@@ -57,7 +57,7 @@ SWITCH = Phase(
 RESTART_DNS = Phase(
     "restart-dns",
     template="node/restart_dns",
-    hosts="first member",
+    hosts="first control plane node",
     description="Replaces the pods of CoreDNS that have other name servers than their node, one at a time.",
     rollback="`bash runbook.sh undo restart-dns`. Later, `undo test-paths` replaces the pods again",
     commands=REPLACE_PODS,
@@ -67,12 +67,12 @@ RESTART_DNS = Phase(
 
 # A rollback needs the same order as the change: the hosts, then the pods. So two other phases do a part of it.
 IN_UNDO_SWITCH = tuple(replace(command, when=SWITCH.when) for command in CHANGE_HOST)
-IN_UNDO_TEST_PATHS = tuple(replace(command, when=SWITCH.when, members_only=True) for command in REPLACE_PODS)
+IN_UNDO_TEST_PATHS = tuple(replace(command, when=SWITCH.when, servers_only=True) for command in REPLACE_PODS)
 
 CHECK_IN_RECOVERY = Phase(
     "name-servers",
     template="recovery/name_servers",
-    hosts="all nodes",
+    hosts="Kubernetes nodes",
     description="Queries the node's name servers, and marks the pods of CoreDNS that have other ones.",
     commands=MARK_PODS,
     when=lambda topology: topology.has_name_servers,

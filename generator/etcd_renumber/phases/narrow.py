@@ -9,7 +9,7 @@ from etcd_renumber.phases.shared_commands import REISSUE_CERTIFICATES, stage_and
 NARROW = Phase(
     "narrow",
     template="member/narrow",
-    hosts="all members",
+    hosts="all servers",
     description=(
         "Removes the old addresses from the certificates. Nothing restarts. "
         "Skip this step if an old address is still in use, for example by a load balancer."

@@ -1,4 +1,4 @@
-"""The phases that members and workers share in a move of the whole cluster."""
+"""The phases that servers and workers share in a move of the whole cluster."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ PREFLIGHT = replace(
 
 PREPARE = replace(
     prepare.PREPARE,
-    hosts="members with new certificates",
+    hosts="servers with new certificates",
     description=(
         "Backs up the manifests and certificates, and adds {new_names} to the certificates. Nothing restarts."
     ),
@@ -50,6 +50,7 @@ TEST_PATHS = Phase(
 CLUSTER = replace(
     cluster.CLUSTER,
     template="node/cluster",
+    hosts="first control plane node",
     description="Writes the new addresses into kubeadm's ConfigMaps. Nothing restarts.",
     rollback="`bash runbook.sh undo cluster`",
     commands=cluster.REPLACE_CONFIGMAPS,
@@ -60,7 +61,7 @@ CLUSTER = replace(
 CHECK_CONFIGMAPS = Phase(
     "check-configmaps",
     template="node/check_configmaps",
-    hosts="first member",
+    hosts="first control plane node",
     manual=True,
     has_instructions=True,
     description="Replace the API's old addresses with the new ones in kubeadm's ConfigMaps.",
@@ -71,12 +72,16 @@ CHECK_CONFIGMAPS = Phase(
 WITHDRAW_API_SERVER = (
     Command("ETCDCTL del /registry/masterleases/{old}"),
     Command(
+        "etcd_gateway ADDRESS deleterange /registry/masterleases/{old}", when=lambda topology: not topology.roles.member
+    ),
+    Command(
         "admin_api PATCH /apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes KUBERNETES_ENDPOINTS"
     ),
 )
 
 MOVE = replace(
     move.MOVE,
+    hosts="moving servers",
     commands=(*move.MOVE.commands, *HAND_OVER_VIPS, *WITHDRAW_API_SERVER),
     undo_commands=(*move.MOVE.undo_commands, *HAND_OVER_VIPS, *WITHDRAW_API_SERVER),
 )
@@ -95,7 +100,7 @@ SWITCH = Phase(
     "switch",
     template="node/switch",
     hosts="nodes that switch",
-    description="Restarts {switched} with the new addresses. Workload pods keep running.",
+    description="{switches}",
     rollback="`bash runbook.sh undo switch`",
     commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
     undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES, *name_servers.IN_UNDO_SWITCH),
@@ -123,7 +128,7 @@ RELEASE = Phase(
     commands=(
         Command("ss -Kt state established src {at_old}"),
         *STOP_PROCESSES,
-        Command("systemctl restart kubelet", members_only=True),
+        Command("systemctl restart kubelet", servers_only=True),
         *host_network.CONFIRM_REMOVAL,
     ),
     undo_commands=host_network.UNDO_RELEASE,
@@ -135,7 +140,7 @@ FINISH = replace(
     hosts="all nodes",
     description="Removes what was temporary, and checks that the node works and will work after a reboot.",
     commands=(
-        *(replace(command, members_only=True) for command in finish.FINISH.commands),
+        *(replace(command, servers_only=True) for command in finish.FINISH.commands),
         *hook_commands("finish"),
         Command("ss -Kt state established dst {at_departing}"),
         *host_network.RELOAD_MANAGER,
@@ -145,6 +150,6 @@ FINISH = replace(
 VERIFY_CLUSTER = Phase(
     "verify-cluster",
     template="node/verify_cluster",
-    hosts="first member",
+    hosts="first control plane node",
     description="Compares Nodes, the pod network, workloads and Services with the baseline. Changes nothing.",
 )

@@ -13,7 +13,7 @@ def _phase(name: str, description: str, *more_commands: Command) -> Phase:
     return Phase(
         name,
         template="parts/edit_objects",
-        hosts="first member",
+        hosts="first control plane node",
         needs_kubectl=True,
         description=description,
         rollback=f"`bash runbook.sh undo {name}`",

@@ -12,7 +12,7 @@ from etcd_renumber.plugins.registry import hook_commands
 KEEP = Phase(
     "keep-pod-paths",
     template="node/keep_pod_paths",
-    hosts="all nodes",
+    hosts="Kubernetes nodes",
     description="Adds temporary routes to the other nodes' pods, for the moments in which the network plugin has none.",
     rollback="`bash runbook.sh undo keep-pod-paths`",
     commands=hook_commands("keep_paths"),
@@ -24,7 +24,7 @@ KEEP = Phase(
 RELEASE = Phase(
     "release-pod-paths",
     template="node/release_pod_paths",
-    hosts="all nodes",
+    hosts="Kubernetes nodes",
     description="Checks that the network plugin sends to the new addresses, and removes the temporary routes.",
     rollback="`bash runbook.sh undo release-pod-paths`",
     commands=hook_commands("release_paths"),

@@ -76,7 +76,7 @@ COPY_ETCD_DATA = (
     Command("mv {state}/etcd-data.part {state}/etcd-data"),
 )
 ADD_REDIRECTS = tuple(
-    replace(command, members_only=True)
+    replace(command, servers_only=True)
     for command in (
         *ADD_ROUTES,
         Command(
@@ -108,7 +108,7 @@ PREFLIGHT_FOR_OBJECTS = replace(
 REPAIR = Phase(
     "repair",
     template="recovery/repair",
-    hosts="all members",
+    hosts="all servers",
     description=(
         "Writes the new addresses into the certificates, manifests, kubeconfigs and other files. "
         "If a manifest changes, it stops the control plane, copies etcd's data and starts it again."
@@ -141,7 +141,7 @@ REDIRECT = Phase(
     rollback="`bash runbook.sh undo redirect`",
     commands=(*REISSUE_CERTIFICATES, *ADD_REDIRECTS),
     undo_commands=REMOVE_REDIRECTS,
-    when=lambda topology: topology.moves_api and not topology.single_api_server,
+    when=lambda topology: topology.moves_api and not topology.single_member,
 )
 
 REGISTER = Phase(
@@ -168,7 +168,7 @@ REGISTER = Phase(
 CLUSTER = Phase(
     "cluster",
     template="recovery/cluster",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="Waits for the API, and writes the new addresses into kubeadm's ConfigMaps.",
     rollback="`bash runbook.sh undo cluster`",
@@ -222,6 +222,6 @@ FINISH = Phase(
 VERIFY_CLUSTER = Phase(
     "verify-cluster",
     template="recovery/verify_cluster",
-    hosts="first member",
+    hosts="first control plane node",
     description="Checks Nodes, kubelets and the pod network, and lists unavailable workloads. Changes nothing.",
 )

@@ -19,7 +19,7 @@ def _submit(verb: str, version: str) -> Command:
 OPEN = Phase(
     "open-vip",
     template="node/open_vip",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="Creates a copy of the VIP's DaemonSet, with the new VIP. The copy stays after the change.",
     rollback="`bash runbook.sh undo open-vip`",
@@ -35,7 +35,7 @@ OPEN = Phase(
 CLOSE = Phase(
     "close-vip",
     template="node/close_vip",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description=(
         "Deletes the old VIP's DaemonSet. If that also serves Services, it stays, without the API's VIP. "
@@ -67,7 +67,7 @@ def _set_vip(address: str) -> tuple[Command, ...]:
 LEND = Phase(
     "lend-vip",
     template="recovery/lend_vip",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="If a DaemonSet announces the API's address, this host answers on the new one until `start-vip`.",
     rollback="`bash runbook.sh undo lend-vip`",
@@ -79,7 +79,7 @@ LEND = Phase(
 START = Phase(
     "start-vip",
     template="recovery/start_vip",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="If a DaemonSet announces the API's address, it gets the new one, and its pods are replaced.",
     rollback="`bash runbook.sh undo start-vip`",

@@ -19,7 +19,7 @@ def _set_failure_policy(policy: str) -> Command:
 RELAX = Phase(
     "relax-webhooks",
     template="recovery/relax_webhooks",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description=(
         "Tests the writes without which the pod network cannot return. If an admission webhook is down and blocks "
@@ -33,7 +33,7 @@ RELAX = Phase(
 RESTORE = Phase(
     "restore-webhooks",
     template="recovery/restore_webhooks",
-    hosts="first member",
+    hosts="first control plane node",
     needs_kubectl=True,
     description="Updates the ConfigMaps that had to wait for a webhook, and restores each webhook that was relaxed.",
     rollback="`bash runbook.sh undo restore-webhooks`",

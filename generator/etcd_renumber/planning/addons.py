@@ -86,7 +86,7 @@ def _limits_node_ports(api: ClusterFacts, mode: ProxyMode) -> bool:
 
 
 def _other_node_addresses(mapping: Mapping, api: ClusterFacts) -> tuple[Address, ...]:
-    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     known = {address for host in hosts for address in (host.old, host.new)}
     return tuple(address for node in api.nodes or () for address in node.addresses if address not in known)
 
@@ -94,7 +94,7 @@ def _other_node_addresses(mapping: Mapping, api: ClusterFacts) -> tuple[Address,
 def _moving_nodes(cluster: Cluster) -> set[str]:
     """Return the names of the Nodes that get a new address."""
     names = {worker.name for worker in cluster.mapping.workers if worker.old != worker.new}
-    for member in cluster.mapping.members:
+    for member in cluster.mapping.servers:
         facts = cluster.facts.get(member.name)
         if not member.stays:
             names.add((facts and facts.about and facts.about.node_name) or member.name)
@@ -104,7 +104,7 @@ def _moving_nodes(cluster: Cluster) -> set[str]:
 def _has_external_endpoint(mapping: Mapping, hosts: Collection[HostFacts], api: ClusterFacts) -> bool:
     """Return whether a kubeconfig has a server that neither a file on a node nor a DaemonSet configures."""
     internal: set[Address | None] = {address for about in hosts for address, _ in about.vips}
-    internal |= {address for member in mapping.members for address in (member.old, member.new)}
+    internal |= {address for member in mapping.servers for address in (member.old, member.new)}
     internal |= set(daemon_set_vips(api))
     internal |= {address for about in hosts for address in virtual_addresses_of(about)}
     moving = mapping.all_moves().keys()

@@ -16,7 +16,7 @@ from pydantic_core import ErrorDetails
 from typing_extensions import NotRequired, TypedDict
 
 from etcd_renumber.model.addresses import Address
-from etcd_renumber.model.mapping import adapter
+from etcd_renumber.model.mapping import SERVER_KEYS, adapter
 from etcd_renumber.model.mapping_types import InvalidValue, IpAddress, Name, NodeName, describe_value
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -34,11 +34,18 @@ class _Manifest(TypedDict):
     path: NotRequired[StrictStr]
 
 
-class _Member(TypedDict):
-    name: Name
+class _Server(TypedDict):
     old: IpAddress
     new: IpAddress
     manifests: dict[str, _Manifest]
+
+
+class _Member(_Server):
+    name: Name
+
+
+class _ControlPlaneNode(_Server):
+    name: NodeName
 
 
 class _ApiManifests(TypedDict):
@@ -66,6 +73,7 @@ class _Change(TypedDict):
     mapping: dict[str, Any]
     ca_fingerprint: NotRequired[StrictStr]
     members: Annotated[list[_Member], Field(min_length=1)]
+    control_plane: NotRequired[list[_ControlPlaneNode]]
     apiservers: NotRequired[dict[NodeName, _ApiManifests]]
     order: Annotated[list[_Step], Field(min_length=1)]
 
@@ -81,6 +89,7 @@ class _StoredMapping(TypedDict):
 
     method: Any
     members: list[_StoredHost]
+    control_plane: NotRequired[list[_StoredHost]]
     workers: NotRequired[list[_StoredHost]]
     apiservers: NotRequired[list[_StoredHost]]
 
@@ -147,15 +156,15 @@ def _describe_error(error: ErrorDetails) -> str:
 def _find_host_contradictions(change: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield a key and a message for each difference between the hosts of the plan and those of its mapping."""
     mapping = change["mapping"]
-    planned_members = map(_describe_member, change["members"])
-    mapped_members = map(_describe_member, mapping["members"])
-    for index, (planned, mapped) in enumerate(zip_longest(planned_members, mapped_members, fillvalue="no member")):
-        if planned != mapped:
-            yield f"members.{index}", f"the plan has {planned}, but its mapping has {mapped}"
-
-    for index, member in enumerate(mapping["members"]):
-        if member.get("stays") and member["old"] != member["new"]:
-            yield f"mapping.members.{index}.stays", f"{_describe_member(member)} has `stays`, but two addresses"
+    for key in SERVER_KEYS:
+        planned_hosts = map(_describe_member, change.get(key, ()))
+        mapped_hosts = map(_describe_member, mapping.get(key, ()))
+        for index, (planned, mapped) in enumerate(zip_longest(planned_hosts, mapped_hosts, fillvalue="no host")):
+            if planned != mapped:
+                yield f"{key}.{index}", f"the plan has {planned}, but its mapping has {mapped}"
+        for index, host in enumerate(mapping.get(key, ())):
+            if host.get("stays") and host["old"] != host["new"]:
+                yield f"mapping.{key}.{index}.stays", f"{_describe_member(host)} has `stays`, but two addresses"
 
     for name, count in Counter(_hosts_of(change)).items():
         if count > 1:
@@ -193,7 +202,7 @@ def _find_step_contradictions(change: dict[str, Any]) -> Iterator[tuple[str, str
 
 
 def _hosts_of(change: dict[str, Any]) -> list[str]:
-    return [*(member["name"] for member in change["mapping"]["members"]), *non_member_hosts_of(change)]
+    return [*(server["name"] for server in servers_in(change["mapping"])), *non_member_hosts_of(change)]
 
 
 @contextmanager
@@ -221,12 +230,17 @@ def _unusable_plan_error(reason: str, place: str, key: str) -> Problem:
     return Problem(f"cannot use this change.json: {reason}", place, key, HINT, code="change-json-unusable")
 
 
+def servers_in(data: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the members and the other control plane nodes of a change.json, or of its mapping."""
+    return [server for key in SERVER_KEYS for server in data.get(key, ())]
+
+
 def non_member_hosts_of(change: dict[str, Any]) -> list[str]:
     """Return the names of the workers and the API servers, in the order of the mapping."""
     return [host["name"] for key in ("workers", "apiservers") for host in change["mapping"].get(key, [])]
 
 
 def moves_of(change: dict[str, Any]) -> dict[Address, Address]:
-    """Return the new address for each old one, of the members that move."""
-    pairs = ((ip_address(member["old"]), ip_address(member["new"])) for member in change["members"])
+    """Return the new address for each old one, of the servers that move."""
+    pairs = ((ip_address(server["old"]), ip_address(server["new"])) for server in servers_in(change))
     return {old: new for old, new in pairs if old != new}

@@ -27,14 +27,14 @@ class HostRules:
     phases: dict[str, Phase]
     topology: Topology
     values: Values
-    is_member: bool
+    is_server: bool
 
     def applicable(self, commands: Iterable[Command]) -> list[Command]:
         """Return those of the commands that this host may run."""
         return [
             command
             for command in commands
-            if command.when(self.topology) and (self.is_member or not command.members_only)
+            if command.when(self.topology) and (self.is_server or not command.servers_only)
         ]
 
     def allows(self, verb: str, phase_name: str, line: str, *, completed: bool) -> bool:
@@ -54,12 +54,12 @@ class HostRules:
 def audited_hosts(change: Change) -> list[Host]:
     """Return the hosts whose phases declare their commands."""
     mapping = change.cluster.mapping
-    return [*mapping.members, *(mapping.workers if mapping.moves_cluster else ())]
+    return [*mapping.servers, *(mapping.workers if mapping.moves_cluster else ())]
 
 
 def rules_of(change: Change, host: Host) -> HostRules:
     """Return what the phases of this host may run."""
-    topology = change.member_plans[host.name].topology if isinstance(host, Member) else change.topology
+    topology = change.server_plans[host.name].topology if isinstance(host, Member) else change.topology
     phases = {phase.name: phase for phase in change.phases_of(host.name)}
     return HostRules(phases, topology, values_of(change, host), isinstance(host, Member))
 
@@ -83,7 +83,7 @@ def values_of(change: Change, host: Host) -> Values:
 
 def _member_values(change: Change, member: Member) -> Values:
     facts = change.cluster.facts[member.name]
-    layout = change.member_plans[member.name].layout
+    layout = change.server_plans[member.name].layout
     certificate, key, ca = layout.peer_tls if layout.has_kubeadm_paths else layout.client_tls
     return {
         **_address_values(member.old, member.new),
@@ -106,7 +106,7 @@ def _node_values(change: Change, node: Node) -> Values:
     api = mapping.api_address
     # A kubeconfig can name a member, the API's own address, or a load balancer on the node itself.
     servers = [
-        (server.old, server.new) for server in (*mapping.members, api, node) if server and server.old != server.new
+        (server.old, server.new) for server in (*mapping.servers, api, node) if server and server.old != server.new
     ]
     departing = [other.old for other in change.cluster.nodes.values() if other.loses_address]
     if api:

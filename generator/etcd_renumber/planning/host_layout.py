@@ -24,17 +24,14 @@ DEFAULT_API_PORT = 6443
 def layout_of(etcd: Etcd, api: Mapping[str, str], ip_version: int) -> HostLayout:
     """Return the layout of a member's host. `api` are the flags of its kube-apiserver, if it has one."""
     if api:
-        ca = PurePosixPath(api.get("client-ca-file") or "/etc/kubernetes/pki/ca.crt")
-        pki_dir = ca.parent
+        pki_dir = _cluster_ca(api).parent
     else:
         ca = PurePosixPath(etcd.trusted_ca_file)
         pki_dir = ca.parent.parent if ca.parent.name == "etcd" else ca.parent
 
     client_tls = (etcd.cert_file, etcd.key_file, etcd.trusted_ca_file)
     peer_tls = (etcd.peer_cert_file, etcd.peer_key_file, etcd.peer_trusted_ca_file)
-    all_tls = [client_tls, peer_tls]
-    if {"tls-cert-file", "tls-private-key-file"} <= api.keys():
-        all_tls.insert(0, (api["tls-cert-file"], api["tls-private-key-file"], str(ca)))
+    all_tls = [*_serving_tls(api), client_tls, peer_tls]
     certificates = tuple(_certificate_paths(*tls) for tls in dict.fromkeys(all_tls))
 
     # A host with external etcd lacks the first of kubeadm's certificates, that of the API server.
@@ -55,11 +52,29 @@ def layout_of(etcd: Etcd, api: Mapping[str, str], ip_version: int) -> HostLayout
     )
 
 
+def layout_without_member(api: Mapping[str, str], remote_etcd: Etcd) -> HostLayout:
+    """Return the layout of a control plane node that connects to etcd on other hosts."""
+    pki_dir = _cluster_ca(api).parent
+    certificates = tuple(_certificate_paths(*tls) for tls in _serving_tls(api))
+    return HostLayout(
+        pki_dir=str(pki_dir),
+        data_dir="",
+        wal_dir="",
+        peer_port=remote_etcd.peer_port,
+        client_port=remote_etcd.client_port,
+        api_port=secure_port_of(api),
+        certificates=certificates,
+        peer_tls=("", "", ""),
+        client_tls=_etcd_client_tls(api),
+        has_kubeadm_paths=certificates == _kubeadm_certificates(pki_dir)[:1],
+        listens_on_loopback=False,
+    )
+
+
 def plan_api_server(manifest: str) -> ApiServerPlan:
     """Return the settings in the manifest of a kube-apiserver that connects to external etcd."""
     flags = flags_of(manifest)
-    etcd_tls = (flags.get("etcd-certfile", ""), flags.get("etcd-keyfile", ""), flags.get("etcd-cafile", ""))
-    return ApiServerPlan(secure_port_of(flags), etcd_tls)
+    return ApiServerPlan(secure_port_of(flags), _etcd_client_tls(flags))
 
 
 def api_flags(facts: Facts) -> Mapping[str, str]:
@@ -82,6 +97,21 @@ def secure_port_of(api: Mapping[str, str]) -> int:
     """Return the port of the kube-apiserver with these flags."""
     port = api.get("secure-port", "")
     return int(port) if port.isdecimal() else DEFAULT_API_PORT
+
+
+def _cluster_ca(api: Mapping[str, str]) -> PurePosixPath:
+    return PurePosixPath(api.get("client-ca-file") or "/etc/kubernetes/pki/ca.crt")
+
+
+def _serving_tls(api: Mapping[str, str]) -> list[tuple[str, str, str]]:
+    """Return the API server's certificate, key and CA, if its flags name them."""
+    if {"tls-cert-file", "tls-private-key-file"} <= api.keys():
+        return [(api["tls-cert-file"], api["tls-private-key-file"], str(_cluster_ca(api)))]
+    return []
+
+
+def _etcd_client_tls(api: Mapping[str, str]) -> tuple[str, str, str]:
+    return api.get("etcd-certfile", ""), api.get("etcd-keyfile", ""), api.get("etcd-cafile", "")
 
 
 def _listens_on_loopback(etcd: Etcd, ip_version: int) -> bool:

@@ -14,7 +14,7 @@ def host_network_of(about: HostFacts | None, member: Member, mapping: Mapping) -
         return HostNetwork()
     old = link_for(about, member.old)
     new = link_for(about, member.new)
-    addresses = {address for other in mapping.members for address in (other.old, other.new)}
+    addresses = {address for other in mapping.servers for address in (other.old, other.new)}
     servers = tuple(sorted({server for _, server in about.servers}))
     connects_directly = bool(servers) and all(url_of(server).address in addresses for server in servers)
     has_new_address = not member.stays and any(own.ip == member.new for own, _ in about.addresses)

@@ -19,34 +19,36 @@ NO_FACTS = HostFacts()
 
 
 def host_facts_of(cluster: Cluster) -> dict[str, HostFacts]:
-    """Return the host.txt of each member and worker that has one, by name."""
+    """Return the host.txt of each server and worker that has one, by name."""
     return {name: facts.about for name, facts in cluster.facts.items() if facts.about} | dict(cluster.workers)
 
 
 def cluster_facts_of(cluster: Cluster) -> ClusterFacts:
-    """Return what the members read from the API."""
+    """Return what the control plane nodes read from the API."""
     return merge_cluster_facts(facts.about.cluster for facts in cluster.facts.values() if facts.about)
 
 
 def nodes_of(cluster: Cluster) -> dict[str, Node]:
-    """Return the members and then the workers, by name. A worker without addresses is left out."""
+    """Return the servers and then the workers, by name. A worker without addresses is left out."""
     mapping = cluster.mapping
     facts = host_facts_of(cluster)
     selector = FileSelector(mapping)
     nodes = {}
-    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     for host in hosts:
         if host.old and host.new:
             about = facts.get(host.name, NO_FACTS)
             node = Node(host.name, about.node_name or host.name, host.old, host.new, old_stays=host.old_stays)
-            node = _with_network(replace(node, name_servers=about.name_servers), about, mapping.networks)
+            node = replace(node, name_servers=about.name_servers, is_kubernetes_node=about.is_kubernetes_node)
+            node = _with_network(node, about, mapping.networks)
             nodes[host.name] = replace(node, files=tuple(selector.files_of(node, about)))
     return nodes
 
 
 def addons_of(cluster: Cluster) -> Addons:
     """Return what the facts show about the cluster's add-ons."""
-    return addons_from(cluster, host_facts_of(cluster).values(), cluster_facts_of(cluster))
+    of_nodes = [about for about in host_facts_of(cluster).values() if about.is_kubernetes_node]
+    return addons_from(cluster, of_nodes, cluster_facts_of(cluster))
 
 
 def _with_network(node: Node, about: HostFacts, networks: Sequence[Network]) -> Node:

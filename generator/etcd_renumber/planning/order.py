@@ -9,8 +9,10 @@ from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
 from etcd_renumber.model.name_servers import new_name_servers_of
+from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases import addresses, manual
+from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.planning.vip import has_vrrp_source
 
 LARGEST_DEFAULT_BATCH = 10
@@ -46,23 +48,32 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
     mapping = cluster.mapping
     nodes = cluster.nodes.values()
     members = [member.name for member in mapping.members]
-    moving = [member for member in mapping.members if not member.stays]
+    moving = mapping.moving_members
     api_servers = [server.name for server in mapping.apiservers or ()]
     # If the API moves, the clients on every node must follow it.
-    api_moves = bool(moving or mapping.api_address)
+    api_moves = bool(mapping.moves() or mapping.api_address)
     match hosts:
         case "all members":
             return members
         case "moving members":
             return [member.name for member in moving]
-        case "members with new certificates":
-            return members if mapping.api_address else [member.name for member in moving]
         case "members that gain an address":
             return [member.name for member in moving if not cluster.network(member.name).has_new_address]
         case "members that lose an address":
             return [member.name for member in moving if not member.old_stays]
         case "first member":
             return members[:1]
+        case "all servers":
+            return [server.name for server in mapping.servers]
+        case "moving servers":
+            return [server.name for server in mapping.servers if not server.stays]
+        case "servers with new certificates":
+            with_new_api_address = control_plane_of(cluster) if mapping.api_address else []
+            return [
+                server.name for server in mapping.servers if not server.stays or server.name in with_new_api_address
+            ]
+        case "first control plane node":
+            return control_plane_of(cluster)[:1]
         case "workers":
             return [worker.name for worker in mapping.workers]
         case "api servers":
@@ -71,8 +82,10 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
             return api_servers[:1]
         case "all nodes":
             return [node.name for node in nodes]
+        case "Kubernetes nodes":
+            return [node.name for node in nodes if node.is_kubernetes_node]
         case "nodes that switch":
-            return [node.name for node in nodes if api_moves or node.moves or node.files_of("hosts")]
+            return [node.name for node in nodes if _switches(node, api_moves)]
         case "nodes that gain an address":
             return [node.name for node in nodes if node.gains_address]
         case "nodes that lose an address":
@@ -87,20 +100,37 @@ def hosts_of(hosts: Hosts, cluster: Cluster) -> list[str]:
             return [node.name for node in nodes if node.moves and has_vrrp_source(node)]
 
 
+def _switches(node: Node, api_moves: bool) -> bool:
+    if not node.is_kubernetes_node:
+        return bool(node.files_of("hosts", "etcd-backup"))
+    return api_moves or node.moves or bool(node.files_of("hosts"))
+
+
+def _servers_in_order(mapping: Mapping) -> list[str]:
+    """Return the members, with the other control plane nodes right after the first member that moves.
+
+    Such a node's API server restarts with only the new addresses of etcd. Until then it uses the members that have
+    not moved, and afterwards the first one, which does not stop again.
+    """
+    members = mapping.members
+    count = members.index(mapping.moving_members[0]) + 1 if mapping.moving_members else 0
+    return [server.name for server in (*members[:count], *mapping.control_plane, *members[count:])]
+
+
 def _batch_by_batch(item: InBatches, cluster: Cluster, topology: Topology) -> Iterator[Entry]:
     """Yield all steps for one batch of nodes, then all steps for the next."""
     mapping = cluster.mapping
     steps = [(step, set(hosts_of(step.hosts, cluster))) for step in item.steps if step.when(topology)]
     involved = {host for _, hosts in steps for host in hosts}
-    members = [member.name for member in mapping.members if member.name in involved]
+    servers = [name for name in _servers_in_order(mapping) if name in involved]
     workers = [worker.name for worker in mapping.workers if worker.name in involved]
 
     if not item.disruptive:
-        batches = _split(members + workers, mapping.batch_size or LARGEST_DEFAULT_BATCH)
+        batches = _split(servers + workers, mapping.batch_size or LARGEST_DEFAULT_BATCH)
     elif item.workers_first(topology):
-        batches = _split(workers, disruptive_batch_size(mapping)) + _split(members, 1)
+        batches = _split(workers, disruptive_batch_size(mapping)) + _split(servers, 1)
     else:
-        batches = _split(members, 1) + _split(workers, disruptive_batch_size(mapping))
+        batches = _split(servers, 1) + _split(workers, disruptive_batch_size(mapping))
     for batch in batches:
         for step, hosts in steps:
             if selected := tuple(host for host in batch if host in hosts):

@@ -24,20 +24,28 @@ from etcd_renumber.model.change import (
     Facts,
     HostNetwork,
     Manifest,
-    MemberPlan,
     PlanStep,
+    ServerPlan,
     UnchangedValue,
 )
 from etcd_renumber.model.checksums import digest_of, fingerprint, sha256
 from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.host_facts import INTERFACE_NAME, Link
-from etcd_renumber.model.mapping import Mapping, Member, from_json_data, to_json_data
+from etcd_renumber.model.host_layout import HostLayout
+from etcd_renumber.model.mapping import SERVER_KEYS, Mapping, Member, from_json_data, to_json_data
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.references import References
+from etcd_renumber.model.roles import Roles
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.change_json import HINT, read_change, refuse_unusable_plan
-from etcd_renumber.planning.host_layout import api_flags, layout_of, plan_api_server
+from etcd_renumber.planning.host_layout import (
+    api_flags,
+    layout_of,
+    layout_without_member,
+    plan_api_server,
+    secure_port_of,
+)
 from etcd_renumber.planning.host_network import host_network_of
 from etcd_renumber.planning.masking import without_secrets
 from etcd_renumber.planning.node_ports import node_ports_of
@@ -45,7 +53,8 @@ from etcd_renumber.planning.nodes import addons_of, nodes_of
 from etcd_renumber.planning.order import order_of
 from etcd_renumber.planning.reconnect import reconnect_plan_of
 from etcd_renumber.planning.references import references_of, scope_of
-from etcd_renumber.planning.topology import member_topology_of, topology_of
+from etcd_renumber.planning.roles import control_plane_of, server_roles_of
+from etcd_renumber.planning.topology import server_topology_of, topology_of
 from etcd_renumber.planning.vip import new_vip_of
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 
@@ -59,7 +68,7 @@ def plan(cluster: Cluster) -> Change:
     moves = mapping.moves()
     manifests = {
         member.name: host_files.rewrite_host_files(cluster.facts[member.name], member, moves)
-        for member in mapping.members
+        for member in mapping.servers
     }
     api_manifests = {name: apiserver.rewrite_etcd_servers(text, moves) for name, text in cluster.apiservers.items()}
     method = method_of(mapping)
@@ -76,7 +85,7 @@ def plan(cluster: Cluster) -> Change:
         json=text,
         digest=digest_of(text),
         apiservers=api_manifests,
-        member_plans=_plan_members(cluster, topology, manifests),
+        server_plans=_plan_servers(cluster, topology, manifests),
         api_server_plans={name: plan_api_server(manifest) for name, manifest in cluster.apiservers.items()},
         reconnect=reconnect_plan_of(cluster),
         ca_fingerprint=fingerprint_of_ca,
@@ -100,11 +109,12 @@ def from_json(text: str, place: str = "change.json") -> Change:
         mapping = from_json_data(data["mapping"])
     facts = {}
     networks = {}
-    for index, member in enumerate(data["members"]):
-        with refuse_unusable_plan(place, f"members.{index}.manifests"):
-            facts[member["name"]] = _read_facts(member["name"], member["manifests"])
-        with refuse_unusable_plan(place, f"members.{index}.network"):
-            networks[member["name"]] = _read_network(member.get("network", {}))
+    for key in SERVER_KEYS:
+        for index, server in enumerate(data.get(key, ())):
+            with refuse_unusable_plan(place, f"{key}.{index}.manifests"):
+                facts[server["name"]] = _read_facts(server["name"], server["manifests"], is_member=key == "members")
+            with refuse_unusable_plan(place, f"{key}.{index}.network"):
+                networks[server["name"]] = _read_network(server.get("network", {}))
     with refuse_unusable_plan(place, "ca_fingerprint"):
         fingerprint_of_ca = data["ca_fingerprint"]
     api_manifests = {name: stored["old"] for name, stored in data.get("apiservers", {}).items()}
@@ -143,7 +153,7 @@ def _with_derived_facts(cluster: Cluster) -> Cluster:
     if not cluster.networks:
         networks = {
             member.name: host_network_of(cluster.facts[member.name].about, member, mapping)
-            for member in mapping.members
+            for member in mapping.servers
         }
         cluster = replace(cluster, networks=networks)
     if mapping.moves_cluster and not cluster.nodes:
@@ -152,20 +162,32 @@ def _with_derived_facts(cluster: Cluster) -> Cluster:
     return cluster
 
 
-def _plan_members(
+def _plan_servers(
     cluster: Cluster, topology: Topology, manifests: dict[str, tuple[Manifest, ...]]
-) -> dict[str, MemberPlan]:
+) -> dict[str, ServerPlan]:
     plans = {}
-    for member in cluster.mapping.members:
-        facts = cluster.facts[member.name]
-        assert facts.etcd is not None  # validation and from_json refuse a member without etcd
-        masked = tuple(manifest for manifest in manifests[member.name] if PLACEHOLDER in manifest.old)
-        plans[member.name] = MemberPlan(
-            topology=member_topology_of(topology, facts),
-            layout=layout_of(facts.etcd, api_flags(facts), member.old.version),
+    for name, roles in server_roles_of(cluster).items():
+        masked = tuple(manifest for manifest in manifests[name] if PLACEHOLDER in manifest.old)
+        plans[name] = ServerPlan(
+            topology=server_topology_of(topology, cluster.facts[name], roles),
+            layout=_layout_of_server(cluster, cluster.facts[name], roles),
             masked_manifests=masked if topology.moves_cluster else (),
         )
     return plans
+
+
+def _layout_of_server(cluster: Cluster, facts: Facts, roles: Roles) -> HostLayout:
+    """Return the layout of a server. The ports of a program that it does not run are those of the other hosts."""
+    first_member = cluster.mapping.members[0]
+    etcd = facts.etcd or cluster.facts[first_member.name].etcd
+    assert etcd is not None  # validation and from_json refuse a member without etcd
+    if not roles.member:
+        return layout_without_member(api_flags(facts), etcd)
+    layout = layout_of(etcd, api_flags(facts), first_member.old.version)
+    if cluster.mapping.moves_cluster and not roles.control_plane:
+        api = api_flags(cluster.facts[control_plane_of(cluster)[0]])
+        return replace(layout, api_port=secure_port_of(api))
+    return layout
 
 
 def _unchanged_values(cluster: Cluster) -> tuple[UnchangedValue, ...]:
@@ -189,9 +211,11 @@ def _to_json(
         "tool": {"name": "etcd-renumber", "version": __version__, "templates_sha256": templates_sha256()},
         "mapping": to_json_data(mapping),
         "ca_fingerprint": fingerprint_of_ca,
-        "members": [_member_data(cluster, member, manifests[member.name]) for member in mapping.members],
+        "members": [_server_data(cluster, member, manifests[member.name]) for member in mapping.members],
         "order": [vars(line) for line in order],
     }
+    if mapping.control_plane:
+        data["control_plane"] = [_server_data(cluster, node, manifests[node.name]) for node in mapping.control_plane]
     if api_manifests:
         data["apiservers"] = {name: _api_server_data(versions) for name, versions in api_manifests.items()}
     if mapping.moves_cluster:
@@ -201,7 +225,7 @@ def _to_json(
     return json.dumps(data, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
 
 
-def _member_data(cluster: Cluster, member: Member, manifests: tuple[Manifest, ...]) -> dict[str, Any]:
+def _server_data(cluster: Cluster, member: Member, manifests: tuple[Manifest, ...]) -> dict[str, Any]:
     return {
         "name": member.name,
         "old": str(member.old),
@@ -241,8 +265,8 @@ def _api_server_data(manifests: ApiManifests) -> dict[str, str]:
     }
 
 
-def _read_facts(member: str, stored_files: dict[str, Any]) -> Facts:
-    """Return the facts of a member from its files in change.json. Raises Refused or ValueError without a valid etcd."""
+def _read_facts(member: str, stored_files: dict[str, Any], is_member: bool) -> Facts:
+    """Return the facts of a server from change.json. Raises Refused or ValueError for a member without valid etcd."""
     manifests = {}
     unit_files = {}
     for file, stored in stored_files.items():
@@ -259,15 +283,15 @@ def _read_facts(member: str, stored_files: dict[str, Any]) -> Facts:
         etcd, problems = next(results, (None, []))
     if problems:
         raise Refused(*problems)
-    if etcd is None:
+    if etcd is None and is_member:
         raise ValueError(f"none of the files of {member} runs etcd: {', '.join(stored_files) or 'it has no files'}")
     return Facts(member, Path(member), manifests, etcd=etcd, unit_files=unit_files)
 
 
 def _read_nodes(stored: object, mapping: Mapping) -> dict[str, Node]:
-    """Return the nodes by name. Raises ValueError unless they are the members and the workers of the mapping."""
+    """Return the nodes by name. Raises ValueError unless they are the servers and the workers of the mapping."""
     nodes = {node.name: node for node in TypeAdapter(list[Node]).validate_python(stored)}
-    hosts = {member.name for member in mapping.members} | {worker.name for worker in mapping.workers}
+    hosts = {server.name for server in mapping.servers} | {worker.name for worker in mapping.workers}
     if unmatched := sorted(nodes.keys() ^ hosts):
         raise ValueError(f"{unmatched[0]} is only in the mapping, or only in `nodes`")
     return nodes

@@ -72,6 +72,6 @@ def check_reconnect(mapping: Mapping) -> Iterator[Problem]:
                 fact = f"{duplicate.name} and {member.name} have the same {key} address, {address}"
                 key_place = mapping.places.get(f"members.{index}.{key}", "")
                 yield Problem(fact, key_place, hint="correct one of them", code="reconnect-duplicate-address")
-    if not mapping.moves():
+    if not mapping.moving_members:
         hint = "write `new:` for each host whose address has changed"
         yield Problem("no member has a new address", hint=hint, code="nothing-to-change")

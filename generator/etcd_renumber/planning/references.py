@@ -47,7 +47,7 @@ def best_api_search(searches: Iterable[ReferenceFacts]) -> ReferenceFacts:
 def scope_of(cluster: Cluster, edits: Iterable[Edit]) -> Scope:
     """Return what the cluster leaves in this change."""
     mapping = cluster.mapping
-    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     kept = frozenset(host.old for host in hosts if host.old and host.old_stays)
     present = {host.new for host in hosts if host.new}
     if mapping.api_address:

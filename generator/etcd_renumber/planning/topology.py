@@ -1,4 +1,4 @@
-"""Derives the topology of a cluster, or of one of its members, from the mapping and the facts."""
+"""Derives the topology of a cluster, or of one of its servers, from the mapping and the facts."""
 
 from __future__ import annotations
 
@@ -7,8 +7,10 @@ from dataclasses import replace
 from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.endpoint_drivers import VIP_KINDS
 from etcd_renumber.model.name_servers import new_name_servers_of
+from etcd_renumber.model.roles import STACKED, Roles
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.planning.host_layout import api_flags
+from etcd_renumber.planning.roles import control_plane_of, server_roles_of
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 
 
@@ -16,12 +18,13 @@ def topology_of(cluster: Cluster) -> Topology:
     """Return the topology of the whole cluster."""
     mapping = cluster.mapping
     addons = cluster.addons
-    nodes_move = any(node.moves for node in cluster.nodes.values())
+    nodes_move = any(node.moves and node.is_kubernetes_node for node in cluster.nodes.values())
     api_moves = bool(mapping.moves() or mapping.api_address)
     has_new_name_servers = any(new_name_servers_of(node, mapping) for node in cluster.nodes.values())
     all_facts = cluster.facts.values()
     return Topology(
         mapping=mapping,
+        is_stacked=all(roles == STACKED for roles in server_roles_of(cluster).values()),
         etcd_service=any(facts.unit_files for facts in all_facts),
         has_kubelet=all(_has_kubelet(facts) for facts in all_facts),
         external_etcd=not any(api_flags(facts) for facts in all_facts),
@@ -40,7 +43,8 @@ def topology_of(cluster: Cluster) -> Topology:
         vip_managers=addons.vip_managers,
         edits_vip_files=any(node.files_of(*VIP_KINDS) for node in cluster.nodes.values()),
         moves_vip_daemon_set=bool(addons.vip_daemon_set) and not mapping.recovers,
-        single_api_server=len(mapping.members) == 1,
+        single_api_server=len(control_plane_of(cluster)) == 1,
+        single_member=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         plugin=addons.plugin,
         plugin_hooks=frozenset(PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup) if nodes_move else ()),
@@ -49,9 +53,10 @@ def topology_of(cluster: Cluster) -> Topology:
     )
 
 
-def member_topology_of(topology: Topology, facts: Facts) -> Topology:
-    """Return the cluster's topology as it applies to the member with these facts."""
-    return replace(topology, etcd_service=bool(facts.unit_files), has_kubelet=_has_kubelet(facts))
+def server_topology_of(topology: Topology, facts: Facts, roles: Roles) -> Topology:
+    """Return the cluster's topology as it applies to the server with these facts."""
+    has_kubelet = _has_kubelet(facts) or (topology.moves_cluster and roles.node)
+    return replace(topology, roles=roles, etcd_service=bool(facts.unit_files), has_kubelet=has_kubelet)
 
 
 def _has_kubelet(facts: Facts) -> bool:

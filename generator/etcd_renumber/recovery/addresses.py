@@ -1,4 +1,4 @@
-"""The present address of each node, and the former addresses of the members."""
+"""The present address of each node, and the former addresses of the servers."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ def _possible_addresses(survey: RecoverySurvey, host: SurveyedHost) -> list[Addr
     if configured is not None and configured_device is not None and not is_from_reconnect:
         return [configured]
     # Without --node-ip, kubelet takes the first address on the interface of the default route.
-    if not host.is_member and not node_ips(survey, host) and (route := host.about.default_route(survey.version)):
+    if not host.roles.server and not node_ips(survey, host) and (route := host.about.default_route(survey.version)):
         return [interface.ip for interface, device in interfaces if device == route.interface][:1] or own_addresses
     return own_addresses
 
 
 def _configured_address(survey: RecoverySurvey, host: SurveyedHost) -> Address | None:
-    """Return the address with which a member's etcd, or a worker's kubelet, is configured."""
-    if host.is_member:
-        return host.peer_address
+    """Return the address with which a server, or a worker's kubelet, is configured."""
+    if host.is_member or host.server_address:
+        return host.server_address
     addresses = [*node_ips(survey, host), *api_addresses(survey, host)]
     return addresses[0] if addresses else None
 
@@ -72,7 +72,7 @@ def _may_be_nat_address(survey: RecoverySurvey, host: SurveyedHost, tunnel: Addr
         return False
     # A public address needs a second sign: the host has another one, or a member has left the same site.
     has_public_address = any(not is_private(interface.ip) for interface, _ in survey.interfaces_of(host))
-    former = (address for member in survey.members for address in possible_former_addresses(survey, member))
+    former = (address for member in survey.servers for address in possible_former_addresses(survey, member))
     return not has_public_address and not any(is_same_site(tunnel, address) for address in former)
 
 
@@ -90,8 +90,12 @@ def certified_addresses(host: SurveyedHost) -> list[Address]:
 
 
 def possible_former_addresses(survey: RecoverySurvey, member: SurveyedHost) -> list[Address]:
-    """Return the addresses that this member may have had. They need not be in use anywhere."""
-    known = [member.peer_address, *survey.registered.get(member.name, ())]
+    """Return the addresses that this server may have had. They need not be in use anywhere."""
+    known = [member.server_address, *survey.registered.get(member.name, ())]
+    # A host without etcd has no such certificates as below, and may be found only after the first recovery.
+    if survey.servers != survey.members:
+        recorded = (move.old for move in member.about.state.earlier_changes if move.owner == member.name)
+        known += [address for address in recorded if address not in survey.node_addresses]
     # Some installers put the addresses of all members, and the VIP, into each certificate.
     shared_addresses = {*survey.vips}
     for other in survey.members:
@@ -102,7 +106,7 @@ def possible_former_addresses(survey: RecoverySurvey, member: SurveyedHost) -> l
             shared_addresses.update(addresses)
     certified = [address for address in certified_addresses(member) if address not in shared_addresses]
     # A public address in the certificate of a private member is that of a NAT, and may still work.
-    if member.peer_address and is_private(member.peer_address):
+    if member.server_address and is_private(member.server_address):
         certified = [address for address in certified if is_private(address)]
     own_addresses = {interface.ip for interface, _ in survey.interfaces_of(member)}
     possible = _routable_addresses(survey, [*known, *certified])
@@ -110,16 +114,16 @@ def possible_former_addresses(survey: RecoverySurvey, member: SurveyedHost) -> l
 
 
 def is_in_member_subnet(survey: RecoverySurvey, address: Address) -> bool:
-    """Return whether the address is in a subnet in which a member is now."""
-    interfaces = (interface for member in survey.members for interface, _ in survey.interfaces_of(member))
+    """Return whether the address is in a subnet in which a server is now."""
+    interfaces = (interface for member in survey.servers for interface, _ in survey.interfaces_of(member))
     return any(address in interface.network for interface in interfaces)
 
 
 def same_host_part(survey: RecoverySurvey, address: Address) -> Address | None:
-    """If the members have left the subnet of this address, return the same host part in their new subnet."""
+    """If the servers have left the subnet of this address, return the same host part in their new subnet."""
     if is_in_member_subnet(survey, address):
         return None
-    for member in survey.members:
+    for member in survey.servers:
         nearby = [former for former in possible_former_addresses(survey, member) if is_same_site(address, former)]
         choices = candidate_addresses(survey, member)
         if len(choices) == 1 and not all(is_in_member_subnet(survey, former) for former in nearby):

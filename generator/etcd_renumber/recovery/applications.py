@@ -11,7 +11,7 @@ from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.host_layout import MANIFESTS
-from etcd_renumber.model.mapping import ApiAddress, Mapping, Member, Worker
+from etcd_renumber.model.mapping import ApiAddress, ControlPlaneNode, Mapping, Member, Worker
 from etcd_renumber.model.mapping_types import REFERENCE_ID
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.reference_rules import BGP_PEER, CEPH_MONITOR, FILE, MOUNT
@@ -116,12 +116,14 @@ def _with_history(survey: RecoverySurvey, diagnosis: Diagnosis, history: History
 
 def _cluster_of(diagnosis: Diagnosis, history: History, allowed: Collection[str]) -> Cluster:
     """Return the cluster without writing a folder, which a cluster without references does not need."""
-    members, workers = [], []
+    members, control_plane, workers = [], [], []
     for node in diagnosis.nodes:
         old, *earlier = node.former or [node.address]
         name, stays = node.host.name, not node.former
         if node.host.is_member:
             members.append(Member(name, old, node.address, stays, earlier=tuple(earlier)))
+        elif node.host.roles.control_plane:
+            control_plane.append(ControlPlaneNode(name, old, node.address, stays, earlier=tuple(earlier)))
         else:
             workers.append(Worker(name, old=old, new=node.address, stays=stays, earlier=tuple(earlier)))
     mapping = Mapping(
@@ -130,14 +132,15 @@ def _cluster_of(diagnosis: Diagnosis, history: History, allowed: Collection[str]
         method=RECOVER.name,
         objects="all",
         members=tuple(members),
+        control_plane=tuple(control_plane),
         workers=tuple(workers),
         api_address=diagnosis.api_address,
         networks=history.networks,
         allow_references=tuple(filter(REFERENCE_ID.fullmatch, allowed)),
     )
     hosts = [node.host for node in diagnosis.nodes]
-    facts = {host.name: host.facts for host in hosts if host.is_member}
-    return Cluster(mapping, facts, workers={host.name: host.about for host in hosts if not host.is_member})
+    facts = {host.name: host.facts for host in hosts if host.roles.server}
+    return Cluster(mapping, facts, workers={host.name: host.about for host in hosts if not host.roles.server})
 
 
 def _as_guesses(references: References, likely: History) -> Iterator[Reference]:
@@ -171,7 +174,7 @@ def _with_reused_address(
 
 
 def _api_search(survey: RecoverySurvey) -> ReferenceFacts:
-    return best_api_search(member.about.references for member in survey.members)
+    return best_api_search(host.about.references for host in survey.control_plane)
 
 
 def _stray_monitors(survey: RecoverySurvey, cluster: Cluster) -> Iterator[Reference]:
@@ -223,7 +226,9 @@ def _gaps(survey: RecoverySurvey, history: History) -> Iterator[tuple[str, Probl
             unread.append((FILE, f"{host.name} has not searched its files"))
     # collect.sh reports a public address only if it is near one in the host's other facts.
     if public := [old for old in history.moves if not is_private(old)]:
-        in_facts = {address for address, _ in addresses_in(survey.members[0].files[HOST_FILE].decode(errors="replace"))}
+        in_facts = {
+            address for address, _ in addresses_in(survey.control_plane[0].files[HOST_FILE].decode(errors="replace"))
+        }
         for old in public:
             if not any(is_same_site(old, address) for address in in_facts):
                 unread.append((str(old), "the search omits a public network of which the nodes have no trace"))

@@ -12,7 +12,7 @@ from etcd_renumber.assets import template
 from etcd_renumber.inputs.collect import run_at_new_address
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.phases.recovery import VERIFY_CLUSTER
-from etcd_renumber.planning.host_layout import api_flags, secure_port_of
+from etcd_renumber.planning.host_layout import secure_port_of
 from etcd_renumber.recovery.diagnosis import NodeFinding
 from etcd_renumber.recovery.hosts import RecoverySurvey
 from etcd_renumber.recovery.overrides import Overrides
@@ -23,7 +23,7 @@ TIMEOUT_SECONDS = 600
 
 def check_cluster(survey: RecoverySurvey, member: NodeFinding, overrides: Overrides) -> Iterator[Problem]:
     """Yield an error for each fault of the cluster, and a warning for each unavailable workload."""
-    flags = api_flags(member.host.facts)
+    flags = member.host.api_flags
     ca = flags.get("client-ca-file") or "/etc/kubernetes/pki/ca.crt"
     left_out = [node.name for node in survey.api.nodes or () if not survey.is_connected(node.name)]
     script = script_text([member.host.name, str(member.address), str(secure_port_of(flags)), ca, *left_out])

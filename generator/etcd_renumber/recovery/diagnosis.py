@@ -36,7 +36,7 @@ class NodeFinding:
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """The findings for the members and then the workers, and the move of the API's own address."""
+    """The findings for the hosts in the order of the survey, and the move of the API's own address."""
 
     nodes: tuple[NodeFinding, ...]
     api_address: ApiAddress | None
@@ -53,7 +53,7 @@ def diagnose(survey: RecoverySurvey, addresses: Mapping[str, Address], api_addre
     finder = _StaleReferenceFinder(survey, addresses)
     nodes = []
     for host in survey.hosts:
-        stale = finder.find_for_member(host) if host.is_member else finder.find_for_worker(host)
+        stale = finder.find_for_server(host) if host.roles.server else finder.find_for_worker(host)
         nodes.append(NodeFinding(host, addresses[host.name], tuple(dict.fromkeys(stale))))
     node_addresses = {*addresses.values(), *(address for node in nodes for address in node.former)}
     return Diagnosis(tuple(nodes), find_api_address_move(survey, node_addresses, api_address))
@@ -73,24 +73,24 @@ class _StaleReferenceFinder:
             reference for reference in references.balancer_references(survey) if reference.address not in present
         ]
         working = references.working_servers(survey)
-        self._former_by_member: dict[SurveyedHost, list[Address]] = {}
-        for member in survey.members:
+        self._former_by_server: dict[SurveyedHost, list[Address]] = {}
+        for member in survey.servers:
             possible = possible_former_addresses(survey, member)
-            self._former_by_member[member] = [address for address in possible if address not in working]
+            self._former_by_server[member] = [address for address in possible if address not in working]
 
-    def find_for_member(self, host: SurveyedHost) -> Iterator[Reference]:
-        """Yield the stale references to a member. The address in its manifest comes first."""
+    def find_for_server(self, host: SurveyedHost) -> Iterator[Reference]:
+        """Yield the stale references to a server. The address in its manifest comes first."""
         present = self._addresses[host.name]
-        former = self._former_by_member[host]
-        if host.peer_address and host.peer_address != present:
-            yield Reference(host.peer_address, "manifests")
+        former = self._former_by_server[host]
+        if host.server_address and host.server_address != present:
+            yield Reference(host.server_address, "manifests")
         # A database also contains earlier entries, so only the list of a running etcd counts.
         if any(member.about.members for member in self._survey.members):
             registered = self._survey.registered.get(host.name, ())
             yield from (Reference(address, "etcd's member list") for address in registered if address in former)
         yield from self._find_in_kubelet_and_node(host)
         by_name = self._in_hosts_file.get(host.about.node_name, [])
-        for reference in (*self._servers, *by_name, *self._in_balancers):
+        for reference in (*self._servers, *references.etcd_references(self._survey), *by_name, *self._in_balancers):
             if reference.address in former:
                 yield reference
         if any(present not in addresses for _, addresses in host.about.certificates):
@@ -104,7 +104,7 @@ class _StaleReferenceFinder:
         yield from node_references
         # /etc/hosts may give a node a public address that is on no interface. That is not a former address.
         known_former = [reference.address for reference in node_references]
-        for addresses in self._former_by_member.values():
+        for addresses in self._former_by_server.values():
             known_former += addresses
         for reference in self._in_hosts_file.get(host.name, []):
             address = reference.address

@@ -60,7 +60,7 @@ def unanswered_cluster_queries(survey: RecoverySurvey) -> list[str]:
 
 def cluster_query_error(survey: RecoverySurvey, query: str) -> Problem:
     """Return the error for one of those queries, with the first reason that a member has reported."""
-    for member in survey.members:
+    for member in survey.servers:
         if reason := dict(member.about.not_checked).get(query):
             return _not_checked(query, reason, member.place)
     return _not_checked(query, "no control plane node has a result", "")

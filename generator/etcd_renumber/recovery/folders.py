@@ -58,13 +58,13 @@ class Recovery:
     @property
     def targets(self) -> dict[str, str]:
         """The SSH target of each node."""
-        nodes: tuple[Member | Worker, ...] = (*self.mapping.members, *self.mapping.workers)
+        nodes: tuple[Member | Worker, ...] = (*self.mapping.servers, *self.mapping.workers)
         return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in nodes}
 
     @property
     def new_addresses(self) -> dict[str, Address]:
         """The address of each node after the recovery."""
-        nodes: tuple[Member | Worker, ...] = (*self.mapping.members, *self.mapping.workers)
+        nodes: tuple[Member | Worker, ...] = (*self.mapping.servers, *self.mapping.workers)
         return {node.name: node.new for node in nodes if node.new}
 
     @property
@@ -96,7 +96,10 @@ def write_input(parent: Path, diagnosis: Diagnosis, for_objects: Mapping | None 
         cluster=diagnosis.nodes[0].host.name,
         change=change,
         members=tuple(_draft_host_of(node) for node in diagnosis.nodes if node.host.is_member),
-        workers=tuple(_draft_host_of(node) for node in diagnosis.nodes if not node.host.is_member),
+        control_plane=tuple(
+            _draft_host_of(node) for node in diagnosis.nodes if node.host.roles.server and not node.host.is_member
+        ),
+        workers=tuple(_draft_host_of(node) for node in diagnosis.nodes if not node.host.roles.server),
         api_address=DraftAddress(api.old, api.new) if api else None,
         settings={"method": RECOVER.name, "objects": "kubeadm", "hosts_file": True},
     )

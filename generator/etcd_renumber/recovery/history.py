@@ -60,7 +60,7 @@ def likely_history(
     in_use = survey.node_addresses | api_endpoints(survey)
     moves = dict(_recorded_moves(survey, diagnosis, mappings))
     for node in diagnosis.nodes:
-        if node.host.is_member:
+        if node.host.roles.server:
             for old in (*possible_former_addresses(survey, node.host), *node.host.about.state.advertised):
                 is_address = not (old.is_unspecified or old.is_loopback or old == KUBEADM_PLACEHOLDER)
                 if is_address and old not in in_use and old.version == node.address.version:
@@ -110,7 +110,7 @@ def _recorded_moves(
     records = [move for host in survey.hosts for move in host.about.state.earlier_changes]
     records += [move for mapping in mappings for move in _moves_in(mapping)]
     nodes = {node.host.name: node for node in diagnosis.nodes}
-    candidates = (entry for member in survey.members for entry in member.about.references.candidates)
+    candidates = (entry for host in survey.control_plane for entry in host.about.references.candidates)
     of_services = {entry.span.first for entry in candidates if entry.rule.rewrite == "assigned"}
     in_use = survey.node_addresses | api_endpoints(survey) | of_services
     present_api = next((move.new for move in records if move.owner == API and move.new in in_use), None)
@@ -127,7 +127,7 @@ def _recorded_moves(
 
 
 def _moves_in(mapping: Mapping) -> Iterator[Move]:
-    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     for host in hosts:
         yield from (Move(host.name, old, host.new) for old in (host.old, *host.earlier) if old and host.new)
     if mapping.api_address:

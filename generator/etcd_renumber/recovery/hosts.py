@@ -8,11 +8,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from etcd_renumber.inputs.collect import THIS_MACHINE, Files, about_of, flags_of_etcd
+from etcd_renumber.inputs.collect import THIS_MACHINE, Files, about_of, flags_of_api_server, flags_of_etcd
+from etcd_renumber.manifests.apiserver import address_of, servers_in_flags
 from etcd_renumber.model.addresses import Address, url_of
 from etcd_renumber.model.change import Facts
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
+from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts, Interface
+from etcd_renumber.model.roles import Roles
 from etcd_renumber.plugins.registry import PLUGIN_DEVICES
 
 # The devices of network plugins, container runtimes and local virtual machines. Examples: flannel.1 and br-0a1b2c3d4e5f
@@ -45,6 +48,28 @@ class SurveyedHost:
         manifests = {Path(path).name: self.files[path].decode(errors="replace") for path in paths}
         return Facts(self.name, Path(self.name), manifests, about=self.about)
 
+    @cached_property
+    def api_flags(self) -> Mapping[str, str]:
+        """The flags of its kube-apiserver, if it has one."""
+        return flags_of_api_server(self.files)
+
+    @property
+    def roles(self) -> Roles:
+        """What runs on it."""
+        return Roles(self.is_member, self.about.role == "control-plane", self.about.is_kubernetes_node)
+
+    @property
+    def identity(self) -> str:
+        """What only this host may be in its cluster. Hosts that are no Nodes can share a host name."""
+        return f"the Node {self.about.node_name}" if self.roles.node else f"the member {self.name}"
+
+    def belongs_to(self, control_plane_node: SurveyedHost) -> bool:
+        """Return whether it has the Kubernetes CA of that node or, if it is not a Node, the same CA for etcd."""
+        own, other = self.about.state, control_plane_node.about.state
+        if self.roles.node and control_plane_node.roles.node:
+            return own.cluster_ca == other.cluster_ca
+        return bool(own.etcd_ca) and own.etcd_ca == other.etcd_ca
+
     @property
     def is_member(self) -> bool:
         """Whether it has an etcd member."""
@@ -61,8 +86,17 @@ class SurveyedHost:
         return "this machine" if self.target == THIS_MACHINE else self.target
 
     @property
-    def peer_address(self) -> Address | None:
-        """The address on which its etcd is configured to run."""
+    def remote_etcd_addresses(self) -> list[Address]:
+        """The addresses in --etcd-servers, if it has no member of its own."""
+        addresses = map(address_of, () if self.is_member else servers_in_flags(self.api_flags))
+        return [address for address in addresses if address and not address.is_loopback]
+
+    @property
+    def server_address(self) -> Address | None:
+        """The address with which its etcd, or else its kube-apiserver, is configured."""
+        if not self.is_member:
+            advertised = address_or_none(self.api_flags.get("advertise-address", ""))
+            return None if advertised is None or advertised.is_unspecified else advertised
         return url_of(self.etcd_flags.get("initial-advertise-peer-urls", "").partition(",")[0]).address
 
 
@@ -75,11 +109,12 @@ class MissingNode:
     is_member: bool
     # Whether its kubelet renews its Lease.
     is_connected: bool = False
+    is_control_plane: bool = False
 
 
 @dataclass(frozen=True)
 class RecoverySurvey:
-    """The hosts of one cluster. There is at least one member, and the members come first.
+    """The hosts of one cluster. There is at least one control plane node, and those come first.
 
     `chosen` are the addresses that the user has chosen for nodes with several. `deferred` are former addresses of the
     API that a running recovery still has to replace in cluster-info and kubeadm-config.
@@ -94,6 +129,16 @@ class RecoverySurvey:
         """The hosts with an etcd member."""
         return tuple(host for host in self.hosts if host.is_member)
 
+    @cached_property
+    def control_plane(self) -> tuple[SurveyedHost, ...]:
+        """The hosts with kube-apiserver."""
+        return tuple(host for host in self.hosts if host.roles.control_plane)
+
+    @cached_property
+    def servers(self) -> tuple[SurveyedHost, ...]:
+        """The hosts with etcd, kube-apiserver or both."""
+        return tuple(host for host in self.hosts if host.roles.server)
+
     @property
     def login(self) -> str:
         """The SSH target whose user also logs in on further nodes, or "" for the default user."""
@@ -101,13 +146,13 @@ class RecoverySurvey:
 
     @cached_property
     def api(self) -> ClusterFacts:
-        """What the members have read from the API. All of it is None if the API is down."""
-        return merge_cluster_facts(member.about.cluster for member in self.members)
+        """What the control plane has read from the API. All of it is None if the API is down."""
+        return merge_cluster_facts(host.about.cluster for host in self.control_plane)
 
     @cached_property
     def version(self) -> int:
         """The cluster's IP version."""
-        address = self.members[0].peer_address
+        address = (self.members or self.servers)[0].server_address
         return address.version if address else 4
 
     @cached_property
@@ -150,7 +195,9 @@ class RecoverySurvey:
             missing_nodes.append(MissingNode(name, next(iter(addresses), None), True, self.is_connected(node_name)))
         for node in nodes.values():
             address = next((ip for ip in node.addresses if ip.version == self.version), None)
-            missing_nodes.append(MissingNode(node.name, address, False, self.is_connected(node.name)))
+            missing_nodes.append(
+                MissingNode(node.name, address, False, self.is_connected(node.name), node.is_control_plane)
+            )
         return tuple(missing_nodes)
 
     def is_connected(self, node_name: str) -> bool:

@@ -9,7 +9,7 @@ from ipaddress import ip_network
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.host_layout import api_flags, service_address_of
+from etcd_renumber.planning.host_layout import service_address_of
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
@@ -65,16 +65,16 @@ def _check_clones(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Prob
     unmoved = [
         node.host.name
         for node in diagnosis.nodes
-        if not node.stale and not (node.host.is_member and possible_former_addresses(survey, node.host))
+        if not node.stale and not (node.host.roles.server and possible_former_addresses(survey, node.host))
     ]
-    if not unmoved and all(node.host.peer_address in (None, node.address) for node in diagnosis.nodes):
+    if not unmoved and all(node.host.server_address in (None, node.address) for node in diagnosis.nodes):
         return
-    former_addresses = [address for node in diagnosis.nodes if node.host.is_member for address in node.former]
+    former_addresses = [address for node in diagnosis.nodes if node.host.roles.server for address in node.former]
     if api := diagnosis.api_address:
         former_addresses.append(api.old)
-    present = {node.host.about.node_name: node for node in diagnosis.nodes}
+    present = {node.host.identity: node for node in diagnosis.nodes}
     for original in find_hosts_at(survey, former_addresses, is_probe=not unmoved):
-        clone = present.get(original.about.node_name)
+        clone = present.get(original.identity)
         if clone and not original.about.interface_of(clone.address):
             message = f"{clone.host.name} runs twice: on {clone.host.place}, and at its old address on {original.place}"
             advice = "Switch the original off, or give the copy a network from which it cannot reach that cluster"
@@ -92,7 +92,7 @@ def _check_kubelet_networks(survey: RecoverySurvey, diagnosis: Diagnosis) -> Ite
     A recovery gives each node one address, so it would move such a kubelet into etcd's network.
     """
     for node in diagnosis.nodes:
-        if node.host.peer_address != node.address:
+        if node.host.server_address != node.address:
             continue
         others = [
             interface for interface, _ in survey.interfaces_of(node.host) if node.address not in interface.network
@@ -108,7 +108,7 @@ def _check_kubelet_networks(survey: RecoverySurvey, diagnosis: Diagnosis) -> Ite
 
 def _check_dns_names(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[Problem]:
     """Yield an error for each name of the API that DNS still resolves to a former address."""
-    moves = {old: node.address for node in diagnosis.nodes if node.host.is_member for old in node.former}
+    moves = {old: node.address for node in diagnosis.nodes if node.host.roles.server for old in node.former}
     if api := diagnosis.api_address:
         moves[api.old] = api.new
     in_hosts_file = hosts_file_references(survey)
@@ -130,7 +130,7 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
         hint = "run `sudo bash reconnect.sh off` there, then run this command again"
         yield Problem(message, hint=hint, code="reconnect-is-on")
     if survey.api.nodes is None:
-        failed_queries = (entry for member in survey.members for entry in member.about.not_checked)
+        failed_queries = (entry for host in survey.control_plane for entry in host.about.not_checked)
         reason = next(
             (error for query, error in failed_queries if query in ("api", "nodes")), "the Nodes cannot be read"
         )
@@ -143,7 +143,7 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
         return
     ready = {node.name for node in survey.api.nodes if node.is_ready and survey.is_connected(node.name)}
     connected = (node.name for node in survey.api.nodes if survey.is_connected(node.name))
-    expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts), *connected))
+    expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts if host.roles.node), *connected))
     if names := [name for name in expected if name not in ready]:
         message = f"no changed address was found, but these Nodes are not Ready: {format_list(names)}"
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
@@ -154,8 +154,8 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
 
 def _check_service_address(survey: RecoverySurvey) -> Iterator[Problem]:
     """Yield an error for each API server that pods reject, as after `kubeadm init phase certs` without its options."""
-    for member in survey.members:
-        flags = api_flags(member.facts)
+    for member in survey.control_plane:
+        flags = member.api_flags
         address = service_address_of(flags)
         path = flags.get("tls-cert-file", "")
         certified = dict(member.about.certificates).get(path)

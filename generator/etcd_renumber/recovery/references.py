@@ -27,6 +27,12 @@ def server_references(survey: RecoverySurvey) -> Iterator[Reference]:
     yield from (Reference(address, "ConfigMaps") for address in _configmap_servers(survey))
 
 
+def etcd_references(survey: RecoverySurvey) -> Iterator[Reference]:
+    """Yield each address at which a control plane node without a member expects etcd."""
+    for host in survey.control_plane:
+        yield from (Reference(address, "manifests") for address in host.remote_etcd_addresses)
+
+
 def _configmap_servers(survey: RecoverySurvey) -> Iterator[Address]:
     api = survey.api
     if api.kube_proxy and (address := url_of(api.kube_proxy.server).address):

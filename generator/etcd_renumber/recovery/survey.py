@@ -8,7 +8,8 @@ from dataclasses import replace
 
 from etcd_renumber.inputs.collect import CONNECTIONS, THIS_MACHINE, collect_at_new_address
 from etcd_renumber.inputs.discovery import as_same_user
-from etcd_renumber.model.addresses import Address
+from etcd_renumber.manifests.apiserver import servers_in_flags
+from etcd_renumber.model.addresses import Address, is_loopback, url_of
 from etcd_renumber.model.mapping_types import NODE_NAME
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import same_host_part
@@ -28,12 +29,14 @@ def survey_cluster(targets: Sequence[str], chosen: Iterable[Address] = ()) -> tu
     """Return the cluster of these hosts, and the problems of those that were not reached. Raises Refused."""
     hosts, unreached = _collect_hosts(targets)
     survey = replace(_cluster_of(hosts, unreached), chosen=frozenset(chosen))
+    if not survey.members:
+        survey = replace(survey, hosts=_sort_hosts([*survey.hosts, _find_first_member(survey, unreached)]))
     # A member that is discovered in the first round may be the first to reach the API, which lists the workers.
     tried: set[str] = set()
     while untried := [node for node in survey.missing if node.name not in tried]:
         tried |= {node.name for node in untried}
         # A host can be discovered twice: as a member, and as a Node of another name.
-        by_node = {host.about.node_name: host for host in (*_find_missing_nodes(survey, untried), *survey.hosts)}
+        by_node = {host.identity: host for host in (*_find_missing_nodes(survey, untried), *survey.hosts)}
         survey = replace(survey, hosts=_sort_hosts(by_node.values()))
     return survey, unreached
 
@@ -71,33 +74,33 @@ def _collect_hosts(targets: Sequence[str], with_references: bool = False) -> tup
 
 def _cluster_of(hosts: list[SurveyedHost], unreached: list[Problem]) -> RecoverySurvey:
     """Return the hosts as one cluster. This machine is left out if the user has named another cluster."""
-    if named := [host for host in hosts if host.target != THIS_MACHINE and host.about.state.cluster_ca]:
-        ca = named[0].about.state.cluster_ca
-        hosts = [host for host in hosts if host.target != THIS_MACHINE or host.about.state.cluster_ca == ca]
+    remote = (host for host in _sort_hosts(hosts) if host.target != THIS_MACHINE)
+    if named := [host for host in remote if host.about.state.cluster_ca or host.about.state.etcd_ca]:
+        hosts = [host for host in hosts if host.target != THIS_MACHINE or host.belongs_to(named[0])]
     problems = [problem for host in hosts for problem in _check_support(host)]
-    members = [host for host in hosts if host.is_member]
-    if not members and not problems and not unreached:
+    control_plane = [host for host in hosts if host.roles.control_plane]
+    if not control_plane and not problems and not unreached:
         message = f"there is no control plane node among these hosts: {', '.join(host.name for host in hosts)}"
         problems.append(Problem(message, hint=NO_MEMBER_HINT, code="no-control-plane-node"))
-    if problems or not members:
+    if problems or not control_plane:
         raise Refused(*unreached, *problems)
 
-    return RecoverySurvey(_sort_hosts(_distinct_hosts(hosts, members[0])))
+    return RecoverySurvey(_sort_hosts(_distinct_hosts(hosts, control_plane[0])))
 
 
-def _distinct_hosts(hosts: list[SurveyedHost], member: SurveyedHost) -> list[SurveyedHost]:
-    """Return one host for each Node. Raises Refused for a copy of a node, or for another CA than that of `member`."""
+def _distinct_hosts(hosts: list[SurveyedHost], reference: SurveyedHost) -> list[SurveyedHost]:
+    """Return each host once. Raises Refused for a copy of a host, or for another CA than that of `reference`."""
     survey = RecoverySurvey(_sort_hosts(hosts))
     problems = []
     distinct: dict[str, SurveyedHost] = {}
     for host in hosts:
-        first = distinct.setdefault(host.about.node_name, host)
-        if host.about.state.cluster_ca != member.about.state.cluster_ca:
-            message = f"{host.name} has another Kubernetes CA than {member.name}"
+        first = distinct.setdefault(host.identity, host)
+        if not host.belongs_to(reference):
+            message = f"{host.name} has another {'Kubernetes' if host.roles.node else 'etcd'} CA than {reference.name}"
             hint = "check its address. If `kubeadm init` has created a new CA, this node must be reset and joined again"
             problems.append(Problem(message, host.place, host.name, hint, code="host-of-other-cluster"))
         elif survey.interfaces_of(first) != survey.interfaces_of(host):
-            message = f"{host.place} and {first.place} both have the certificate of the Node {host.about.node_name}"
+            message = f"{host.place} and {first.place} both have the certificate of {host.identity}"
             hint = "one host is a copy of the other. Switch the copy off, and remove its --host"
             problems.append(Problem(message, host.place, host.name, hint, code="node-on-two-hosts"))
     if problems:
@@ -110,20 +113,36 @@ def _check_support(host: SurveyedHost) -> Iterator[Problem]:
     if procedure := VENDOR_PROCEDURES.get(about.state.distribution):
         message = f"{host.place} runs {about.state.distribution}, which is not supported"
         yield Problem(message, hint=f"follow the vendor's procedure. See {procedure}", code="unsupported-distribution")
-    elif about.role == "etcd" or (about.role == "control-plane" and not host.is_member):
-        message = f"etcd and kube-apiserver are not both on {host.place}. `recover` cannot repair external etcd"
-        hint = "use `etcd-renumber reconnect`, and then `method: bridge`"
+    elif about.role in ("etcd", "control-plane") and not host.is_member and not _has_remote_etcd(host):
+        message = f"etcd seems to run on {host.place}, but no static pod or etcd.service has its settings"
+        hint = "`recover` cannot repair an etcd that is started in another way, or a local proxy for etcd"
         yield Problem(message, hint=hint, code="recovery-with-external-etcd")
     elif failed := find_failed_identity_queries(host):
         yield from failed
-    elif not about.state.cluster_ca or not about.node_name:
+    elif host.roles.node and not (about.state.cluster_ca and about.node_name):
         message = f"{host.place} is not a node of a kubeadm cluster: /etc/kubernetes/pki/ca.crt does not exist"
         yield Problem(message, hint=NO_MEMBER_HINT, code="not-a-node")
 
 
+def _has_remote_etcd(host: SurveyedHost) -> bool:
+    return any(not is_loopback(url_of(server).host) for server in servers_in_flags(host.api_flags))
+
+
 def _sort_hosts(hosts: Iterable[SurveyedHost]) -> tuple[SurveyedHost, ...]:
-    """Return the members and then the workers, each sorted by name."""
-    return tuple(sorted(hosts, key=lambda host: (not host.is_member, host.name)))
+    """Return the control plane nodes, the other members and the workers, each sorted by name."""
+    return tuple(sorted(hosts, key=lambda host: (not host.roles.control_plane, not host.is_member, host.name)))
+
+
+def _find_first_member(survey: RecoverySurvey, unreached: Sequence[Problem]) -> SurveyedHost:
+    """Return a member at a likely address for an entry of --etcd-servers. It lists the others. Raises Refused."""
+    listed = dict.fromkeys(address for host in survey.control_plane for address in host.remote_etcd_addresses)
+    for address in listed:
+        for location in filter(None, (same_host_part(survey, address), address)):
+            if (host := _collect_node_at(survey, location)) and host.is_member:
+                return host
+    message = f"etcd does not run on {survey.control_plane[0].name}, and none of its members was found"
+    hint = "add --host USER@NEW-ADDRESS for each host of etcd"
+    raise Refused(*unreached, Problem(message, hint=hint, code="no-member-found"))
 
 
 def _find_missing_nodes(survey: RecoverySurvey, nodes: Sequence[MissingNode]) -> list[SurveyedHost]:
@@ -148,8 +167,7 @@ def _collect_node_at(survey: RecoverySurvey, location: Address | str, is_probe: 
         host = SurveyedHost(target, collect_at_new_address(target, is_probe=is_probe))
     except Refused:
         return None
-    has_same_ca = host.about.state.cluster_ca == survey.members[0].about.state.cluster_ca
-    return host if has_same_ca and not any(_check_support(host)) else None
+    return host if host.belongs_to(survey.control_plane[0]) and not any(_check_support(host)) else None
 
 
 def _likely_locations(survey: RecoverySurvey, node: MissingNode) -> list[Address | str]:

@@ -138,10 +138,14 @@ def _has_ended(recovery: Recovery) -> bool:
 
 def _why_outdated(mapping: Mapping, survey: RecoverySurvey, api_address: Address | None) -> str:
     """Return why a recovery with this mapping cannot be continued, or an empty string."""
-    new_addresses = {member.name: member.new for member in mapping.members}
+    new_addresses = {server.name: server.new for server in mapping.servers}
     for member in survey.members:
         if member.name not in new_addresses:
             return f"it lacks the member {member.name}"
+    # Without the API, the recovery may be waiting for exactly this node.
+    for host in survey.control_plane if survey.api.nodes is None else ():
+        if host.name not in new_addresses:
+            return f"it lacks the control plane node {host.name}"
     new_addresses |= {worker.name: worker.new for worker in mapping.workers if worker.new}
     for host in survey.hosts:
         if host.name not in new_addresses:
@@ -161,6 +165,6 @@ def _leads_to_api_address(mapping: Mapping, survey: RecoverySurvey, api_address:
     """Return whether the mapping moves the API to this address, or the API already has it."""
     if mapping.api_address:
         return mapping.api_address.new == api_address
-    nodes: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    nodes: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     node_addresses = {address for node in nodes for address in (node.old, node.new, *node.earlier) if address}
     return find_api_address_move(survey, node_addresses, api_address) is None

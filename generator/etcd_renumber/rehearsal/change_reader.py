@@ -44,4 +44,8 @@ def open_for_rehearsal(folder: Path) -> Change:
     if change.method.recovers:
         hint = "read RUNBOOK.md, and run `etcd-renumber review`. A recovery keeps a copy of every file that it changes"
         raise Refused(Problem("a recovery cannot be rehearsed", str(folder), hint=hint, code="recovery-not-rehearsed"))
+    if change.topology.moves_cluster and not change.topology.is_stacked:
+        fact = "a move of the whole cluster can be rehearsed only if etcd runs on exactly the control plane nodes"
+        hint = "read RUNBOOK.md, run `etcd-renumber review`, and try the move on a test cluster of your own"
+        raise Refused(Problem(fact, str(folder), hint=hint, code="roles-not-rehearsed"))
     return change

@@ -17,8 +17,9 @@ def render(change: Change) -> dict[str, str]:
     mapping = change.cluster.mapping
     reconnect = {"reconnect.sh": render_reconnect_sh(change.reconnect)} if change.reconnect else {}
     files = {"change.json": change.json, **reconnect}
-    for member in mapping.members:
-        files |= _folder(f"hosts/{member.name}", member_files(change, member) | reconnect)
+    for server in mapping.servers:
+        scripts = reconnect if change.roles_of(server.name).member else {}
+        files |= _folder(f"hosts/{server.name}", member_files(change, server) | scripts)
     files["hosts/diff.txt"] = _differences(change, files)
     if mapping.workers:
         files |= _folder("workers", worker_files(change))
@@ -41,8 +42,8 @@ def _folder(name: str, files: dict[str, str]) -> dict[str, str]:
 
 
 def _differences(change: Change, files: dict[str, str]) -> str:
-    """Return how each member's runbook differs from that of the first member."""
-    first, *others = (f"hosts/{member.name}" for member in change.cluster.mapping.members)
+    """Return how each server's runbook differs from that of the first member."""
+    first, *others = (f"hosts/{server.name}" for server in change.cluster.mapping.servers)
     text = f"# How each runbook.sh differs from {first}/runbook.sh\n"
     for other in others:
         text += diff("runbook.sh", files[f"{first}/runbook.sh"], files[f"{other}/runbook.sh"], first, other, context=0)

@@ -1,4 +1,4 @@
-"""The values for the templates in runbook/node/, which members and workers share in a move of the whole cluster."""
+"""The values for the templates in runbook/node/, which servers and workers share in a move of the whole cluster."""
 
 from __future__ import annotations
 
@@ -22,21 +22,27 @@ from etcd_renumber.plugins.registry import PLUGINS, PLUGINS_BY_LABEL, PLUGINS_BY
 from etcd_renumber.render.bash import Code
 from etcd_renumber.render.references import accepted_ids
 
-# The columns of the workers' table. A worker's runbook has them as variables, and a member's as literal words.
+# The columns of the workers' table. A worker's runbook has them as variables, and a server's as literal words.
 NETWORK_COLUMNS = ("old_cidr", "new_cidr", "old_interface", "new_interface", "old_gateway", "new_gateway")
 
 
 def member_values(change: Change, name: str) -> dict[str, object]:
-    """Return the values for one member."""
+    """Return the values for one server."""
     node = change.cluster.nodes[name]
     network = dict(zip(NETWORK_COLUMNS, _network_of(node), strict=True))
-    return {"is_member": True, "old": node.old, "new": node.new, **network, **_shared_values(change, [node])}
+    return {
+        "is_first_control_plane": name == change.control_plane[0],
+        "old": node.old,
+        "new": node.new,
+        **network,
+        **_shared_values(change, [node]),
+    }
 
 
 def worker_values(change: Change) -> dict[str, object]:
     """Return the values for all workers. A condition such as `moves` is true if it applies to any of them."""
     variables = {name: Code(f'"${name.upper()}"') for name in ("old", "new", *NETWORK_COLUMNS)}
-    return {"is_member": False, **variables, **_shared_values(change, workers_of(change))}
+    return {"is_first_control_plane": False, **variables, **_shared_values(change, workers_of(change))}
 
 
 def workers_of(change: Change) -> list[Node]:
@@ -60,11 +66,13 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
 
     mapping = change.cluster.mapping
     addons = change.cluster.addons
-    hosts: tuple[Member | Worker, ...] = (*mapping.members, *mapping.workers)
+    hooks = PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup)
+    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     return {
         "moves": any(node.moves for node in nodes),
         "gains_address": any(node.gains_address for node in nodes),
         "loses_address": any(node.loses_address for node in nodes),
+        "control_plane": change.control_plane,
         "files_of": files_of,
         "balancer_files": files_of(*BALANCER_KINDS),
         "vip_files": files_of(*VIP_KINDS),
@@ -79,7 +87,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "application_checks": application_checks(change.cluster.mapping),
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
-        "hooks": PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup),
+        "hooks": hooks if any(node.is_kubernetes_node for node in nodes) else {},
         # A recovery is rendered while the API is down, so it must work with every plugin.
         "hooks_of_all_plugins": [plugin.functions(PluginSetup()) for plugin in PLUGINS],
         "plugin_labels": list(PLUGINS_BY_LABEL),

@@ -37,11 +37,14 @@ IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[
 def render_page(change: Change, files: dict[str, str]) -> str:
     """Return the Markdown. `files` are the other rendered files, for their checksums and their phases."""
     mapping = change.cluster.mapping
-    moving = [member for member in mapping.members if not member.stays]
+    moving = [server for server in mapping.servers if not server.stays]
     example = (moving or mapping.members)[0]
-    layout = change.member_plans[example.name].layout
+    layout = change.server_plans[example.name].layout
     manifests = [manifest for files_of_member in change.manifests.values() for manifest in files_of_member]
-    masked = [manifest for member_plan in change.member_plans.values() for manifest in member_plan.masked_manifests]
+    masked = [manifest for server_plan in change.server_plans.values() for manifest in server_plan.masked_manifests]
+    certificates = [
+        paths for host in moving or [example] for paths in change.server_plans[host.name].layout.certificates
+    ]
     durations = _durations(change)
     steps: dict[str, list[int]] = {}
     for line in change.order:
@@ -63,7 +66,7 @@ def render_page(change: Change, files: dict[str, str]) -> str:
             manifests=sorted({escape_text(path_of(manifest)) for manifest in manifests if manifest.changes}),
             masked=sorted({escape_text(path_of(manifest)) for manifest in masked}),
             placeholder=change.secret_placeholder,
-            certificates=sorted({escape_text(paths.certificate) for paths in layout.certificates}),
+            certificates=sorted({escape_text(paths.certificate) for paths in certificates}),
             images=[escape_text(image) for image in _images(change)],
             servers=[escape_text(server) for server in _servers(change)],
             manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
@@ -131,7 +134,7 @@ def _endpoint_names(change: Change) -> list[str]:
 def _stranded_endpoints(change: Change) -> list[Address]:
     """Return the kubeconfigs' servers that do not move, although they are in a network that all members leave."""
     mapping = change.cluster.mapping
-    planned = {*mapping.all_moves(), *(member.new for member in mapping.members)}
+    planned = {*mapping.all_moves(), *(server.new for server in mapping.servers)}
     others = [address for url in _servers(change) if (address := url_of(url).address) and address not in planned]
     if not others or mapping.recovers or any(member.stays or member.old_stays for member in mapping.members):
         return []
@@ -175,7 +178,7 @@ def _listings(change: Change, files: dict[str, str]) -> list[tuple[str, list[str
     """Return each distinct set of phases: its folder, the other members that have it too, and its lines."""
     distinct: list[tuple[str, list[str], list[str]]] = []
     seen: list[set[str]] = []
-    for member in change.cluster.mapping.members:
+    for member in change.cluster.mapping.servers:
         folder = change.folder_of(member.name)
         text = _phases_in(files[f"{folder}/runbook.sh"])
         functions = _functions(text, member)

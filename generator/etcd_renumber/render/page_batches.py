@@ -30,12 +30,12 @@ def batches_of(change: Change) -> list[Batch]:
 
 def batch_rows(change: Change) -> Iterator[list[str]]:
     """Yield the cells of each row: steps, hosts, description, command and rollback."""
-    members = {member.name for member in change.cluster.mapping.members}
+    servers = change.server_plans.keys()
     steps = {step.name: step for step in change.method.steps(change.topology)}
     for rounds in _stages(change):
-        for has_member, group in groupby(rounds, lambda round_: any(host in members for host in _hosts_in(round_))):
+        for has_server, group in groupby(rounds, lambda round_: any(host in servers for host in _hosts_in(round_))):
             similar = list(group)
-            shown = similar if has_member or len(similar) <= MAX_BATCHES else similar[:1]
+            shown = similar if has_server or len(similar) <= MAX_BATCHES else similar[:1]
             yield from (_row(change, steps[_name(batch)], batch) for round_ in shown for batch in round_)
             if others := similar[len(shown) :]:
                 yield _summary_row(change, steps, others)

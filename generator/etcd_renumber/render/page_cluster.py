@@ -60,7 +60,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     addons = change.cluster.addons
     plugin = PLUGINS_BY_NAME[addons.plugin]
     nodes = list(change.cluster.nodes.values())
-    size = len(mapping.members)
+    size = len(mapping.servers)
     moving = [node for node in nodes if node.moves]
     batches = batches_of(change)
     seconds = {**SECONDS, "move": durations["member"]}
@@ -68,7 +68,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     files, files_left_out = shown_files(change)
     return ClusterMove(
         title=_title(change, moving),
-        subjects=_subjects(change, nodes[:size], nodes[size:]),
+        subjects=_subjects(change),
         nodes=nodes,
         moving=moving,
         leaving=[node for node in nodes if node.loses_address],
@@ -92,15 +92,25 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     )
 
 
+def nodes_by_kind(change: Change) -> dict[str, list[Node]]:
+    """Return the hosts by the noun for their main role."""
+    kinds: dict[str, list[Node]] = {"control plane node": [], "worker": []}
+    for node in change.cluster.nodes.values():
+        roles = change.roles_of(node.name)
+        noun = "control plane node" if roles.control_plane else "worker" if roles.node else "etcd host"
+        kinds.setdefault(noun, []).append(node)
+    return kinds
+
+
 def _title(change: Change, moving: list[Node]) -> str:
     if not moving:
         return "the API"
     return "the nodes" if len(moving) == len(change.cluster.nodes) else "some nodes"
 
 
-def _subjects(change: Change, members: list[Node], workers: list[Node]) -> str:
+def _subjects(change: Change) -> str:
     subjects = []
-    for noun, nodes in (("control plane node", members), ("worker", workers)):
+    for noun, nodes in nodes_by_kind(change).items():
         if count := sum(node.moves for node in nodes):
             subjects.append(f"{count:,} of {len(nodes):,} {noun}{'s' * (len(nodes) > 1)}")
     return join_names([*subjects, *(["the API's endpoint"] if change.cluster.mapping.api_address else [])])

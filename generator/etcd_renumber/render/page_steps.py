@@ -61,5 +61,5 @@ def _address_command(change: Change, line: PlanStep, action: Action) -> str:
 
 def takes_snapshot(change: Change, host: str) -> bool:
     """Return whether this member's `prepare` takes a snapshot."""
-    member = next(member for member in change.cluster.mapping.members if member.name == host)
+    member = next(member for member in change.cluster.mapping.servers if member.name == host)
     return snapshot_hosts(change, member)[:1] == [host]

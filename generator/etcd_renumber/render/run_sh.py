@@ -45,7 +45,6 @@ def manual_phase_names() -> list[str]:
 
 def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     mapping = change.cluster.mapping
-    once = [line.line for line in change.order if change.step(line).hosts == "first member"]
     yield f"readonly CLUSTER={mapping.cluster} CHANGE={mapping.change} DIGEST={change.digest}"
     yield f"readonly MOVES_CLUSTER={'yes' if mapping.moves_cluster else 'no'}"
     yield f"readonly ADDRESS_COMMAND={shlex.quote(mapping.address_command or '')}"
@@ -61,8 +60,8 @@ def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     yield from _array("TIMED_STEPS", _timed_rows(change))
     yield "# NUMBER INSTRUCTION"
     yield from _array("UNDO_STEPS", _undo_rows(change, files) if mapping.moves_cluster else ())
-    yield "# The steps that run once per cluster."
-    yield f"readonly FIRST_MEMBER_STEPS={shlex.quote(' '.join(map(str, once)))}"
+    yield "# NUMBER HOST...: a step that runs once per cluster, and the hosts that can run it."
+    yield from _array("SINGLE_STEPS", _single_step_rows(change))
     yield from _array("MANUAL_PHASES", manual_phase_names())
 
 
@@ -84,6 +83,9 @@ def _host_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
         targets = ssh_targets(member.ssh, str(member.old), str(member.new), member.old_stays)
         yield row(member.name, f"hosts/{member.name}", manifest, checksums, member.old, member.new, *targets)
     # A host without etcd has no manifest to identify it. A worker has addresses only if the whole cluster moves.
+    for node in mapping.control_plane:
+        targets = ssh_targets(node.ssh, str(node.old), str(node.new), node.old_stays)
+        yield row(node.name, f"hosts/{node.name}", "- -", node.old, node.new, *targets)
     for worker in mapping.workers:
         if worker.old:
             targets = ssh_targets(worker.ssh, str(worker.old), str(worker.new), worker.old_stays)
@@ -101,6 +103,12 @@ def _step_row(change: Change, line: PlanStep) -> str:
     if line.manual:
         return f"{start} manual {line.phase} {fill(change.step(line).description, change, line.host)}"
     return f"{start} phase {line.phase}"
+
+
+def _single_step_rows(change: Change) -> Iterator[str]:
+    for line in change.order:
+        if line.host in change.server_plans and (hosts := change.candidates_for(change.step(line))):
+            yield f"{line.line} {' '.join(hosts)}"
 
 
 def _timed_rows(change: Change) -> Iterator[str]:

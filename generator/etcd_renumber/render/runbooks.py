@@ -9,6 +9,7 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.method import Phase
+from etcd_renumber.model.roles import WORKER
 from etcd_renumber.render.bash import Code, bash_environment
 from etcd_renumber.render.diffs import diff
 from etcd_renumber.render.library import library_files, release_checksum
@@ -38,7 +39,7 @@ def member_files(change: Change, member: Member) -> dict[str, str]:
         "reviewed.sha256": "".join(f"{sha256(manifest.old)}  {path_of(manifest)}\n" for manifest in manifests),
         **reference_files(change),
         **{f"manifests/{manifest.file}": manifest.new for manifest in changed},
-        **{f"masked/{manifest.file}": manifest.old for manifest in change.member_plans[member.name].masked_manifests},
+        **{f"masked/{manifest.file}": manifest.old for manifest in change.server_plans[member.name].masked_manifests},
         "manifests.diff": "".join(diff(manifest.file, manifest.old, manifest.new) for manifest in reversed(changed)),
     }
 
@@ -90,13 +91,13 @@ def path_of(manifest: Manifest) -> str:
 
 def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> str:
     mapping = change.cluster.mapping
-    member_plan = change.member_plans[member.name]
+    server_plan = change.server_plans[member.name]
     etcd = change.cluster.facts[member.name].etcd
     restores = not change.method.same_cluster
     lines = [line for line in change.order if line.host == member.name]
     own = {line.phase for line in lines}
     planned = {line.phase for line in change.order}
-    once = {phase.name for phase in change.phases_of(member.name) if phase.hosts == "first member"}
+    once = {phase.name for phase in change.phases_of(member.name) if member.name in change.candidates_for(phase)}
     phases = [phase for phase in change.phases_of(member.name) if phase.name in own | (once & planned)]
     endpoint = next((other for other in mapping.members if other.name == mapping.endpoint and other != member), None)
     move = f"keeps {member.old}" if member.stays else f"{member.old} -> {member.new}"
@@ -115,10 +116,11 @@ def _member_runbook(change: Change, member: Member, changed: list[Manifest]) -> 
         standby=[phase.name for phase in phases if phase.name not in own],
         host=member,
         had_new_address=change.cluster.network(member.name).has_new_address,
-        topology=member_plan.topology,
-        layout=member_plan.layout,
+        topology=server_plan.topology,
+        roles=server_plan.topology.roles,
+        layout=server_plan.layout,
         service=etcd.unit.name if etcd and etcd.unit else "",
-        listens_on_loopback=member_plan.layout.listens_on_loopback,
+        listens_on_loopback=server_plan.layout.listens_on_loopback,
         ca_fingerprint=change.ca_fingerprint,
         endpoint=[endpoint.old, endpoint.new] if endpoint and not mapping.moves_cluster else [],
         needs_kubectl=any(phase.needs_kubectl for phase in phases if phase.name in own),
@@ -152,15 +154,16 @@ def _cluster_worker_runbook(change: Change, title: str) -> str:
         skipped_steps=[(name, names) for name, names in skipped.items() if names],
         phases=[(step, _description(change, SEVERAL_HOSTS, step)) for step in steps if isinstance(step, Phase)],
         topology=change.topology,
+        roles=WORKER,
         changed_files=[],
-        api_port=change.member_plans[mapping.members[0].name].layout.api_port,
+        api_port=change.server_plans[mapping.members[0].name].layout.api_port,
         **worker_values(change),
     )
 
 
 def _shared_runbook(change: Change, kind: str, first_host: str, title: str, **values: object) -> str:
     """Render the runbook that all workers, or all API servers, share. Their step numbers differ, so it has none."""
-    layout = change.member_plans[change.cluster.mapping.members[0].name].layout
+    layout = change.server_plans[change.cluster.mapping.members[0].name].layout
     ports = [server.port for server in change.api_server_plans.values()]
     phases = [change.step(line) for line in change.order if line.host == first_host]
     return _render(
@@ -201,7 +204,7 @@ def _comment(change: Change, host: str, phase: Phase) -> str:
     numbers = [str(line.line) for line in change.order if (line.host, line.phase) == (host, phase.name)]
     place = f"Step{'s' * (len(numbers) > 1)} {' and '.join(numbers)}."
     if not numbers:
-        place = "Runs here only if --without leaves out all earlier members."
+        place = "Runs here only if --without leaves out all earlier hosts."
     return f"{place} {_description(change, host, phase)}"
 
 

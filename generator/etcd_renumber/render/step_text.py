@@ -65,7 +65,7 @@ def fill_for_nodes(text: str, change: Change, hosts: Sequence[str], by_name: boo
 def snapshot_hosts(change: Change, member: Member) -> list[str]:
     """Return the hosts that may take this member's snapshot. The first one that is not left out takes it."""
     mapping = change.cluster.mapping
-    if "snapshots" not in change.method.keys or mapping.snapshots == "none" or member.stays:
+    if "snapshots" not in change.method.keys or mapping.snapshots == "none" or member not in mapping.moving_members:
         return []
     if mapping.snapshots == "each":
         return [member.name]
@@ -85,19 +85,22 @@ def _shared_fields(change: Change, nodes: Sequence[Node]) -> dict[str, str]:
         restarted.append("kube-proxy")
     if addons.switches_plugin_early and moves:
         restarted.append("the network plugin")
+    roles = change.roles_of(nodes[0].name)
+    services = {"etcd": roles.member, "the Kubernetes control plane": roles.control_plane, "kubelet": roles.node}
+    switches = f"Restarts {join_names(restarted)} with the new addresses. Workload pods keep running."
     return {
-        "services": "etcd, the Kubernetes control plane and kubelet",
-        "switched": join_names(restarted),
+        "services": join_names([name for name, runs in services.items() if runs]),
+        "switches": switches if roles.node else "Updates /etc/hosts and etcd's backup scripts. Nothing restarts.",
         "endpoint_programs": join_names([driver.title for driver in drivers_of(kinds)]),
         "new_vip": f" The VIP {moves_vip.new} comes up beside the old one." if moves_vip else "",
         "old_vip": f" Clients of the VIP {moves_vip.old} are cut off." if moves_vip else "",
         "confirms_removal": CONFIRMS_REMOVAL if change.topology.automates_network else "",
-        "late_plugin": ", restarts the network plugin" if restarts_late else "",
+        "late_plugin": ", restarts the network plugin" if restarts_late and roles.node else "",
     }
 
 
 def _own_fields(change: Change, node: Node) -> dict[str, str]:
-    api_address = change.cluster.mapping.api_address
+    api_address = change.cluster.mapping.api_address if change.roles_of(node.name).control_plane else None
     new_names = [*([node.new] if node.moves else []), *([api_address.new] if api_address else [])]
     return {
         "host": node.name,

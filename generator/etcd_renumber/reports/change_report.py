@@ -14,7 +14,7 @@ from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
 from etcd_renumber.model.checksums import digest_of
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.run import RegisteredMember, Run
-from etcd_renumber.planning.change_json import non_member_hosts_of, read_change
+from etcd_renumber.planning.change_json import non_member_hosts_of, read_change, servers_in
 from etcd_renumber.render.environment import environment
 from etcd_renumber.render.markdown import escape_text
 from etcd_renumber.reports.command_audit import audit_commands
@@ -61,10 +61,10 @@ def audit_change(folder: Path) -> ChangeAudit:
     if change is None:
         raise Refused(*problems)
     digest = digest_of(change_json)
-    members = [member["name"] for member in change["members"]]
-    hosts = [*members, *non_member_hosts_of(change)]
+    servers = [server["name"] for server in servers_in(change)]
+    hosts = [*servers, *non_member_hosts_of(change)]
     evidence = read_evidence(folder, digest, hosts)
-    host_checksums = {name: folder_sha256(folder / "hosts" / name) for name in members}
+    host_checksums = {name: folder_sha256(folder / "hosts" / name) for name in servers}
     is_exact, command_problems = audit_commands(change_json, digest, read_commands(folder, digest, hosts))
     problems = [*audit_evidence(change, evidence, host_checksums), *command_problems]
     run = build_change_run(change, evidence, folder_sha256(folder), problems)
@@ -149,11 +149,11 @@ def _member_rows(run: Run) -> Iterator[list[object]]:
 
 
 def _other_address_rows(change: dict[str, Any]) -> Iterator[list[object]]:
-    """Yield a row for each worker of a move of the whole cluster, and one for the API's own address."""
+    """Yield a row for each node without etcd in a move of the whole cluster, and one for the API's own address."""
     mapping = change["mapping"]
-    for worker in mapping.get("workers", []):
-        if worker.get("old"):
-            yield [worker["name"], worker["old"], "unchanged" if worker.get("stays") else worker.get("new", "?")]
+    for node in (*mapping.get("control_plane", []), *mapping.get("workers", [])):
+        if node.get("old"):
+            yield [node["name"], node["old"], "unchanged" if node.get("stays") else node.get("new", "?")]
     if isinstance(api := mapping.get("api_address"), dict):
         yield ["the API's address", api.get("old", "?"), api.get("new", "?")]
 

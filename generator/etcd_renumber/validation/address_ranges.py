@@ -130,7 +130,7 @@ def _check_virtual_ips(cluster: Cluster) -> Iterator[Problem]:
 
     The prefix length is unknown, so the nearest member address decides.
     """
-    members = cluster.mapping.members
+    members = cluster.mapping.servers
     before = [member.old for member in members]
     after = [*(member.new for member in members), *(member.old for member in members if member.old_stays)]
     positions: dict[Address, list[FilePosition]] = {}

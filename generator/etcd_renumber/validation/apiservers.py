@@ -34,7 +34,9 @@ def check_apiservers(cluster: Cluster) -> Iterator[Problem]:
     """Yield the problems of `apiservers`, in the order of the mapping."""
     mapping = cluster.mapping
     if mapping.apiservers is None:
-        yield from _check_undeclared_apiservers(cluster)
+        # A move of the whole cluster compares the mapping with the Nodes instead.
+        if not mapping.moves_cluster:
+            yield from _check_undeclared_apiservers(cluster)
         return
     place = mapping.places.get("apiservers", "")
     if mapping.apiservers and not METHODS[mapping.method].needs_quorum:

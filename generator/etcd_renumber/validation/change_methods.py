@@ -35,7 +35,7 @@ def check_availability(cluster: Cluster) -> Iterator[Problem]:
             "`workers`. To move a VIP or a load balancer, add `api_address: {old: ADDRESS, new: ADDRESS}`",
             code="nothing-to-change",
         )
-    if mapping.moves() and METHODS[mapping.method].keeps_quorum:
+    if mapping.moving_members and METHODS[mapping.method].keeps_quorum:
         yield from _check_fault_tolerance(cluster)
         yield from _check_routes_between_networks(cluster)
 

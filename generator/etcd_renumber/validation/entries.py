@@ -17,7 +17,7 @@ RECOVER = "`etcd-renumber recover`"
 
 @dataclass(frozen=True)
 class AddressEntry:
-    """A member, a worker or the API's address. `key` is its dotted key in the mapping, such as `workers.2`."""
+    """A server, a worker or the API's address. `key` is its dotted key in the mapping, such as `workers.2`."""
 
     key: str
     name: str
@@ -31,12 +31,16 @@ class AddressEntry:
         return self.key == API_KEY
 
 
+def hosts_by_key(mapping: Mapping) -> dict[str, Sequence[Member | Worker]]:
+    """Return the servers and the workers by the key that lists them."""
+    return {"members": mapping.members, "control_plane": mapping.control_plane, "workers": mapping.workers}
+
+
 def entries_of(mapping: Mapping) -> list[AddressEntry]:
-    """Return the members, the workers that have addresses, and the API's address."""
-    lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
+    """Return the servers, the workers that have addresses, and the API's address."""
     entries = [
         AddressEntry(f"{kind}.{number}", host.name, host.old, host.new, host.stays)
-        for kind, hosts in lists.items()
+        for kind, hosts in hosts_by_key(mapping).items()
         for number, host in enumerate(hosts)
         if host.old and host.new
     ]

@@ -320,7 +320,7 @@ def _check_systemd_service(cluster: Cluster, member: Member, etcd: Etcd, place: 
             f"etcd on {member.name} is a systemd service ({unit.name}), but `addresses: replace` requires a static pod"
         )
         yield Problem(fact, place, "addresses", hint, code="replace-needs-static-pod")
-    if not cluster.facts[member.name].manifests:
+    if not cluster.facts[member.name].manifests and not mapping.moves_cluster:
         fact = (
             f"the facts of {member.name} contain no static pod, so Kubernetes is neither changed nor checked on this "
             "host"

@@ -26,8 +26,8 @@ KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 
 
 def check_hosts(cluster: Cluster) -> Iterator[Problem]:
-    """Yield the problems of the members' hosts. A member without a host.txt is skipped."""
-    collected = [(member, cluster.facts[member.name].about) for member in cluster.mapping.members]
+    """Yield the problems of the servers. A host without a host.txt is skipped."""
+    collected = [(member, cluster.facts[member.name].about) for member in cluster.mapping.servers]
     hosts = [(member, about) for member, about in collected if about]
     # A move of the whole cluster has the facts of every node, and its own rules for these.
     if not cluster.mapping.moves_cluster:

@@ -44,7 +44,7 @@ def check_kept_values(cluster: Cluster) -> Iterator[Problem]:
 
 def check_secrets(cluster: Cluster) -> Iterator[Problem]:
     """Yield a problem for each file with a secret. Only a move of the whole cluster masks it."""
-    for member in cluster.mapping.members:
+    for member in cluster.mapping.servers:
         facts = cluster.facts[member.name]
         for file, text in {**facts.unit_files, **facts.manifests}.items():
             if not secrets_in(text):
@@ -90,7 +90,7 @@ def check_rewrite(cluster: Cluster) -> Iterator[Problem]:
     needs_quorum = METHODS[cluster.mapping.method].needs_quorum
     moved: list[Problem] = []
     is_verified = True
-    for member in cluster.mapping.members:
+    for member in cluster.mapping.servers:
         facts = cluster.facts[member.name]
         try:
             manifests = rewrite_host_files(facts, member, moves)

@@ -15,6 +15,7 @@ from etcd_renumber.model.change import Cluster, Facts
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem, Severity
+from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.validation.entries import RECOVER
 from etcd_renumber.validation.manifest_files import check_secrets
 
@@ -24,8 +25,8 @@ SERVING_FLAGS = ("tls-cert-file", "tls-private-key-file", "client-ca-file")
 
 
 def check_pods(cluster: Cluster) -> Iterator[Problem]:
-    """Yield the problems of the pods on all members. The pods of a member that keeps its address are not rewritten."""
-    for member in cluster.mapping.members:
+    """Yield the problems of the pods on all servers. The pods of a host that keeps its address are not rewritten."""
+    for member in cluster.mapping.servers:
         if not member.stays:
             yield from _check_serving_certificate(cluster.facts[member.name])
             yield from _check_peer_lists(cluster, member)
@@ -39,7 +40,9 @@ def check_pods(cluster: Cluster) -> Iterator[Problem]:
 
 def _check_missing_pods(cluster: Cluster) -> Iterator[Problem]:
     """Report pods that only some hosts have. The facts may be incomplete, or the hosts may really differ."""
-    pods = {name: _pods_of(facts) for name, facts in cluster.facts.items() if facts.manifests}
+    # A member without kube-apiserver is expected to have other pods than the control plane.
+    compared = control_plane_of(cluster) or list(cluster.facts)
+    pods = {name: _pods_of(cluster.facts[name]) for name in compared if cluster.facts[name].manifests}
     for host, own in pods.items():
         missing = sorted(set().union(*pods.values()) - own - {"etcd"})
         if missing:
@@ -167,7 +170,7 @@ def _check_peer_lists(cluster: Cluster, member: Member) -> Iterator[Problem]:
     The whole list is rewritten when this host moves, although the other hosts move at other times.
     """
     facts = cluster.facts[member.name]
-    others = {other.old for other in cluster.mapping.members if not other.stays and other is not member}
+    others = {other.old for other in cluster.mapping.servers if not other.stays and other is not member}
     for file, text in pod_manifests_of(facts).items():
         if main_command_of(text).program in PROGRAMS:
             continue
@@ -234,10 +237,10 @@ def _check_etcd_servers(cluster: Cluster) -> Iterator[Problem]:
         fact = f"kube-apiserver on {', '.join(several)} has several members in --etcd-servers"
         hint = (
             "this is expected. The whole list is rewritten when the host moves. Until the other members have moved, "
-            "kube-apiserver uses those that already listen on their new address, at first only the local one. If a "
-            "host without a member also runs kube-apiserver, it uses the same addresses, and this change does not "
-            "update it"
+            "kube-apiserver uses those that already listen on their new address, at first only the local one"
         )
+        if not cluster.mapping.moves_cluster:
+            hint += ". If a host without a member also runs kube-apiserver, this change does not update it"
         yield Problem(
             fact, str(cluster.mapping.facts), "etcd-servers", hint, "note", code="etcd-servers-several-members"
         )
@@ -270,7 +273,7 @@ def _check_sni_certificates(cluster: Cluster) -> Iterator[Problem]:
     """Report certificates in --tls-sni-cert-key. The API server chooses one by the name that a client requests."""
     names = [
         member.name
-        for member in cluster.mapping.members
+        for member in cluster.mapping.servers
         if any(
             main_command_of(text).program == API and "tls-sni-cert-key" in program_flags(text)
             for text in cluster.facts[member.name].manifests.values()

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
 from etcd_renumber.model.change import Cluster
-from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.host_layout import api_flags
 from etcd_renumber.planning.nodes import cluster_facts_of, host_facts_of
 from etcd_renumber.validation.address_ranges import check_address_ranges
-from etcd_renumber.validation.entries import AddressEntry, entries_of, format_list, host_facts_path, location_of
+from etcd_renumber.validation.entries import (
+    AddressEntry,
+    entries_of,
+    format_list,
+    host_facts_path,
+    hosts_by_key,
+    location_of,
+)
 from etcd_renumber.validation.hosts import check_node_state
+from etcd_renumber.validation.roles import check_roles
 from etcd_renumber.validation.whole_cluster.config_files import check_cloud_init_hosts_file
 from etcd_renumber.validation.whole_cluster.survey import survey_of
 
@@ -46,8 +53,7 @@ def check_recovery_keys(mapping: Mapping) -> Iterator[Problem]:
 
 def check_earlier_addresses(mapping: Mapping) -> Iterator[Problem]:
     """Yield a problem for each host whose `earlier` addresses nothing would replace."""
-    lists: dict[str, Sequence[Member | Worker]] = {"members": mapping.members, "workers": mapping.workers}
-    for kind, hosts in lists.items():
+    for kind, hosts in hosts_by_key(mapping).items():
         for number, host in enumerate(hosts):
             where = location_of(mapping, f"{kind}.{number}.earlier")
             if host.earlier and not mapping.recovers:
@@ -65,14 +71,11 @@ def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
     """Yield the problems that the facts show."""
     mapping = cluster.mapping
     facts = host_facts_of(cluster)
-    if external := [name for name, member_facts in cluster.facts.items() if not api_flags(member_facts)]:
-        fact = f"a recovery cannot repair external etcd: no kube-apiserver runs on {format_list(external)}"
-        hint = "use `etcd-renumber reconnect`, and then `method: bridge`"
-        yield Problem(fact, *location_of(mapping, "members"), hint, code="recovery-with-external-etcd")
+    yield from check_roles(cluster)
     for entry in (entry for entry in entries_of(mapping) if not entry.is_api):
         about = facts.get(entry.name)
         place = host_facts_path(mapping, entry.name)
-        if about is None or not about.state.cluster_ca:
+        if about is None or not (about.state.cluster_ca if about.is_kubernetes_node else about.state.etcd_ca):
             fact = f"the facts of {entry.name} are missing, or were collected by an older release"
             yield Problem(fact, place, entry.name, RENDER_ONLY_HINT, code="host-facts-incomplete")
             continue
@@ -126,7 +129,7 @@ def _check_reused_addresses(mapping: Mapping) -> Iterator[Problem]:
     entries = entries_of(mapping)
     servers = [entry for entry in entries if not entry.key.startswith("workers.")]
     former_owners = {entry.old: entry.name for entry in servers if not entry.stays}
-    former_owners |= {address: member.name for member in mapping.members for address in member.earlier}
+    former_owners |= {address: member.name for member in mapping.servers for address in member.earlier}
     for entry in servers:
         if former_owners.get(entry.new, entry.name) != entry.name:
             fact = f"{entry.name} now has {entry.new}, which is the old address of {former_owners[entry.new]}"

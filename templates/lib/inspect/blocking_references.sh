@@ -83,7 +83,9 @@ in_connections() {
 # A load balancer skips a backend that is gone, so only a missing new backend is a fault.
 in_load_balancers() {
   local file text former new
+  local -a servers
 
+  mapfile -t servers < <(active_control_plane)
   while IFS= read -r file; do
     text=$(without_comments "$file")
     while read -r former new; do
@@ -92,7 +94,7 @@ in_load_balancers() {
         blocking_reference "balancer:$file" "$file lacks the backend $new"
         break
       fi
-    done <<<"$(address_pairs new "${active_members[@]}")"
+    done <<<"$(address_pairs new "${servers[@]}")"
   done < <(balancer_files)
 }
 

@@ -22,4 +22,4 @@ def test_an_etcd_without_a_ca_is_refused(three_members, flag):
 
 def test_an_empty_client_ca_of_the_api_server_counts_as_not_set(three_members):
     change = from_json(with_empty_flag(three_members.change, "client-ca-file"))
-    assert change.member_plans["master1"].layout == three_members.change.member_plans["master1"].layout
+    assert change.server_plans["master1"].layout == three_members.change.server_plans["master1"].layout

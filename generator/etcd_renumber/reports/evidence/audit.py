@@ -9,6 +9,7 @@ from typing import Any
 
 from etcd_renumber.methods import METHODS
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.change_json import servers_in
 from etcd_renumber.reports.evidence.reader import Evidence, HostEvidence, PhaseRun
 from etcd_renumber.reports.phase_groups import FORMER_REJOIN, MAY_OVERLAP, STOP_A_TIMER
 
@@ -89,7 +90,7 @@ def state_before(host: HostEvidence) -> str:
 def _check_hosts(change: dict[str, Any], evidence: Evidence) -> Iterator[Problem]:
     hosts_with_runs = {host.host for host in evidence.hosts if host.attempts}
     mapping = change["mapping"]
-    for host in [*change["members"], *mapping.get("workers", []), *mapping.get("apiservers", [])]:
+    for host in [*servers_in(change), *mapping.get("workers", []), *mapping.get("apiservers", [])]:
         if host["name"] not in hosts_with_runs:
             fact = f"there is no evidence from {host['name']}"
             yield Problem(fact, hint="run `bash run.sh collect`", code="host-without-evidence")

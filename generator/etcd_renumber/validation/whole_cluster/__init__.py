@@ -8,18 +8,17 @@ from etcd_renumber.methods import METHODS
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
-from etcd_renumber.planning.host_layout import api_flags
 from etcd_renumber.validation.entries import RECOVER, format_list, location_of
+from etcd_renumber.validation.roles import check_roles
 from etcd_renumber.validation.whole_cluster.addons import check_addons
 from etcd_renumber.validation.whole_cluster.api_address import check_api_address
 from etcd_renumber.validation.whole_cluster.config_files import check_config_files
+from etcd_renumber.validation.whole_cluster.external_etcd import check_etcd_clients, check_etcd_hosts
 from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
 from etcd_renumber.validation.whole_cluster.name_servers import check_name_servers
 from etcd_renumber.validation.whole_cluster.nodes import check_nodes
 from etcd_renumber.validation.whole_cluster.references import check_references
 from etcd_renumber.validation.whole_cluster.survey import survey_of
-
-MEMBERS_ONLY_HINT = "change the addresses of the members without these keys, and move the other hosts manually"
 
 
 def check_whole_cluster_keys(mapping: Mapping) -> Iterator[Problem]:
@@ -50,18 +49,14 @@ def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
     mapping = cluster.mapping
     if not mapping.moves_cluster or any(_check_unsupported_keys(mapping)):
         return
-    if external := [name for name, facts in cluster.facts.items() if not api_flags(facts)]:
-        yield Problem(
-            f"{_keys_in_use(mapping)} cannot be used with external etcd: no kube-apiserver runs on "
-            f"{format_list(external)}",
-            *location_of(mapping, "members"),
-            MEMBERS_ONLY_HINT,
-            code="whole-cluster-with-external-etcd",
-        )
+    if problems := list(check_roles(cluster)):
+        yield from problems
         return
     survey = survey_of(cluster)
     for check in (
         check_nodes,
+        check_etcd_clients,
+        check_etcd_hosts,
         check_host_networks,
         check_api_address,
         check_config_files,
@@ -104,9 +99,9 @@ def _check_unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
         )
     if mapping.apiservers is not None:
         yield Problem(
-            f"{keys} cannot be used with `apiservers`, which is for external etcd",
+            f"{keys} cannot be used with `apiservers`, whose hosts keep their addresses",
             *location_of(mapping, "apiservers"),
-            MEMBERS_ONLY_HINT,
+            "list these hosts under `control_plane` instead, with `old:` and `new:`, and collect the facts again",
             code="whole-cluster-with-external-etcd",
         )
 
@@ -115,6 +110,7 @@ def _keys_in_use(mapping: Mapping) -> str:
     """Return the keys that make this a move of the whole cluster."""
     keys = {
         "`networks`": mapping.networks,
+        "`control_plane`": mapping.control_plane,
         "`api_address`": mapping.api_address,
         "`host_network: auto`": mapping.host_network == "auto",
         "addresses of workers": any(worker.old for worker in mapping.workers),

@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.cluster_facts import PodOnNode
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 from etcd_renumber.validation.entries import format_list, host_facts_path
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
@@ -25,7 +26,7 @@ def check_addons(survey: NodeSurvey) -> Iterator[Problem]:
 
 def _api_facts_path(survey: NodeSurvey) -> str:
     """Return a file with the facts from the API."""
-    return host_facts_path(survey.mapping, survey.mapping.members[0].name)
+    return host_facts_path(survey.mapping, control_plane_of(survey.cluster)[0])
 
 
 def _check_cloud_provider(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:

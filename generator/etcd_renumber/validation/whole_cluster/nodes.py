@@ -9,6 +9,7 @@ from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.host_layout import api_flags
 from etcd_renumber.planning.nodes import host_facts_of
+from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.validation.entries import RECOVER, format_list, host_facts_path, location_of
 from etcd_renumber.validation.hosts import is_outdated
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
@@ -42,25 +43,26 @@ def _check_missing_facts(survey: NodeSurvey) -> Iterator[Problem]:
 
 def _check_failed_queries(survey: NodeSurvey) -> Iterator[Problem]:
     """Report API queries that failed. They must not be mistaken for a cluster without a network plugin or workers."""
-    members = [node.name for node, _ in survey.hosts if node.name in survey.cluster.facts]
-    if not members:
+    control_plane = control_plane_of(survey.cluster)
+    names = [node.name for node, _ in survey.hosts if node.name in control_plane]
+    if not names:
         return
     api = survey.api
-    place = host_facts_path(survey.mapping, members[0])
-    hint = f"check that the API works with /etc/kubernetes/admin.conf on a member, then {_collect_hint(survey)}"
+    place = host_facts_path(survey.mapping, names[0])
+    hint = f"check that the API works with /etc/kubernetes/admin.conf there, then {_collect_hint(survey)}"
     needed = {"the Nodes": api.nodes, "the DaemonSets": api.daemon_sets, "kube-proxy's ConfigMap": api.kube_proxy}
     if failed := [name for name, result in needed.items() if result is None]:
-        fact = f"no member could read {', '.join(failed)} from the API when the facts were collected"
-        yield Problem(fact, place, members[0], hint, code="cluster-facts-missing")
+        fact = f"no host could read {', '.join(failed)} from the API when the facts were collected"
+        yield Problem(fact, place, names[0], hint, code="cluster-facts-missing")
     elif not any(node.moves for node in survey.nodes):
         return
     elif api.rook_on_host_network is None:
-        fact = "no member could list the pods, so Rook and pods that use their node's address were not checked"
-        yield Problem(fact, place, members[0], hint, "warning", code="pods-not-checked")
+        fact = "no host could list the pods, so Rook and pods that use their node's address were not checked"
+        yield Problem(fact, place, names[0], hint, "warning", code="pods-not-checked")
     elif api.pods_with_node_address is None:
         fact = "pods that use their node's address were not listed. `collect` skips that query in a large cluster"
         hint = "look for pods that read `status.hostIP`, or `status.podIP` on the host network. Restart them afterwards"
-        yield Problem(fact, place, members[0], hint, "warning", code="pods-not-checked")
+        yield Problem(fact, place, names[0], hint, "warning", code="pods-not-checked")
 
 
 def _check_node_objects(survey: NodeSurvey) -> Iterator[Problem]:
@@ -107,7 +109,7 @@ def _check_worker_facts(survey: NodeSurvey) -> Iterator[Problem]:
         )
     if names := [node.name for node, about in workers if about.role != "worker"]:
         fact = f"these workers run etcd or kube-apiserver: {format_list(names)}"
-        hint = "list each under `members`. A control plane node without etcd is not supported in this kind of change"
+        hint = "list each under `members` if it runs etcd, and otherwise under `control_plane`"
         yield Problem(fact, host_facts_path(mapping, names[0]), names[0], hint, code="worker-is-control-plane")
     if names := [node.name for node, about in workers if is_outdated(about)]:
         fact = f"the facts of {format_list(names)} are more than a day old"
@@ -175,7 +177,7 @@ def _check_listeners(survey: NodeSurvey) -> Iterator[Problem]:
     cluster = survey.cluster
     if names := [
         member.name
-        for member in survey.mapping.members
+        for member in survey.mapping.servers
         if not member.stays
         and address_or_none(api_flags(cluster.facts[member.name]).get("bind-address", "")) == member.old
     ]:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.references import Reference
 from etcd_renumber.planning.references import references_of
+from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey
 
@@ -18,7 +19,7 @@ def check_references(survey: NodeSurvey) -> Iterator[Problem]:
     """Yield what the user must do, what is rewritten, and what could not be searched."""
     mapping = survey.mapping
     references = references_of(survey.cluster)
-    api_facts = host_facts_path(mapping, mapping.members[0].name)
+    api_facts = host_facts_path(mapping, control_plane_of(survey.cluster)[0])
 
     for reference in {(entry.id, entry.address): entry for entry in references.treated_as("manual")}.values():
         place = host_facts_path(mapping, reference.hosts[0]) if reference.hosts else api_facts
