@@ -83,9 +83,9 @@ def test_every_function_of_the_library_is_reachable_from_a_runbook(runbooks: lis
 
 
 def endpoint_hooks() -> set[str]:
-    """Return the functions that `endpoint_hook KIND HOOK` can call."""
+    """Return the functions that `endpoint_hook KIND HOOK` can call, and those that a driver adds to a runbook."""
     hooks = {call.words[2] for file in BASH for call in calls(file) if call.name == "endpoint_hook"}
-    return {driver.function(hook) for driver in ENDPOINT_DRIVERS for hook in hooks}
+    return {driver.function(hook) for driver in ENDPOINT_DRIVERS for hook in (*hooks, *driver.hooks)}
 
 
 def test_no_function_is_defined_twice(runbooks: list[Path]) -> None:
