@@ -53,6 +53,7 @@ def up(
     docker: Annotated[bool, typer.Option(help="Use Docker instead of containerd.")] = False,
     applications: Applications = False,
     network_plugin: Annotated[Path | None, typer.Option(help="An add-on's directory that replaces flannel.")] = None,
+    kube_proxy: Annotated[bool, typer.Option(help="Install kube-proxy. A network plugin may replace it.")] = True,
     addon: Annotated[list[Path] | None, typer.Option(help="A directory with image archives and manifests.")] = None,
     name: Name = "cluster",
 ) -> None:
@@ -67,6 +68,7 @@ def up(
         docker=docker,
         applications=applications,
         network_plugin=str(network_plugin.resolve()) if network_plugin else "",
+        kube_proxy=kube_proxy,
         addons=tuple(str(directory.resolve()) for directory in addon or ()),
         new_vip="192.168.110.5" if endpoint.value in specs.VIP_PORTS else "",
     )

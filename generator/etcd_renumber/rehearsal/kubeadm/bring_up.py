@@ -170,6 +170,8 @@ def _bootstrap(cluster: LabCluster) -> None:
 
     cluster.report(f"{first.name}: kubeadm init")
     options = ["--upload-certs"] if programs.has_dns else ["--upload-certs", "--skip-phases=addon/coredns"]
+    if not spec.kube_proxy:
+        options.append("--skip-phases=addon/kube-proxy")
     cluster.kubeadm("init", cluster[first.name], configs.init(spec, programs.etcd_tag), *options)
     for manifest in programs.addons.manifests:
         # A large CustomResourceDefinition does not fit into the annotation that a client-side apply writes.

@@ -73,6 +73,7 @@ class ClusterSpec:
     `applications` adds MetalLB, an admission webhook, a name server and workloads that depend on the nodes' addresses.
 
     `addons` are directories with image archives and manifests. `network_plugin` is one that replaces flannel.
+    Without `kube_proxy`, that plugin must provide the Services.
 
     `arguments` maps a component ("etcd", "kube-apiserver", "kubelet" and so on) to further flags, without dashes.
     `etcd` is a minor version such as "3.6". `docker` replaces containerd and needs a version before 1.24.
@@ -98,6 +99,7 @@ class ClusterSpec:
     new_vip: str = ""
     applications: bool = False
     network_plugin: str = ""
+    kube_proxy: bool = True
     addons: tuple[str, ...] = ()
 
     @property
