@@ -19,6 +19,7 @@ print_host_facts() {
   record_failure kubeconfigs print_kubeconfig_servers
   record_failure network print_network_files
   print_fact cni "$(optional cni_type)"
+  print_fact vxlan-devices "$(optional vxlan_device_names)"
   if [[ -n $(pid_of kube-proxy) ]]; then
     print_fact kube-proxy-runs true
   fi
@@ -78,6 +79,10 @@ kubelet_version() {
   if command -v kubelet >/dev/null; then
     timeout 5 kubelet --version | cut -d ' ' -f 2
   fi
+}
+
+vxlan_device_names() {
+  ip -o link show type vxlan | awk -F ': ' 'NR <= 20 { print $2 }' | paste -sd ' '
 }
 
 print_addresses() {

@@ -88,6 +88,7 @@ class HostFacts:
     cloud_provider: str = ""  # kubelet's --cloud-provider
     server_tls_bootstrap: bool = False
     cni: str = ""  # the first plugin type in the CNI configuration that the runtime uses, such as "flannel"
+    vxlan_devices: tuple[str, ...] = ()
     runs_kube_proxy: bool = False
     default_routes: tuple[DefaultRoute, ...] = ()  # the preferred one first
     name_servers: tuple[Address, ...] = ()  # without a resolver on a loopback address
@@ -190,6 +191,7 @@ def parse_host_facts(text: str) -> HostFacts:
         cloud_provider=lines.value("cloud-provider"),
         server_tls_bootstrap=lines.value("server-tls-bootstrap") == "true",
         cni=lines.value("cni"),
+        vxlan_devices=tuple(lines.value("vxlan-devices").split()),
         runs_kube_proxy=lines.value("kube-proxy-runs") == "true",
         default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
         name_servers=tuple(dict.fromkeys(server for server in name_servers if not server.is_loopback)),

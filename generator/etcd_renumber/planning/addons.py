@@ -30,6 +30,7 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
     agent = _plugin_agent(api.daemon_sets or (), cni_types)
     plugin = PLUGINS_BY_LABEL[agent.label] if agent else _plugin_by_cni(cni_types)
     devices = {device for about in hosts for _, device in about.interfaces}
+    devices |= {device for about in hosts for device in about.vxlan_devices}
     proxy = next((daemon_set for daemon_set in api.daemon_sets or () if daemon_set.label == KUBE_PROXY), None)
     has_proxy = proxy is not None or (api.daemon_sets is None and any(about.runs_kube_proxy for about in hosts))
     mode = _proxy_mode(api, proxy) if has_proxy else ""
