@@ -53,6 +53,7 @@ from etcd_renumber.recovery.unfinished import (
     not_continued_warning,
     unfinished_error,
 )
+from etcd_renumber.validation.pod_ranges import check_recovered_addresses
 
 SEARCH_PAUSE_SECONDS = (15, 45)
 
@@ -194,6 +195,7 @@ class Verdict:
         if self.session.applied:
             faults = [fault for fault in faults if fault.code not in obstacles.TRANSIENT_CODES]
             self.session.warn(self.session.unfinished_errors)
+            self.session.warn(check_recovered_addresses(survey.api))
         else:
             faults += self.session.unfinished_errors
         return faults

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from datetime import timedelta
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import Any
 
 from etcd_renumber.model.addresses import Address
@@ -80,6 +82,9 @@ class ClusterFacts:
     pods_with_node_address: tuple[PodOnNode, ...] | None = None
     rook_on_host_network: tuple[PodOnNode, ...] | None = None  # Ceph monitors and OSDs
     ovn_central: tuple[PodOnNode, ...] | None = None  # Kube-OVN's databases
+    # The network plugin's ranges for pods, and the parts of them that it has given to nodes.
+    pod_pools: tuple[IPv4Network | IPv6Network, ...] | None = None
+    pod_blocks: tuple[IPv4Network | IPv6Network, ...] | None = None
 
 
 def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
@@ -100,6 +105,8 @@ def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
         pods_with_node_address=_pods(lines, "pod-with-node-address") if has_pods else None,
         rook_on_host_network=_pods(lines, "rook-on-host-network") if has_labelled_pods else None,
         ovn_central=_pods(lines, "ovn-central") if has_labelled_pods else None,
+        pod_pools=_subnets(lines, "pod-pool") if "pod-pools" in checked else None,
+        pod_blocks=_subnets(lines, "pod-block") if "pod-blocks" in checked else None,
     )
 
 
@@ -162,3 +169,11 @@ def _kube_proxy(lines: FactLines) -> KubeProxy:
 def _pods(lines: FactLines, kind: str) -> tuple[PodOnNode, ...]:
     pairs = dict.fromkeys(lines.pairs(kind))
     return tuple(PodOnNode(name, node) for name, node in pairs if NAMESPACED_NAME.fullmatch(name))
+
+
+def _subnets(lines: FactLines, kind: str) -> tuple[IPv4Network | IPv6Network, ...]:
+    subnets = []
+    for text in lines.values(kind):
+        with suppress(ValueError):
+            subnets.append(ip_network(text, strict=False))
+    return tuple(subnets)

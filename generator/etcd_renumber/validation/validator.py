@@ -16,6 +16,7 @@ from etcd_renumber.validation.etcd import check_etcd
 from etcd_renumber.validation.hosts import check_hosts
 from etcd_renumber.validation.kubelet_targets import check_endpoint, check_workers
 from etcd_renumber.validation.manifest_files import check_kept_values, check_rewrite, check_secrets
+from etcd_renumber.validation.pod_ranges import check_pod_ranges
 from etcd_renumber.validation.pods import check_pods
 from etcd_renumber.validation.recovery import check_earlier_addresses, check_recovery_facts, check_recovery_keys
 from etcd_renumber.validation.subnets import check_subnets
@@ -64,6 +65,7 @@ def _check_change(cluster: Cluster) -> list[Problem]:
         *check_etcd(cluster),
         *check_pods(cluster),
         *check_address_ranges(cluster),
+        *check_pod_ranges(cluster),
         *check_kept_values(cluster),
         *check_hosts(cluster),
         *check_peer_certificates(cluster),
