@@ -12,7 +12,7 @@ readonly MOST_NODES_FOR_ALL_PODS=500
 # print_cluster_facts TEMPORARY
 print_cluster_facts() {
   local temporary=$1
-  local version nodes
+  local version nodes daemon_sets
 
   if ! command -v kubectl >/dev/null; then
     not_checked api 'kubectl is not installed.'
@@ -29,7 +29,9 @@ print_cluster_facts() {
 
   nodes=$(print_nodes "$temporary")
   printf '%s\n' "$nodes"
-  print_daemon_sets "$temporary"
+  daemon_sets=$(print_daemon_sets "$temporary")
+  printf '%s\n' "$daemon_sets"
+  print_pod_ranges "$temporary" "$daemon_sets"
   print_kube_proxy "$temporary"
   print_endpoint "$temporary"
   print_cluster_info "$temporary"
@@ -185,6 +187,29 @@ print_daemon_sets() {
     "$pod.containers[*].command" \
     "$pod.containers[*].args" \
     "$pod.containers[*].env[*]")"
+}
+
+# print_pod_ranges TEMPORARY DAEMON_SET_FACTS
+# Prints the pools and the allocated blocks of a network plugin that has its own.
+print_pod_ranges() {
+  local temporary=$1 daemon_set_facts=$2
+  local label kind resource selector paths
+  local -a json_paths
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='
+    {
+      # Examples: 10.0.0.0/8 and ["10.0.1.0/24","fd00::/120"]
+      count = split($0, words, /[][", \t]+/)
+      for (n = 2; n <= count; n++) if (words[n] ~ /^[0-9A-Fa-f.:]+\/[0-9]+$/) print fact, words[n]
+    }'
+
+  while read -r label kind resource selector paths; do
+    if [[ $daemon_set_facts == *$'\t'"$label"$'\n'* ]]; then
+      read -ra json_paths <<<"$paths"
+      query "$temporary" "pod-${kind}s" 30 "BEGIN { fact = \"pod-$kind\" } $filter" \
+        "$resource" --all-namespaces "$selector" "$(columns "${json_paths[@]}")"
+    fi
+  done <<<"$PLUGIN_RANGE_QUERIES"
 }
 
 # print_kube_proxy TEMPORARY

@@ -121,6 +121,7 @@ def with_applications(tmp: Path) -> Change:
     rows = [
         "endpoint Endpoints endpoints shop/database /subsets/0/addresses/0/ip 192.168.100.51 -",
         "coredns ConfigMap configmaps kube-system/coredns /data/Corefile 192.168.100.51 -",
+        "cilium-api-address ConfigMap configmaps a/cilium-config /data/k8s-api-server-urls 192.168.100.10 Helm",
         "metallb-pool IPAddressPool ipaddresspools.metallb.io lb/front /spec/addresses/0 192.168.100.224/28 Helm",
         "service-address Service services shop/front /status/loadBalancer/ingress/0/ip 192.168.100.230 -",
         "volume PersistentVolume persistentvolumes data /spec/nfs/server 192.168.100.51 -",

@@ -34,7 +34,7 @@ from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.model.reference_rules import rules_text
-from etcd_renumber.plugins.registry import PLUGIN_DEVICES, PLUGIN_VARIABLES, PLUGINS_BY_LABEL
+from etcd_renumber.plugins.registry import PLUGIN_DEVICES, PLUGIN_RANGE_QUERIES, PLUGIN_VARIABLES, PLUGINS_BY_LABEL
 
 SCRIPT = "collect.sh"
 CA = "pki/etcd/ca.crt"
@@ -401,5 +401,6 @@ def collect_script_text() -> str:
         f"readonly PLUGIN_LABELS='{' '.join(PLUGINS_BY_LABEL)}'\n"
         f"readonly PLUGIN_DEVICES='{PLUGIN_DEVICES}'\n"
         f"readonly PLUGIN_VARIABLES='{PLUGIN_VARIABLES}'\n"
+        f"readonly PLUGIN_RANGE_QUERIES='{PLUGIN_RANGE_QUERIES}'\n"
     )
     return "\n".join([*map(template, parts), rules, plugins, SCRIPT_END])

@@ -24,9 +24,10 @@ Meaning = Literal["target", "filter", "announced"]
 #   pool      The same for a range of MetalLB.
 #   endpoint  Replaces the address, if the server listens on the new one.
 #   dns       Replaces the address, and restarts CoreDNS.
+#   plugin    Replaces the address, and waits for the network plugin's new pods.
 #   assigned  Has MetalLB give the Service its new address.
 #   pin       Is replaced together with the assigned address.
-Rewrite = Literal["", "entry", "pool", "endpoint", "dns", "assigned", "pin"]
+Rewrite = Literal["", "entry", "pool", "endpoint", "dns", "plugin", "assigned", "pin"]
 
 # The resources of what is not in the API. Their name is a path, and a file's field is the number of the line.
 FILE = "file"
@@ -313,9 +314,34 @@ BGP_PEER = Rule(
     advice="Add the nodes' new addresses as neighbours on the router. Then use addresses of the new subnet here.",
 )
 
+CILIUM_RULES = (
+    Rule(
+        "cilium-api-address",
+        "check-references",
+        PLUGIN,
+        "configmaps|(daemonsets|deployments)[.]apps",
+        ".*/cilium(-config|-envoy|-operator)?",
+        "/data/.*|/spec/template/spec/.*",
+        text='^"kubernetes_service_host"|"(--)?k8s-api-server',
+        rewrite="plugin",
+        advice=f"{REPLACE} If this is a ConfigMap, then restart Cilium's agents and its operator.",
+    ),
+    Rule(
+        "cilium-node-ports",
+        "preflight",
+        PLUGIN,
+        "configmaps",
+        ".*/cilium-config",
+        "/data/nodeport-addresses",
+        meaning="filter",
+        advice=f"{ADD_TO_LIST} Then restart Cilium's agents.",
+    ),
+)
+
 OBJECT_RULES = (
     KUBEADM_CONFIGMAP,
     CALICO_CONFIGMAP,
+    *CILIUM_RULES,
     # The phases close-vip and start-vip remove this address.
     Rule("vip-daemonset", "now", BALANCERS, "daemonsets[.]apps", ".*/.*kube-?vip.*", text='"(vip_)?address"'),
     Rule("kubelet-configmap", "later", OTHER, "configmaps", "kube-system/kubelet-config.*"),

@@ -134,6 +134,11 @@ class Edit:
     new: str
 
     @property
+    def rule(self) -> Rule:
+        """The rule of the reference that it rewrites."""
+        return RULES_BY_NAME[self.rule_name]
+
+    @property
     def arguments(self) -> tuple[str, ...]:
         """The arguments of `edit_object` in the runbook."""
         return (self.action, self.resource, self.name, self.field, self.old, self.new)

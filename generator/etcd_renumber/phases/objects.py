@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases.name_servers import LOAD_COREFILE
+from etcd_renumber.plugins.registry import commands_of_any_plugin
 
 PATCH = Command("patch_object {object_patch}")
 
@@ -26,8 +27,9 @@ def _phase(name: str, description: str, *more_commands: Command) -> Phase:
 WIDEN = _phase("widen-objects", "Adds the new addresses to policies, Services and address pools. The old ones stay.")
 SWITCH = _phase(
     "switch-objects",
-    "Points Endpoints to the new addresses. If it edits CoreDNS's ConfigMap, it also replaces CoreDNS's pods.",
+    "Points Endpoints to the new addresses. If it edits CoreDNS or the network plugin, it also replaces their pods.",
     *LOAD_COREFILE,
+    *commands_of_any_plugin("end_edits"),
 )
 NARROW = _phase(
     "narrow-objects",

@@ -18,7 +18,7 @@ from etcd_renumber.phases.shared_commands import (
     UNMASK_MANIFEST,
     stage_and_install,
 )
-from etcd_renumber.plugins.registry import PLUGINS
+from etcd_renumber.plugins.registry import PLUGINS, commands_of_any_plugin
 
 ORIGINAL = "{originals}DIR/FILE"
 KEEP_ORIGINAL = (
@@ -170,10 +170,14 @@ CLUSTER = Phase(
     template="recovery/cluster",
     hosts="first control plane node",
     needs_kubectl=True,
-    description="Waits for the API, and writes the new addresses into kubeadm's ConfigMaps.",
+    description="Waits for the API, and writes the new addresses into kubeadm's ConfigMaps and the network plugin.",
     rollback="`bash runbook.sh undo cluster`",
-    commands=cluster.REPLACE_CONFIGMAPS,
-    undo_commands=(*cluster.REPLACE_CONFIGMAPS, Command("rm -r {state}/configmaps")),
+    commands=(*cluster.REPLACE_CONFIGMAPS, *commands_of_any_plugin("repair")),
+    undo_commands=(
+        *cluster.REPLACE_CONFIGMAPS,
+        Command("rm -r {state}/configmaps"),
+        *commands_of_any_plugin("undo_repair"),
+    ),
     when=lambda topology: topology.moves_api,
 )
 

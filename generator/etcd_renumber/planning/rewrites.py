@@ -59,7 +59,7 @@ class Rewriter:
         for reference in references:
             if reference.rule.rewrite == "pool" and reference.treatment != "information":
                 self._plan_pool(reference, references)
-            elif reference.treatment == "manual" and reference.rule.rewrite in ("entry", "endpoint", "dns"):
+            elif reference.treatment == "manual" and reference.rule.rewrite in ("entry", "endpoint", "dns", "plugin"):
                 self._plan_field(reference)
         return tuple(dict.fromkeys(self._edits))
 

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from etcd_renumber.model.cluster_facts import DaemonSet
 from etcd_renumber.model.command_pattern import KUBECTL, Command
 from etcd_renumber.model.nodes import PluginSetup
-from etcd_renumber.plugins.record import NetworkPlugin, annotate_node
+from etcd_renumber.plugins.record import NetworkPlugin, RangeQuery, annotate_node
 
 # Calico gives a tunnel device an address only while a pool uses it. Without a tunnel, it routes with BGP.
 MODES_BY_DEVICE = {"wireguard.cali": "WireGuard", "tunl0": "IPIP", "vxlan.calico": "VXLAN", "vxlan-v6.calico": "VXLAN"}
@@ -52,6 +52,10 @@ CALICO = NetworkPlugin(
     labels={"k8s-app=calico-node": "calico"},
     devices=("tunl0", ".*[.]calico", "wireguard[.]cali"),
     variables=("IP6?(_AUTODETECTION_METHOD)?", "CALICO_NETWORKING_BACKEND"),
+    range_queries=(
+        RangeQuery("pool", "ippools.crd.projectcalico.org", (".spec.cidr",)),
+        RangeQuery("block", "blockaffinities.crd.projectcalico.org", (".spec.cidr",)),
+    ),
     hooks={
         "check_node": (),
         "check_cluster": (),

@@ -21,11 +21,26 @@ Hook = Literal[
     "switch",
     "require_paths",
     "release_paths",
+    "begin_edits",
+    "end_edits",
     "references",
     "narrow",
     "undo_narrow",
     "finish",
+    "repair_is_admitted",
+    "repair",
+    "undo_repair",
 ]
+
+
+@dataclass(frozen=True)
+class RangeQuery:
+    """Where `collect` finds the ranges of pods. A node gets its blocks from a pool."""
+
+    kind: Literal["pool", "block"]
+    resource: str
+    fields: tuple[str, ...]  # as JSONPaths
+    selector: str = ""  # a field selector
 
 
 @dataclass(frozen=True)
@@ -42,12 +57,13 @@ class NetworkPlugin:
     # Extended regular expressions for its network devices, and for the variables whose values `collect` may store.
     devices: tuple[str, ...] = ()
     variables: tuple[str, ...] = ()
+    range_queries: tuple[RangeQuery, ...] = ()
     # The functions NAME_HOOK in templates/lib/plugins/NAME.sh, each with the commands that it may run.
     hooks: Mapping[Hook, tuple[Command, ...]] = field(default_factory=dict)
     recovery_commands: tuple[Command, ...] = ()
     undo_recovery_commands: tuple[Command, ...] = ()
     page: str = "any_plugin"  # in templates/pages/runbook/plugins/
-    # Derives the setup from its DaemonSet, and from the names of the nodes' devices that have an address.
+    # Derives the setup from its DaemonSet, and from the nodes' devices that have an address or are VXLAN tunnels.
     read_setup: Callable[[DaemonSet, Collection[str]], PluginSetup] = lambda agent, devices: PluginSetup()
     # Whether the real program has been moved on a cluster with this setup.
     is_tested: Callable[[PluginSetup], bool] = lambda setup: False

@@ -5,18 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.model.command_pattern import Command
+from etcd_renumber.model.nodes import PluginSetup
 from etcd_renumber.model.topology import Condition
 from etcd_renumber.plugins.calico import CALICO
+from etcd_renumber.plugins.cilium import CILIUM
 from etcd_renumber.plugins.flannel import FLANNEL
 from etcd_renumber.plugins.record import Hook, NetworkPlugin
 
-CILIUM = NetworkPlugin(
-    "cilium",
-    title="Cilium",
-    ports="8472/udp (VXLAN) or 6081/udp (Geneve); 4240/tcp (health checks)",
-    labels={"k8s-app=cilium": "cilium-cni"},
-    devices=("cilium_.*",),
-)
 ANTREA = NetworkPlugin(
     "antrea",
     title="Antrea",
@@ -56,6 +51,12 @@ PLUGINS_BY_NAME = {plugin.name: plugin for plugin in PLUGINS}
 PLUGINS_BY_LABEL = {label: plugin for plugin in PLUGINS for label in plugin.labels}
 PLUGIN_DEVICES = "|".join(device for plugin in PLUGINS for device in plugin.devices)
 PLUGIN_VARIABLES = "|".join(variable for plugin in PLUGINS for variable in plugin.variables)
+# Lines of "LABEL KIND RESOURCE SELECTOR FIELD..." for collect.sh.
+PLUGIN_RANGE_QUERIES = "\n".join(
+    " ".join((label, query.kind, query.resource, f"--field-selector={query.selector}", *query.fields))
+    for label, plugin in PLUGINS_BY_LABEL.items()
+    for query in plugin.range_queries
+)
 
 
 def hook_commands(hook: Hook) -> tuple[Command, ...]:
@@ -63,6 +64,16 @@ def hook_commands(hook: Hook) -> tuple[Command, ...]:
     return tuple(
         replace(command, when=_has_plugin(plugin)) for plugin in PLUGINS for command in plugin.hooks.get(hook, ())
     )
+
+
+def commands_of_any_plugin(hook: Hook) -> tuple[Command, ...]:
+    """Return the commands of a hook that also runs in a recovery, which does not know the plugin."""
+    return tuple(command for plugin in PLUGINS for command in plugin.hooks.get(hook, ()))
+
+
+def functions_of_all_plugins(hook: Hook) -> list[str]:
+    """Return the bash functions of such a hook. Each does nothing in a cluster without its plugin."""
+    return [plugin.functions(PluginSetup())[hook] for plugin in PLUGINS if hook in plugin.hooks]
 
 
 def _has_plugin(plugin: NetworkPlugin) -> Condition:

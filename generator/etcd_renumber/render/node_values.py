@@ -17,8 +17,8 @@ from etcd_renumber.model.endpoint_drivers import (
 )
 from etcd_renumber.model.host_facts import Link
 from etcd_renumber.model.mapping import Member, Worker
-from etcd_renumber.model.nodes import Node, PluginSetup
-from etcd_renumber.plugins.registry import PLUGINS, PLUGINS_BY_LABEL, PLUGINS_BY_NAME
+from etcd_renumber.model.nodes import Node
+from etcd_renumber.plugins.registry import PLUGINS_BY_LABEL, PLUGINS_BY_NAME, functions_of_all_plugins
 from etcd_renumber.render.bash import Code
 from etcd_renumber.render.references import accepted_ids
 
@@ -89,7 +89,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
         "hooks": hooks if any(node.is_kubernetes_node for node in nodes) else {},
         # A recovery is rendered while the API is down, so it must work with every plugin.
-        "hooks_of_all_plugins": [plugin.functions(PluginSetup()) for plugin in PLUGINS],
+        "hooks_of_all_plugins": functions_of_all_plugins,
         "plugin_labels": list(PLUGINS_BY_LABEL),
     }
 

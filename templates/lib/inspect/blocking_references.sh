@@ -69,7 +69,7 @@ in_hosts_file() {
 in_connections() {
   local process servers address
 
-  for process in kubelet kube-proxy kube-controller kube-scheduler; do
+  for process in kubelet kube-proxy kube-controller kube-scheduler $(run_hooks api_clients); do
     if ! servers=$(api_connections_of "$process"); then
       blocking_reference connections 'ss has failed, so the connections were not checked'
       return 0

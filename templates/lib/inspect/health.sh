@@ -235,6 +235,7 @@ cluster_faults() {
   node_object_faults || return
   kubelet_faults || return
   pod_network_faults || return
+  run_hooks object_faults
   service_faults || return
   application_faults || return
   if [[ $RECOVERS == yes ]]; then

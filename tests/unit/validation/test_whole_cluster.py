@@ -254,6 +254,7 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "an API address that nothing uses": ("api-address-unused",
         (*ONLY_THE_VIP, key("api_address.old", "192.168.100.7"))),
     "a cloud provider": ("cloud-provider", (fact("cloud-provider|external", "worker1"),)),
+    "a block of pods": ("address-in-pod-block", (fact("checked|pod-blocks"), fact("pod-block|192.168.110.128/26"))),
     "Rook": ("rook-on-host-network", (fact("rook-on-host-network|rook/mon-a|worker1"),)),
     "Kube-OVN": ("kube-ovn-central", (fact("ovn-central|kube-system/ovn-central-0|master2"),)),
     "--bind-address": ("apiserver-binds-old-address", (api_flag("--bind-address=192.168.100.10"),)),
@@ -263,9 +264,15 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
 }  # fmt: skip
 
 REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
-    "Cilium": (
+    "Antrea": (
         "network-plugin-untested",
-        (replaced("app=flannel", "k8s-app=cilium"), replaced("cni|flannel", "cni|cilium-cni"))),
+        (replaced("app=flannel", "component=antrea-agent"), replaced("cni|flannel", "cni|antrea"))),
+    "a pool of pods": (
+        "address-in-pod-pool", (fact("checked|pod-pools"), fact("pod-pool|192.168.0.0/16"), fact("pod-pool|1.2/99"))),
+    "Cilium without its pod ranges": (
+        "pod-ranges-not-checked",
+        (replaced("app=flannel", "k8s-app=cilium"), replaced("cni|flannel", "cni|cilium-cni"),
+         fact("vxlan-devices|cilium_vxlan"))),
     "kube-vip": (
         "kube-vip-untested", (replaced("file|keepalived", "file|kube-vip"), replaced("\nvirtual|", "\nkube-vip|"))),
     "an old flannel": ("flannel-switches-late", (replaced("v0.28.4", "v0.22.0"),)),

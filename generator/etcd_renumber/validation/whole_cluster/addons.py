@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcd_renumber.model.addresses import addresses_in
 from etcd_renumber.model.cluster_facts import PodOnNode
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.references import references_of
 from etcd_renumber.planning.roles import control_plane_of
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 from etcd_renumber.validation.entries import format_list, host_facts_path
@@ -87,6 +88,10 @@ def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
     plugin, setup = PLUGINS_BY_NAME[addons.plugin], addons.plugin_setup
     for warning in plugin.warnings(setup):
         yield replace(warning, place=place)
+    if plugin.range_queries and None in (survey.api.pod_pools, survey.api.pod_blocks):
+        fact = f"the new addresses were not compared with the pod ranges of {plugin.title}, which are not in the facts"
+        hint = "collect the facts again, or check yourself that they do not overlap"
+        yield Problem(fact, place, "", hint, "warning", code="pod-ranges-not-checked")
     if not plugin.is_tested(setup):
         fact = f"the procedure for the network plugin {plugin.describe(setup)} has not been tested on a cluster"
         hint = "try the change on a test cluster with the same plugin first"
@@ -97,15 +102,20 @@ def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
 
 
 def _check_daemon_sets(survey: NodeSurvey) -> Iterator[Problem]:
-    """Report settings such as Cilium's KUBERNETES_SERVICE_HOST."""
+    """Report settings with an old address, such as KUBERNETES_SERVICE_HOST, unless a step rewrites them."""
     for daemon_set in survey.api.daemon_sets or ():
         settings = [*daemon_set.arguments, *(f"{name}={value}" for name, value in daemon_set.variables)]
         stale = [
             setting for setting in settings if any(address in survey.departing for address, _ in addresses_in(setting))
         ]
-        if stale and daemon_set.name != survey.addons.vip_daemon_set:
+        if stale and daemon_set.name != survey.addons.vip_daemon_set and not _is_rewritten(survey, daemon_set.name):
             fact = f"the DaemonSet {daemon_set.name} has an old address in {format_list(stale)}"
             hint = (
                 "no step changes it. Update it, and any Helm values, after `test-paths` and before `check-references`"
             )
             yield Problem(fact, _api_facts_path(survey), "", hint, "warning", code="daemonset-has-old-address")
+
+
+def _is_rewritten(survey: NodeSurvey, daemon_set: str) -> bool:
+    edits = references_of(survey.cluster).edits
+    return any((edit.resource, edit.name) == ("daemonsets.apps", daemon_set) for edit in edits)
