@@ -20,6 +20,9 @@ readonly AWK_READ_KEEPALIVED='
     sub(/[#!\r].*/, "")
     # "@master1 priority 100" applies only to that host.
     sub(/^[ \t]*@[^ \t]*/, "")
+    # A brace needs no space beside it. Examples: "vrrp_instance api{" and "{192.0.2.1}"
+    gsub(/[{]([ \t]|$)|(^|[ \t])[{]/, " { ")
+    gsub(/[}]([ \t]|$)/, " } ")
     code[NR] = $0; key[NR] = $1; value[NR] = $2
     if (depth == 0 && NF > 0 && $1 != "{") { start = NR; inner = "" }
     if (depth == 1 && NF > 0 && $1 != "{") inner = $1
@@ -29,7 +32,7 @@ readonly AWK_READ_KEEPALIVED='
     if (inner == "unicast_peer") is_unicast[start] = 1
     if (inner == "interface") interface_of[start] = $2
     for (i = 1; i <= NF; i++) {
-      if ($i ~ /[{]$/) depth++
+      if ($i == "{") depth++
       if ($i == "}") depth--
       address = tolower($i)
       sub(/\/.*/, "", address)
@@ -87,7 +90,7 @@ keepalived_config() {
         sub(/[ \t]+brd[ \t]+[0-9.]+/, "", text)
       }
       if (key[n] == "vrrp_instance" && stage != "closed") {
-        text = with_value(text, key[n], value[n] "_new")
+        sub(/vrrp_instance[ \t]+("[^"]+|[^ \t\r{"]+)/, "&_new", text)
       }
       print text
       print_missing_source(n)

@@ -193,6 +193,15 @@ vrrp_instance VI_1_new
     assert opened == MULTICAST.replace("# Another service", second + "# Another service")
 
 
+@pytest.mark.parametrize(
+    ("usual", "spelling"), [(" {", "{"), ("api", '"api"'), ("{\n    192.168.100.5\n  }", "{192.168.100.5}")]
+)
+def test_braces_without_spaces_and_quoted_names_are_understood(tmp_path: Path, usual: str, spelling: str) -> None:
+    text = UNICAST.replace("  unicast_src_ip 192.168.100.10\n", "").replace(usual, spelling)
+    second = renumbered(text).replace("api", "api_new").replace("id 51", "id 137\n  unicast_src_ip 192.168.110.10")
+    assert output_of(tmp_path, f"keepalived_config opened {SETTINGS}", text) == f"{text}\n{second}"
+
+
 def test_the_new_instance_ends_under_the_old_name(tmp_path: Path) -> None:
     assert changed_lines(MULTICAST, output_of(tmp_path, f"keepalived_config closed {SETTINGS}", MULTICAST))[1] == [
         'script "curl -k https://192.168.110.5:8443/"',
