@@ -93,7 +93,7 @@ kube_vip_manifest() {
     }
     function next_port(address) {
       match(address, /[0-9]+$/)
-      return substr(address, 1, RSTART - 1) (substr(address, RSTART) + 1)
+      return substr(address, 1, RSTART - 1) (substr(address, RSTART) + port_step)
     }
     function set_prefix(name,  value) {
       value = variable[name]
@@ -101,23 +101,30 @@ kube_vip_manifest() {
       if (sub(/[0-9]+/, prefix, value)) set(name, value)
     }
     # Two pods on the host network cannot declare the same port. A probe must reach its own pod.
-    function set_next_port(name, address,  port, n) {
-      set(name, next_port(address))
-      port = address
-      sub(/.*:/, "", port)
-      for (n = 1; n <= NR; n++) {
-        if (line[n] ~ "[Pp]ort: " port "$") line[n] = next_port(line[n])
+    function with_next_ports(text, own_ports,  done, setting) {
+      # Examples: "containerPort: 2112" and "{port: 2112, path: /metrics}"
+      while (match(text, /(containerPort|hostPort|port): +[0-9]+/)) {
+        done = done substr(text, 1, RSTART - 1)
+        setting = substr(text, RSTART, RLENGTH)
+        text = substr(text, RSTART + RLENGTH)
+        done = done (setting ~ ("Port| (" own_ports ")$") ? next_port(setting) : setting)
       }
+      return done text
+    }
+    function set_next_ports(  metrics, metrics_port, health_port, n) {
+      metrics = variable["prometheus_server"] != "" ? variable["prometheus_server"] : ":2112"
+      metrics_port = substr(metrics, match(metrics, /[0-9]+$/)) + 0
+      health_port = variable["health_check_port"] + 0
+      port_step = health_port == metrics_port + 1 || health_port == metrics_port - 1 ? 2 : 1
+      set("prometheus_server", next_port(metrics))
+      if (health_port) set("health_check_port", next_port(health_port))
+      for (n = 1; n <= NR; n++) line[n] = with_next_ports(line[n], metrics_port "|" health_port)
     }
     function make_second_pod() {
       set(address_variable(), new_vip)
       set("pod", numbered("pod"))
       set("vip_leasename", numbered("vip_leasename", "plndr-cp-lock"))
-      metrics = variable["prometheus_server"]
-      set_next_port("prometheus_server", metrics != "" ? metrics : ":2112")
-      if (variable["health_check_port"] + 0) {
-        set_next_port("health_check_port", variable["health_check_port"])
-      }
+      set_next_ports()
       if (is_on("svc_enable")) set("svc_enable", "false")
       if (variable["vip_interface"] == old_interface) set("vip_interface", new_interface)
       set_prefix("vip_cidr")

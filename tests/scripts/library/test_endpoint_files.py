@@ -324,6 +324,18 @@ def test_the_second_kube_vip_declares_its_own_port(tmp_path: Path) -> None:
     assert pod["spec"]["containers"][0]["ports"] == [{"containerPort": 2113}]
 
 
+def test_no_port_of_the_second_kube_vip_collides(tmp_path: Path) -> None:
+    settings = """    - name: health_check_port
+      value: "2113"
+    ports: [{containerPort: 2112, hostPort: 2112}]  # metrics
+    livenessProbe: {tcpSocket: {port: 2113}}
+    startupProbe: {tcpSocket: {port: 6443}}
+"""
+    text = KUBE_VIP.replace("    image:", f"{settings}    image:")
+    second = output_of(tmp_path, f"kube_vip_manifest second {SETTINGS}", text)
+    assert settings.replace("2112", "2114").replace("2113", "2115") in second and '":2114"' in second
+
+
 def test_the_router_id_is_free_on_every_node(tmp_path: Path) -> None:
     cluster = plan_complete_move(tmp_path).cluster
     first = new_vip_of(cluster)
