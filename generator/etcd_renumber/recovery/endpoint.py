@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.mapping import ApiAddress
@@ -42,6 +42,16 @@ def find_api_address_move(
         hint = f"add {OPTION} with its new address. If it still works, add {OPTION} {old}"
         raise Refused(Problem(message, hint=hint, code="api-address-unknown"))
     return None
+
+
+def check_other_vips(survey: RecoverySurvey, api: ApiAddress | None) -> Iterator[Problem]:
+    """Warn about each VIP that stays in the network which the nodes have left."""
+    paths = {vip: path for host in survey.hosts for vip, path in host.about.vips}
+    for vip, path in paths.items():
+        if not (api and vip in (api.old, api.new)) and same_host_part(survey, vip):
+            message = f"the VIP {vip} in {path} stays, but seems to be in the network that the nodes have left"
+            hint = "a recovery moves only the API's VIP. Afterwards, change this one on each node, and tell its clients"
+            yield Problem(message, hint=hint, severity="warning", code="vip-left-behind")
 
 
 def _could_be_new_address(survey: RecoverySurvey, address: Address) -> bool:

@@ -12,6 +12,7 @@ from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.host_layout import service_address_of
 from etcd_renumber.recovery.addresses import node_ips, possible_former_addresses
 from etcd_renumber.recovery.diagnosis import Diagnosis
+from etcd_renumber.recovery.endpoint import check_other_vips
 from etcd_renumber.recovery.hosts import RecoverySurvey, SurveyedHost
 from etcd_renumber.recovery.references import hosts_file_references
 from etcd_renumber.recovery.survey import find_hosts_at
@@ -42,6 +43,7 @@ def find_recovery_obstacles(
     yield from _check_clones(survey, diagnosis)
     yield from _check_kubelet_networks(survey, diagnosis)
     yield from _check_dns_names(survey, diagnosis)
+    yield from check_other_vips(survey, diagnosis.api_address)
     yield from _check_network_configuration(diagnosis)
     yield from (replace(problem, severity="warning") for problem in _check_service_address(survey))
 

@@ -36,7 +36,8 @@ readonly AWK_READ_KEEPALIVED='
       if ($i == "}") depth--
       address = tolower($i)
       sub(/\/.*/, "", address)
-      if (inner ~ /^virtual_ipaddress/ && address ~ /^[0-9.]+$|^[0-9a-f]*:/ && $(i - 1) != "brd") {
+      if ($(i - 1) ~ /^(brd|broadcast)$/) continue
+      if (inner ~ /^virtual_ipaddress/ && address ~ /^[0-9.]+$|^[0-9a-f]*:/) {
         if (address == old_vip) has_vip[start] = 1
         else has_other_vip[start] = 1
       }
@@ -87,7 +88,7 @@ keepalived_config() {
       }
       if (section[n] ~ /^virtual_ipaddress/) {
         if (prefix != "-" && text !~ (new ~ /:/ ? "/128" : "/32")) sub(/\/[0-9]+/, "/" prefix, text)
-        sub(/[ \t]+brd[ \t]+[0-9.]+/, "", text)
+        sub(/[ \t]+(brd|broadcast)[ \t]+[0-9.]+/, "", text)
       }
       if (key[n] == "vrrp_instance" && stage != "closed") {
         sub(/vrrp_instance[ \t]+("[^"]+|[^ \t\r{"]+)/, "&_new", text)
@@ -156,6 +157,8 @@ keepalived_repair() {
       # A VIP without a subnet keeps its prefix length.
       has_subnet = text ~ (new_vip "/[0-9]") && text !~ (new_vip (new_vip ~ /:/ ? "/128" : "/32"))
       if (prefix != "-" && has_subnet) sub(new_vip "/[0-9]+", new_vip "/" prefix, text)
+      # As in a move, the broadcast address of the old network is dropped.
+      if (moves($0)) sub(/[ \t]+(brd|broadcast)[ \t]+[0-9.]+/, "", text)
       print text
     }
   ' "$2"

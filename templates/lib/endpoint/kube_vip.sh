@@ -17,6 +17,18 @@ readonly AWK_READ_KUBE_VIP='
   function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
 '
 
+# Gives the VIP the prefix length in the variable "prefix". A VIP without a subnet keeps its own.
+readonly AWK_KUBE_VIP_PREFIX='
+  function set_prefix(  name) {
+    for (name in variable) {
+      if (prefix == "-" || name !~ /^vip_(cidr|subnet)$/ || variable[name] !~ /[0-9]/) continue
+      if (variable[name] !~ (new_vip ~ /:/ ? "128" : "32")) {
+        sub(/[0-9]+/, prefix, line[line_of[name]])
+      }
+    }
+  }
+'
+
 # kube_vip_install STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
 # NUMBER tells the second pod from the first. The prefix "-" keeps the old one.
 kube_vip_install() {
@@ -75,7 +87,7 @@ remove_manifest() {
 # Prints the manifest of the "second" pod, or that of a first pod which keeps only its "services".
 kube_vip_manifest() {
   awk -v role="$1" -v number="$2" -v prefix="$3" -v old_interface="$4" -v new_interface="$5" \
-    -v new_vip="$NEW_API_ADDRESS" "$AWK_READ_KUBE_VIP"'
+    -v new_vip="$NEW_API_ADDRESS" "$AWK_READ_KUBE_VIP$AWK_KUBE_VIP_PREFIX"'
     function set(name, value,  first) {
       if (line_of[name]) {
         sub(/:.*/, ": \"" value "\"", line[line_of[name]])
@@ -94,11 +106,6 @@ kube_vip_manifest() {
     function next_port(address) {
       match(address, /[0-9]+$/)
       return substr(address, 1, RSTART - 1) (substr(address, RSTART) + port_step)
-    }
-    function set_prefix(name,  value) {
-      value = variable[name]
-      if (prefix == "-" || value ~ (new_vip ~ /:/ ? "128" : "32")) return
-      if (sub(/[0-9]+/, prefix, value)) set(name, value)
     }
     # Two pods on the host network cannot declare the same port. A probe must reach its own pod.
     function with_next_ports(text, own_ports,  done, setting) {
@@ -127,8 +134,7 @@ kube_vip_manifest() {
       set_next_ports()
       if (is_on("svc_enable")) set("svc_enable", "false")
       if (variable["vip_interface"] == old_interface) set("vip_interface", new_interface)
-      set_prefix("vip_cidr")
-      set_prefix("vip_subnet")
+      set_prefix()
     }
     END {
       if (role == "second") {
@@ -169,7 +175,12 @@ kube_vip_obstacles() {
 
 # kube_vip_repair VIP_PREFIX FILE
 kube_vip_repair() {
-  without_former_addresses "$2"
+  awk_with_repairs -v prefix="$1" "$AWK_READ_KUBE_VIP$AWK_KUBE_VIP_PREFIX"'
+    END {
+      set_prefix()
+      for (n = 1; n <= NR; n++) print renumber(line[n])
+    }
+  ' "$2"
 }
 
 # ------------------------------------------------------------------------------------ the processes

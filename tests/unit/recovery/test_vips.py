@@ -1,0 +1,23 @@
+"""VIPs that a recovery does not move by itself."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcd_renumber.recovery import obstacles
+from tests.support.cluster_facts import KEEPALIVED
+from tests.support.moved_cluster import WITH_VIP
+
+
+@pytest.mark.parametrize(
+    ("vip", "codes"), [("192.168.100.80", ["vip-left-behind"]), ("192.168.110.80", []), ("203.0.113.7", [])]
+)
+def test_another_vip_in_the_old_network_is_reported(
+    monkeypatch: pytest.MonkeyPatch, vip: str, codes: list[str]
+) -> None:
+    monkeypatch.setattr(obstacles, "find_hosts_at", lambda *arguments, **options: [])
+    cluster = replace(WITH_VIP, extra_facts={"master2": (f"virtual | {vip} | {KEEPALIVED}",)})
+    problems = obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), ())
+    assert [problem.code for problem in problems] == codes
