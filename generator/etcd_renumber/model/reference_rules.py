@@ -107,7 +107,8 @@ FILE_RULES = (
         "later",
         BACKUPS,
         FILE,
-        ".*([.](bak([-.0-9].*)?|backup|old|orig|save|dpkg-.*|ucf-.*|rpmsave|rpmnew|etcd-renumber|[0-9]+_[0-9]+)|~)",
+        ".*([.](bak([-.0-9].*)?|backup|old|orig|save|dpkg-.*|ucf-.*|rpmsave|rpmnew|etcd-renumber|[0-9]+_[0-9]+)|~)"
+        "|.*[.](cfg|conf|ya?ml|network)[-._]?(ba?c?k(up)?|old|orig(inal)?|copy|[0-9])[-._:0-9]*",
     ),
     Rule("backup-directory", "later", BACKUPS, FILE, "(/etc/kubernetes(/tmp|[^/]+)|.*backup[^/]*)/.*"),
     Rule("comment", "later", OTHER, FILE, text="^ *[#;]"),

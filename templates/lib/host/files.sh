@@ -73,11 +73,14 @@ without_comments() {
 
 # kubelet runs a backup inside its own directory, so that is no harmless copy.
 is_backup_file() {
+  # Examples: haproxy.cfg_bak, haproxy.cfg.20250314 and 10-node.yaml.original
+  local copy='[.](cfg|conf|ya?ml|network)[-._]?(ba?c?k(up)?|old|orig(inal)?|copy|[0-9])[-._:0-9]*$'
+
   case $1 in
     "$MANIFESTS"/*) return 1 ;;
     *.bak | *.bak[-.0-9]* | *.backup | *.old | *.orig | *.save | *~) return 0 ;;
     *.dpkg-* | *.ucf-* | *.rpmsave | *.rpmnew | *.etcd-renumber) return 0 ;;
     /etc/kubernetes/tmp/* | /etc/kubernetes?*/* | *backup*/*) return 0 ;;
-    *) return 1 ;;
+    *) [[ $1 =~ $copy ]] ;;
   esac
 }

@@ -27,6 +27,16 @@ require_no_blocking_reference() {
   refuse_blocking_references 'Point each of them to the new address.'
 }
 
+# A file that no step rewrites would otherwise stop the change only after etcd has moved.
+require_no_other_balancer_file() {
+  local advice='No step rewrites such a file. Add the new backends beside the old ones.'
+
+  # shellcheck disable=SC2046 # One address per word.
+  in_load_balancers $(departing_addresses)
+  require_successful_queries
+  refuse_blocking_references "$advice If no program reads it, add .bak to its name."
+}
+
 # require_no_listener_on_departing ADDRESS
 require_no_listener_on_departing() {
   # shellcheck disable=SC2046 # One address per word.
@@ -87,6 +97,11 @@ in_load_balancers() {
 
   mapfile -t servers < <(active_control_plane)
   while IFS= read -r file; do
+    # At that time, the runbook has yet to rewrite its own files.
+    if [[ $PHASE == preflight ]] && { has_config "$(readlink -f "$file")" ||
+      is_reviewed_file "$file"; }; then
+      continue
+    fi
     text=$(without_comments "$file")
     while read -r former new; do
       if contains_word "$former" "$@" && mentions_server "$text" "$former" "$API_PORT" &&

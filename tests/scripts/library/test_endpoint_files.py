@@ -350,3 +350,17 @@ def test_only_a_node_with_its_own_vrrp_source_switches_it(tmp_path: Path) -> Non
     members[1] = replace(members[1], files=(replace(KEEPALIVED, lines=("unicast_peer {",)),))
     order = plan_move(tmp_path, members, [], api_address=VIP).order
     assert [line.host for line in order if line.phase == "switch-vrrp"] == ["master2"]
+
+
+def test_copies_are_recognised_by_their_names(tmp_path: Path) -> None:
+    copies = ["haproxy.cfg_bak", "haproxy.cfg.20250314", "a.yaml.original", "nginx.conf-old2", "a.conf.2025-03-14"]
+    others = ["haproxy-old.cfg", "a.conf.d/1", "ifcfg-eth0.100", "kubernetes/manifests/haproxy.yaml_bak"]
+    code = f"for name in {' '.join(copies + others)}; do ! is_backup_file /etc/$name || echo $name; done"
+    assert call(tmp_path, code, verb="plan").stdout.split() == copies
+
+
+@pytest.mark.parametrize(("is_rewritten", "status"), [("true", 0), ("false", 3)])
+def test_preflight_stops_for_a_file_that_no_step_rewrites(tmp_path: Path, is_rewritten: str, status: int) -> None:
+    (tmp_path / "file").write_text(HAPROXY_CFG)
+    fakes = f"balancer_files() {{ echo {tmp_path}/file; }}; has_config() {{ {is_rewritten}; }}; PHASE=preflight\n"
+    assert call(tmp_path, NODES_MOVE + fakes + "require_no_other_balancer_file").returncode == status

@@ -103,6 +103,7 @@ OBJECTS = [
 FILES = [
     ("installer-file", "information", "/etc/kubernetes/kubeadm-config.yaml", f"advertiseAddress: {NODE}"),
     ("backup-file", "information", "/etc/kubernetes/kubeadm-config.yaml.1234.2026-01-01@10:00:00~", NODE),
+    ("backup-file", "information", "/etc/nftables.conf.20250314", f"ip saddr {SUBNET} accept"),
     ("firewall", "manual", "/etc/exports", f"/srv {SUBNET}(rw)"),
     ("firewall", "information", "/etc/hosts.allow", f"ALL: {NODE} {NEW_NODE}"),
     ("firewall", "manual", "/etc/exports.d/a", "/srv 192.168.100.0/255.255.255.0(rw) 192.168.0.0/16(ro)"),
