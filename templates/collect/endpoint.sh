@@ -138,7 +138,7 @@ print_with_includes() {
   # HAProxy also accepts a directory.
   if [[ -d $path && $program == haproxy ]]; then
     for file in "$path"/*.cfg; do
-      print_file haproxy "$file"
+      print_with_includes haproxy "$file"
     done
     return 0
   fi
@@ -146,6 +146,7 @@ print_with_includes() {
     return 0
   fi
   print_file "$program" "$path"
+  print_obstacles "$program" "$path"
 
   # keepalived resolves a relative path from the including file, and nginx from its main file.
   if [[ $program == keepalived ]]; then
@@ -157,6 +158,27 @@ print_with_includes() {
       print_with_includes "$program" "$file" "$base"
     done < <(matching_paths "$base" "$pattern")
   done < <(sed -nE "s/$include_pattern/\1/p" "$path")
+}
+
+# print_obstacles PROGRAM FILE
+# With these facts, "etcd-renumber plan" refuses the same files as the runbook.
+print_obstacles() {
+  local program=$1
+  local file condition reason text
+
+  file=$(readlink -f "$2")
+  is_usable_path "$file" || return 0
+  while IFS=$'\t' read -r condition reason text; do
+    text=$(only_addresses <<<"$text")
+    if [[ $condition == always || -n $text ]]; then
+      print_fact obstacle "$file" "$condition" "$reason" "$text"
+    fi
+  done < <("${program//-/_}_obstacles" "$file")
+}
+
+# Prints the words of stdin that are addresses and cannot be secrets, on one line.
+only_addresses() {
+  lines_with_addresses script | tr ' ' '\n' | awk '/[.:][0-9a-fA-F]/ && !seen[$0]++' | paste -sd ' '
 }
 
 # print_keepalived_scripts CONFIGURATION_FILE
@@ -233,6 +255,9 @@ print_lvscare() {
   while IFS= read -rd '' manifest; do
     print_fact program lvscare static-pod
     print_file lvscare "$manifest"
+    if ! type -P ipvsadm >/dev/null; then
+      print_fact program-limit lvscare needs-ipvsadm
+    fi
   done < <(manifests_with_image lvscare)
 }
 
@@ -253,6 +278,7 @@ print_kube_vip() {
     manifest=$(readlink -f "$manifest")
     print_fact program kube-vip static-pod
     print_file kube-vip "$manifest"
+    print_obstacles kube-vip "$manifest"
     if is_usable_path "$manifest"; then
       awk "$program" "$manifest"
     fi

@@ -30,6 +30,7 @@ from etcd_renumber.manifests.static_pod import container_of, process_of_pod
 from etcd_renumber.manifests.systemd_service import unit_of
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import fingerprint
+from etcd_renumber.model.endpoint_drivers import ENDPOINT_READERS
 from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
@@ -83,8 +84,8 @@ SCRIPT_PARTS = (
     "settings",
     "output",
 )
-# The runbook searches with the same code.
-LIBRARY_PARTS = ("lib/references/scanner.sh", "lib/references/search.sh")
+# The runbook searches and reads files with the same code.
+LIBRARY_PARTS = ("lib/references/scanner.sh", "lib/references/search.sh", *ENDPOINT_READERS)
 SCRIPT_END = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'
 
 

@@ -118,6 +118,8 @@ BALANCER_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role
 VIP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.role == "vip")
 VRRP_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.uses_vrrp)
 MANIFEST_KINDS = tuple(driver.kind for driver in ENDPOINT_DRIVERS if driver.is_manifest)
+# The parts of the library that collect.sh contains too.
+ENDPOINT_READERS = tuple(f"lib/endpoint/{name}_reader.sh" for name in ("haproxy", "nginx", "keepalived", "kube_vip"))
 
 
 def drivers_of(kinds: Collection[str]) -> list[EndpointDriver]:

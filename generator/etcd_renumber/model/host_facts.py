@@ -12,6 +12,7 @@ from itertools import pairwise
 
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.cluster_facts import OBJECT_NAME, ClusterFacts, parse_cluster_facts
+from etcd_renumber.model.endpoint_facts import EndpointFacts, parse_endpoint_facts
 from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, time_or_none
 from etcd_renumber.model.node_state import NodeState, parse_node_state
 from etcd_renumber.model.references import ReferenceFacts, parse_reference_facts
@@ -106,6 +107,7 @@ class HostFacts:
     refused_files: tuple[tuple[str, str], ...] = ()
     not_checked: tuple[tuple[str, str], ...] = ()  # (query, reason)
     cluster: ClusterFacts = field(default_factory=ClusterFacts)
+    endpoint: EndpointFacts = field(default_factory=EndpointFacts)
     state: NodeState = field(default_factory=NodeState)
     references: ReferenceFacts = field(default_factory=ReferenceFacts)
 
@@ -205,6 +207,7 @@ def parse_host_facts(text: str) -> HostFacts:
         refused_files=tuple(_refused_files(lines)),
         not_checked=lines.pairs("not-checked"),
         cluster=parse_cluster_facts(lines),
+        endpoint=parse_endpoint_facts(lines),
         references=parse_reference_facts(lines),
         state=parse_node_state(lines),
     )

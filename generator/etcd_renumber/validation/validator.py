@@ -12,6 +12,7 @@ from etcd_renumber.validation.apiservers import check_apiservers
 from etcd_renumber.validation.application_checks import check_application_checks
 from etcd_renumber.validation.certificates import check_etcd_ca, check_peer_certificates
 from etcd_renumber.validation.change_methods import check_availability, check_restore
+from etcd_renumber.validation.endpoint_programs import check_endpoint_programs
 from etcd_renumber.validation.etcd import check_etcd
 from etcd_renumber.validation.hosts import check_hosts
 from etcd_renumber.validation.kubelet_targets import check_endpoint, check_workers
@@ -70,6 +71,7 @@ def _check_change(cluster: Cluster) -> list[Problem]:
         *check_hosts(cluster),
         *check_peer_certificates(cluster),
         *check_whole_cluster(cluster),
+        *check_endpoint_programs(cluster),
         *check_etcd_ca(cluster),
     ]
     method = METHODS[cluster.mapping.method]
@@ -90,6 +92,7 @@ def _check_recovery(cluster: Cluster) -> list[Problem]:
         *check_secrets(cluster),
         *check_kept_values(cluster),
         *check_recovery_facts(cluster),
+        *check_endpoint_programs(cluster),
         *check_etcd_ca(cluster),
         *(problem for problem in check_rewrite(cluster) if problem.severity == "error"),
     ]

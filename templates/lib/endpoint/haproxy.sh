@@ -1,10 +1,6 @@
 # shellcheck shell=bash
 # The driver for HAProxy. drivers.sh describes the hooks.
 
-haproxy_process_names() {
-  echo haproxy
-}
-
 haproxy_open_rules() {
   # shellcheck disable=SC2016 # This is awk.
   printf '%s\n' '
@@ -29,15 +25,6 @@ haproxy_open_rules() {
     $1 == "bind" && moves($2) { print; print second_bind(); next }
     /[ \t](src|dst)[ \t]/ { print with_both_addresses($0); next }
   '
-}
-
-# haproxy_obstacles FILE
-haproxy_obstacles() {
-  # shellcheck disable=SC2016 # This is awk.
-  awk_with_moves -v bare_ports=1 '
-    { sub(/#.*/, "") }
-    moves($0) && $1 ~ /^(pre)?setenv$/ { print "line " NR " puts an address into a variable" }
-  ' "$1"
 }
 
 # haproxy_repair VIP_PREFIX FILE

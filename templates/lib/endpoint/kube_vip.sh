@@ -5,18 +5,6 @@
 # ports of its own. That pod stays for good: kubelet would restart it if its manifest got another
 # name, and the new VIP would be gone meanwhile.
 
-# Reads the variables of the container into variable[], and the line of each value into line_of[].
-# shellcheck disable=SC2016 # This is awk.
-readonly AWK_READ_KUBE_VIP='
-  { line[NR] = $0; gsub(/["\047\r]/, "") }
-  $1 == "value:" && name != "" { variable[name] = $2; line_of[name] = NR }
-  { name = ($1 == "-" && $2 == "name:") ? $3 : "" }
-  $1 == "image:" || $2 == "image:" { image = $NF }
-  $1 == "name:" && !line_of["pod"] { variable["pod"] = $2; line_of["pod"] = NR }
-  function is_on(name) { return variable[name] ~ /^(1|[tT]|[tT]rue|TRUE)$/ }
-  function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
-'
-
 # Gives the VIP the prefix length in the variable "prefix". A VIP without a subnet keeps its own.
 readonly AWK_KUBE_VIP_PREFIX='
   function set_prefix(  name) {
@@ -153,24 +141,6 @@ kube_vip_manifest() {
       }
     }
   ' "$6"
-}
-
-# kube_vip_obstacles FILE
-kube_vip_obstacles() {
-  awk_with_moves "$AWK_READ_KUBE_VIP"'
-    END {
-      if (tolower(variable[address_variable()]) != old_vip) {
-        print "the variable \"address\" is not exactly " old_vip
-      }
-      if (is_on("bgp_enable")) print "two pods cannot share one BGP session"
-      if (image ~ /:v?0[.]([0-5][.]|6[.]0)/) print "kube-vip before 0.6.1 cannot use a second lease"
-      for (n = 1; n <= NR; n++) {
-        if (n != line_of[address_variable()] && moves(line[n])) {
-          print "line " n " has a further address that moves"
-        }
-      }
-    }
-  ' "$1"
 }
 
 # kube_vip_repair VIP_PREFIX FILE

@@ -79,7 +79,7 @@ require_endpoint_files() {
   require_known_configs
   for kind in "${ENDPOINT_KINDS[@]}"; do
     while IFS= read -r file; do
-      reasons=$(endpoint_hook "$kind" obstacles "$(original_of "$file")" | paste -sd ';')
+      reasons=$(obstacles_in "$kind" "$(original_of "$file")" | paste -sd ';')
       if [[ -n $reasons ]]; then
         problem unsupported-endpoint-file "$file cannot be rewritten: ${reasons//;/; }"
         hint 'Change that, and reload the program. Then collect, render and review again.'

@@ -153,7 +153,7 @@ def test_nginx_gets_the_new_backends_and_a_second_listen(tmp_path: Path) -> None
 
 @pytest.mark.parametrize(("kind", "text"), [("haproxy", HAPROXY_CFG), ("nginx", NGINX_CONF)], ids=["haproxy", "nginx"])
 def test_a_balancer_ends_as_the_original_with_new_addresses(tmp_path: Path, kind: str, text: str) -> None:
-    assert output_of(tmp_path, f"{kind}_obstacles", text) == ""
+    assert output_of(tmp_path, f"obstacles_in {kind}", text) == ""
     assert output_of(tmp_path, f"balancer_config closed {kind}", text) == renumbered(text)
 
 
@@ -188,7 +188,7 @@ vrrp_instance VI_1_new
     track_script { check_apiserver }
 }
 """
-    assert output_of(tmp_path, "keepalived_obstacles", MULTICAST) == ""
+    assert output_of(tmp_path, "obstacles_in keepalived", MULTICAST) == ""
     opened = output_of(tmp_path, f"keepalived_config opened {SETTINGS}", MULTICAST)
     assert opened == MULTICAST.replace("# Another service", second + "# Another service")
 
@@ -241,7 +241,7 @@ def test_a_unicast_vip_that_stays_changes_peers_then_source(tmp_path: Path, sour
 
 def test_a_check_script_keeps_the_old_vip_as_long_as_it_exists(tmp_path: Path) -> None:
     script = "#!/bin/sh\nerrorExit() {\n  exit 1\n}\nip addr | grep -q \\\n  192.168.100.5\n"
-    assert output_of(tmp_path, "keepalived_obstacles", script) == ""
+    assert output_of(tmp_path, "obstacles_in keepalived", script) == ""
     assert output_of(tmp_path, f"keepalived_config switched {SETTINGS}", script) == script
     assert output_of(tmp_path, f"keepalived_config closed {SETTINGS}", script) == renumbered(script)
 
@@ -295,7 +295,7 @@ def test_kube_vip_gets_a_second_pod_that_is_never_restarted(tmp_path: Path, serv
     original = KUBE_VIP.replace('"false"', f'"{services}"')
     (tmp_path / "manifests").mkdir()
     (tmp_path / "manifests/kube-vip.yaml").write_text(original)
-    assert output_of(tmp_path, "kube_vip_obstacles", original) == ""
+    assert output_of(tmp_path, "obstacles_in kube-vip", original) == ""
 
     opened = kube_vip_pods(tmp_path, "opened")
     assert dict(opened["kube-vip-137"].items() - opened["kube-vip"].items()) == {

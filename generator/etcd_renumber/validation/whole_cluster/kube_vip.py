@@ -20,7 +20,7 @@ def check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
     texts = [text for facts in survey.cluster.facts.values() for text in facts.manifests.values()]
     if names and not any(TESTED_IMAGE.search(text) for text in texts):
         fact = f"kube-vip ({format_list(names)}) announces the VIP, and only version 1.2 has been tested on a cluster"
-        hint = "try the change on a test cluster first. `preflight` refuses kube-vip with BGP, or older than 0.6.1"
+        hint = "try the change on a test cluster first"
         yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
     if name := survey.addons.vip_daemon_set:
         fact = f"the DaemonSet {name} announces the VIP, and its move has not been tested on a cluster"

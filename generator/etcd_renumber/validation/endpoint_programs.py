@@ -1,0 +1,72 @@
+"""Checks that a change can update each load balancer and VIP manager that runs on a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcd_renumber.model.change import Cluster
+from etcd_renumber.model.host_facts import HostFacts
+from etcd_renumber.model.mapping import Mapping
+from etcd_renumber.model.nodes import Node
+from etcd_renumber.model.problem import Problem
+from etcd_renumber.planning.nodes import host_facts_of, nodes_of
+from etcd_renumber.validation.entries import format_list, host_facts_path
+
+# Each message follows the name of the program.
+LIMITS = {
+    "needs-ipvsadm": Problem(
+        "leaves its former backends in the kernel, and ipvsadm is not installed",
+        hint="install it, then collect the facts again",
+        code="program-missing",
+    ),
+}
+
+
+def check_endpoint_programs(cluster: Cluster) -> Iterator[Problem]:
+    """Yield each problem once, with all hosts that have it."""
+    mapping = cluster.mapping
+    nodes = nodes_of(cluster) if mapping.moves_cluster else {}
+    hosts: dict[Problem, list[str]] = {}
+    for name, about in host_facts_of(cluster).items():
+        for problem in _check_host(mapping, nodes.get(name), about):
+            hosts.setdefault(problem, []).append(name)
+    # A cluster that is down must not wait, and a move of the members alone leaves these programs to the user.
+    can_refuse = mapping.moves_cluster and not mapping.recovers
+    for problem, names in hosts.items():
+        yield Problem(
+            f"on {format_list(names)}, {problem.fact}",
+            host_facts_path(mapping, names[0]),
+            names[0],
+            problem.hint,
+            problem.severity if can_refuse else "warning",
+            code=problem.code,
+        )
+
+
+def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterator[Problem]:
+    if node is None:
+        return
+    for kind, limit in about.endpoint.limits:
+        if limit in LIMITS and node.files_of(kind):
+            yield replace(LIMITS[limit], fact=f"{kind} {LIMITS[limit].fact}")
+    # A recovery only replaces addresses, which works in every file.
+    if not mapping.recovers:
+        yield from _check_obstacles(mapping, node, about)
+
+
+def _check_obstacles(mapping: Mapping, node: Node, about: HostFacts) -> Iterator[Problem]:
+    edited = {file.path for file in node.files}
+    for obstacle in about.endpoint.obstacles:
+        applies = {
+            "always": True,
+            "moves": not obstacle.addresses.isdisjoint(mapping.all_moves()),
+            "vip": mapping.api_address is not None and mapping.api_address.old in obstacle.addresses,
+        }
+        if obstacle.path in edited and applies.get(obstacle.condition):
+            yield _unsupported_file(obstacle.path, obstacle.reason)
+
+
+def _unsupported_file(path: str, reason: str) -> Problem:
+    hint = "change that, and reload the program. Then collect the facts again"
+    return Problem(f"{path} cannot be rewritten: {reason}", hint=hint, code="unsupported-endpoint-file")
