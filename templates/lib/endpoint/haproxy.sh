@@ -38,6 +38,10 @@ haproxy_check_options() {
   options_with_values '-f|-C' "${@:2}"
 }
 
+haproxy_can_check() {
+  return 0
+}
+
 haproxy_runs_despite() {
   return 1
 }

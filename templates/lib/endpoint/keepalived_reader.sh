@@ -70,3 +70,9 @@ keepalived_obstacles() {
     }
   ' "$1"
 }
+
+# keepalived_can_check PID
+# Version 1.3.5 has no --config-test, and exits with status 0 for an unknown option.
+keepalived_can_check() {
+  grep -qas config-test "/proc/$1/exe" || (($? > 1))
+}

@@ -20,6 +20,10 @@ nginx_check_options() {
   options_with_values '-c|-p' "${@:2}"
 }
 
+nginx_can_check() {
+  return 0
+}
+
 nginx_runs_despite() {
   return 1
 }

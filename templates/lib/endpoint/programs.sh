@@ -98,7 +98,11 @@ require_valid_staged_files() {
   fi
   for pid in $pids; do
     endpoint_hook "$kind" require_reloadable "$pid"
-    if is_changing; then
+    if ! endpoint_hook "$kind" can_check "$pid"; then
+      problem not-checked "this version of $kind cannot check a file before it loads it"
+      hint 'Add --confirm to install the new files without a check.'
+      refuse_unless_confirmed
+    elif is_changing; then
       require_accepted_by "$kind" "$pid"
     fi
   done

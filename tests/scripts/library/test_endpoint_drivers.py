@@ -22,7 +22,7 @@ def test_every_driver_has_its_hooks(tmp_path: Path) -> None:
     for driver in ENDPOINT_DRIVERS:
         hooks = ["process_names", "obstacles", "repair", *driver.hooks]
         if not driver.is_manifest:
-            hooks += ["check_options", "runs_despite", "require_reloadable", "reload"]
+            hooks += ["can_check", "check_options", "runs_despite", "require_reloadable", "reload"]
         if driver.role == "balancer":
             hooks.append("open_rules")
         assert set(map(driver.function, hooks)) - defined == set()
@@ -42,3 +42,10 @@ def test_every_driver_has_its_hooks(tmp_path: Path) -> None:
 def test_the_check_in_a_container_names_the_file(tmp_path: Path, kind: str, command_line: str, options: str) -> None:
     code = f"is_in_container() {{ :; }}; endpoint_hook {kind} check_options 1 {command_line}"
     assert call(tmp_path, code, verb="plan").stdout.splitlines() == options.split()
+
+
+def test_a_keepalived_without_a_checker_accepts_nothing(tmp_path: Path) -> None:
+    # This shell plays the process. Like keepalived 1.3.5, the check exits with status 0.
+    fakes = "main_processes_of() { echo $$; }; check_configuration() { :; }"
+    result = call(tmp_path, f"{fakes}; require_valid_staged_files keepalived")
+    assert result.returncode == 3 and "[not-checked]" in result.stderr
