@@ -15,7 +15,7 @@ print_endpoint_files() {
 # print_program PROGRAM
 print_program() {
   local program=$1
-  local file pids
+  local file pids name
   local how=''
 
   while IFS= read -rd '' file; do
@@ -23,7 +23,7 @@ print_program() {
     print_with_includes "$program" "$file"
   done < <(static_pod_files "$program")
 
-  pids=$(pids_of "$program")
+  pids=$(for name in $("${program}_process_names"); do pids_of "$name"; done)
   if [[ -z $how ]]; then
     while IFS= read -rd '' file; do
       how=service
@@ -96,44 +96,27 @@ service_files() {
       elif [[ /proc/$pid/root$file -ef $default ]]; then
         printf '%s\0' "$default"
       fi
-    done < <(files_in_arguments "$program" "$pid" "$default")
+    done < <(files_of_process "$program" "$pid")
   done
 }
 
-# files_in_arguments PROGRAM PID DEFAULT_FILE
-files_in_arguments() {
-  local program=$1 pid=$2 default=$3
-  local argument
-  local previous='' found=no
-  # nginx replaces its arguments with one text. Example: nginx: master process nginx -c /etc/a.conf
-  local nginx_pattern='^nginx: master process .* -c ([^ ]+)'
+# files_of_process PROGRAM PID
+files_of_process() {
+  local program=$1 pid=$2
+  local file
 
-  while IFS= read -rd '' argument; do
-    if [[ $argument =~ $nginx_pattern ]]; then
-      argument=${BASH_REMATCH[1]}
-    elif [[ $argument == 'nginx: '* && $argument != 'nginx: master '* ]]; then
-      return 0
-    elif [[ $argument == --use-file=* ]]; then
-      argument=${argument#*=}
-    elif [[ $previous != -f && $previous != --use-file ]]; then
-      previous=$argument
-      continue
+  while IFS= read -r file; do
+    if [[ $file != /* ]]; then
+      file=$(readlink "/proc/$pid/cwd")/$file
     fi
-    printf '%s\0' "$argument"
-    previous=''
-    found=yes
-  done <"/proc/$pid/cmdline"
-  if [[ $found == no ]]; then
-    printf '%s\0' "$default"
-  fi
+    printf '%s\0' "$file" | tr -s /
+  done < <("${program}_main_files" "$pid")
 }
 
 # print_with_includes PROGRAM PATH [BASE_DIRECTORY]
 print_with_includes() {
   local program=$1 path=$2 base=${3:-${2%/*}}
   local pattern file
-  # Examples: "include /etc/keepalived/conf.d/*.conf" and "include stream.d/*.conf;"
-  local include_pattern="^[[:space:]]*include[a-z]*[[:space:]]+[\"']?([^\"';#]*[^\"';# ]).*"
 
   # HAProxy also accepts a directory.
   if [[ -d $path && $program == haproxy ]]; then
@@ -157,7 +140,7 @@ print_with_includes() {
     while IFS= read -r file; do
       print_with_includes "$program" "$file" "$base"
     done < <(matching_paths "$base" "$pattern")
-  done < <(sed -nE "s/$include_pattern/\1/p" "$path")
+  done < <("${program}_includes" "$path")
 }
 
 # print_obstacles PROGRAM FILE

@@ -59,14 +59,15 @@ class FakeHost:
         self.write(f"/bin/{name}", f"#!/bin/bash\n{code}\n")
         (self.bin / name).chmod(0o755)
 
-    def start(self, name: str, *arguments: str, in_container: bool = False) -> None:
-        """Add a process. `arguments` start with its own name."""
+    def start(self, name: str, *arguments: str, in_container: bool = False) -> str:
+        """Add a process, and return its directory in /proc. `arguments` start with its own name."""
         self._last_pid += 1
         self.write(f"/proc/{self._last_pid}/cmdline", "".join(f"{word}\0" for word in arguments))
         if not in_container:
             self.path(f"/proc/{self._last_pid}/root").symlink_to("/")
         with self.path(f"/run/pids/{name}").open("a") as pids:
             pids.write(f"{self._last_pid}\n")
+        return f"/proc/{self._last_pid}"
 
     def collect(self) -> Files:
         """Run the script, and return the files in its archive."""

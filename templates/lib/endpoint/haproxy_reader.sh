@@ -12,3 +12,18 @@ haproxy_obstacles() {
     $1 ~ /^(pre)?setenv$/ { print "moves\tline " NR " puts an address into a variable\t" $0 }
   ' "$1"
 }
+
+# haproxy_main_files PID
+# Each can also be a directory.
+haproxy_main_files() {
+  tr '\0' '\n' <"/proc/$1/cmdline" | awk '
+    previous == "-f" || only_files { print; found = 1 }
+    { previous = $0 }
+    $0 == "--" { only_files = 1 }
+    END { if (!found) print "/etc/haproxy/haproxy.cfg" }
+  '
+}
+
+haproxy_includes() {
+  return 0
+}

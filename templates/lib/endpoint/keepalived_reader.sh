@@ -76,3 +76,20 @@ keepalived_obstacles() {
 keepalived_can_check() {
   grep -qas config-test "/proc/$1/exe" || (($? > 1))
 }
+
+# keepalived_main_files PID
+keepalived_main_files() {
+  tr '\0' '\n' <"/proc/$1/cmdline" | awk '
+    previous ~ /^(-f|--use-file)$/ || sub(/^--use-file=/, "") { file = $0 }
+    { previous = $0 }
+    END { print (file != "" ? file : "/etc/keepalived/keepalived.conf") }
+  '
+}
+
+# keepalived_includes FILE
+keepalived_includes() {
+  # Example: include /etc/keepalived/conf.d/*.conf
+  local include="^[[:space:]]*include[a-z]*[[:space:]]+[\"']?([^\"'#]*[^\"'#[:space:]]).*"
+
+  sed -nE "s/$include/\1/p" "$1"
+}

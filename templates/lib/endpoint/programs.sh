@@ -167,7 +167,11 @@ check_configuration() {
   if is_in_container "$pid"; then
     check_in_container "$pid" "${replacements[@]}" -- "${checker[@]}"
   else
-    check_on_host "${replacements[@]}" -- "${checker[@]}"
+    (
+      # The command line can have relative paths.
+      cd "$(readlink "/proc/$pid/cwd")" || true
+      check_on_host "${replacements[@]}" -- "${checker[@]}"
+    )
   fi 9>&-
 }
 

@@ -160,7 +160,7 @@ close_backend_connections() {
   local direction=$1
   local names backends backend left
 
-  names=$(printf '"%s"\n' "${BALANCER_KINDS[@]}" | paste -sd '|')
+  names=$(process_names_of "${BALANCER_KINDS[@]}" | sed 's/.*/"&"/' | paste -sd '|')
   left=" $(addresses_left "$direction" | paste -sd ' ') "
   # The third field is this host's end. A client's connection has a listening port there.
   backends=$(

@@ -109,15 +109,18 @@ install_and_load_config_files() {
 # A program that was to listen on a former address has not started at the boot.
 start_failed_service() {
   local kind=$1
+  local name
 
   if [[ $VERB == undo || $pending_reloads != *" $kind "* || -n $(main_processes_of "$kind") ]]; then
     return 0
   fi
   pending_reloads=${pending_reloads//" $kind "/}
-  if systemctl is-enabled -q "$kind" 2>/dev/null; then
-    run_and_ignore_failure systemctl reset-failed "$kind.service"
-    run systemctl restart "$kind.service"
-  fi
+  for name in $(process_names_of "$kind"); do
+    if systemctl is-enabled -q "$name" 2>/dev/null; then
+      run_and_ignore_failure systemctl reset-failed "$name.service"
+      run systemctl restart "$name.service"
+    fi
+  done
   remember reloads "$pending_reloads"
 }
 

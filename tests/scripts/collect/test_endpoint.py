@@ -63,3 +63,22 @@ def test_plan_refuses_a_file_that_the_runbook_would_refuse(
 def test_plan_requires_ipvsadm_for_lvscare(host: FakeHost) -> None:
     host.write(f"{MANIFESTS}/a.yaml", f"image: lvscare:v5\n- --rs\n- {MEMBER}:6443\n")
     assert problems_of(write_move(host)) == {"program-missing": "error"}
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "build"),
+    [
+        ("kube-lb", "-c /var/lb/conf/nginx.conf", ""),
+        ("nginx", "-p /var/lb/ -c conf/nginx.conf", "--conf-path=/etc/nginx/nginx.conf"),
+        ("nginx", "-p lb", ""),
+        ("nginx", "", "--with-stream --prefix=/var/lb"),
+    ],
+)
+def test_the_files_of_any_nginx_are_found(host: FakeHost, name: str, options: str, build: str) -> None:
+    host.write("/var/lb/conf/nginx.conf", "stream { include a.conf; include\n 'b*.conf'; } # include c.conf;")
+    for file in "abc":
+        host.write(f"/var/lb/conf/{file}.conf", f"server {MEMBER}:6443;\n")
+    process = host.start(name, f"nginx: master process {name} {options}")
+    host.write(f"{process}/exe", f"\0configure arguments: {build}\0")
+    host.path(f"{process}/cwd").symlink_to(host.path("/var"))
+    assert [file.path for file in host.host_facts().files] == ["/var/lb/conf/a.conf", "/var/lb/conf/b.conf"]

@@ -22,7 +22,15 @@ def test_every_driver_has_its_hooks(tmp_path: Path) -> None:
     for driver in ENDPOINT_DRIVERS:
         hooks = ["process_names", "obstacles", "repair", *driver.hooks]
         if not driver.is_manifest:
-            hooks += ["can_check", "check_options", "runs_despite", "require_reloadable", "reload"]
+            hooks += [
+                "main_files",
+                "includes",
+                "can_check",
+                "check_options",
+                "runs_despite",
+                "require_reloadable",
+                "reload",
+            ]
         if driver.role == "balancer":
             hooks.append("open_rules")
         assert set(map(driver.function, hooks)) - defined == set()

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.assets import template
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.model.endpoint_drivers import ENDPOINT_DRIVERS
 from etcd_renumber.model.problem import Refused
@@ -85,6 +86,8 @@ def test_every_function_of_the_library_is_reachable_from_a_runbook(runbooks: lis
 def endpoint_hooks() -> set[str]:
     """Return the functions that `endpoint_hook KIND HOOK` can call, and those that a driver adds to a runbook."""
     hooks = {call.words[2] for file in BASH for call in calls(file) if call.name == "endpoint_hook"}
+    # collect.sh contains the drivers' readers. Example: "${program}_includes"
+    hooks.update(re.findall(r'\}_(\w+)"', template("collect/endpoint.sh")))
     return {driver.function(hook) for driver in ENDPOINT_DRIVERS for hook in (*hooks, *driver.hooks)}
 
 
