@@ -2,6 +2,9 @@
 # A program counts if it runs, if its service is enabled, or if a static pod has its image.
 # Its package alone does not count, because that brings a sample configuration.
 
+# "PID PATH" of each file that has been read, because includes can form a cycle.
+declare -A visited_files=()
+
 print_endpoint_files() {
   local program
 
@@ -10,33 +13,127 @@ print_endpoint_files() {
   done
   print_lvscare
   print_kube_vip
+  print_other_programs
 }
 
 # print_program PROGRAM
 print_program() {
   local program=$1
-  local file pids name
-  local how=''
+  local file pids pid
+  local has_static_pod=no
 
   while IFS= read -rd '' file; do
-    how=static-pod
-    print_with_includes "$program" "$file"
+    has_static_pod=yes
+    print_fact program "$program" static-pod
+    print_with_includes "$program" '' "$file"
   done < <(static_pod_files "$program")
 
-  pids=$(for name in $("${program}_process_names"); do pids_of "$name"; done)
-  if [[ -z $how ]]; then
-    while IFS= read -rd '' file; do
-      how=service
-      print_with_includes "$program" "$file"
-    done < <(service_files "$program" "$pids")
+  # shellcheck disable=SC2046 # One name per word.
+  pids=$(main_processes $("${program}_process_names"))
+  for pid in $pids; do
+    if [[ $has_static_pod == no ]] || ! is_in_pod "$pid"; then
+      print_process "$program" "$pid"
+    fi
+    if ! is_in_pod_of_api "$pid" && ! has_own_network "$pid"; then
+      print_limits "$program" "$pid"
+    fi
+  done
+  if [[ $has_static_pod == no ]]; then
+    print_stopped_program "$program" "$pids"
   fi
+}
 
-  # An nginx in a container on the host network is usually an ingress controller.
-  if [[ -z $how && -n $pids && $program != nginx ]]; then
-    how=container
+# print_process PROGRAM PID
+print_process() {
+  local program=$1 pid=$2
+  local file
+
+  while IFS= read -rd '' file; do
+    if ! has_own_root "$pid"; then
+      print_fact program "$program" service
+    elif ! is_in_pod_of_api "$pid" && ! has_own_network "$pid"; then
+      print_fact program "$program" in-container
+    fi
+    print_with_includes "$program" "$pid" "$file"
+    # An absolute link in a container cannot be followed from here.
+    if [[ ! -e /proc/$pid/root$file ]] && ! has_own_network "$pid"; then
+      print_unknown_process "$program" "$pid"
+    fi
+  done < <(files_of_process "$program" "$pid")
+}
+
+# print_stopped_program PROGRAM RUNNING_PIDS
+# A program that was to listen on a former address has not started.
+print_stopped_program() {
+  local program=$1 pids=$2
+  local pid file
+  local runs_on_host=no runs_in_static_pod=no
+
+  for pid in $pids; do
+    if ! has_own_root "$pid"; then
+      runs_on_host=yes
+    elif is_in_pod "$pid" && ! is_in_pod_of_api "$pid"; then
+      runs_in_static_pod=yes
+    fi
+  done
+  while [[ $runs_on_host == no ]] && IFS= read -rd '' file; do
+    print_fact program "$program" service
+    print_with_includes "$program" '' "$file"
+  done < <(enabled_service_files "$program")
+  while [[ $runs_in_static_pod == no ]] && IFS= read -rd '' file; do
+    if is_usable_path "$file" && grep -q 'hostNetwork.*true' "$file"; then
+      print_fact unknown-endpoint "$program" "$file" unread "$(only_addresses <"$file")"
+    fi
+  done < <(manifests_with_image "$program")
+}
+
+# The runbook can edit the first two only as static pods, and Envoy not at all.
+print_other_programs() {
+  local program pid
+
+  for program in kube-vip lvscare envoy; do
+    for pid in $(main_processes "$program"); do
+      if [[ " ${printed_files[*]-} " != *" $program "* ]] && ! has_own_network "$pid"; then
+        print_unknown_process "$program" "$pid"
+      fi
+    done
+  done
+}
+
+# print_unknown_process PROGRAM PID [FILE]
+# Reports a file that the runbook cannot edit, or that no file was found.
+print_unknown_process() {
+  local program=$1 pid=$2 file=${3-}
+  local place manifest addresses
+  local state=unread
+
+  # Such a pod, usually an ingress controller, is configured by API objects, which are searched.
+  if [[ $program != keepalived ]] && is_in_pod_of_api "$pid"; then
+    return 0
   fi
-  if [[ -n $how ]]; then
-    print_fact program "$program" "$how"
+  place=$(describe_process "$pid")
+  if is_in_pod "$pid" && IFS= read -rd '' manifest < <(manifests_with_image "$program"); then
+    place=${manifest//[^[:print:]]/?}
+  fi
+  if [[ -n $file ]]; then
+    state='read'
+    addresses=$(only_addresses <"$file")
+  else
+    # A process that was started from a login has the host's address in SSH_CONNECTION.
+    addresses=$(grep -shzviE '^(ssh_|no_proxy)' "/proc/$pid"/{cmdline,environ} |
+      tr '\0' '\n' | only_addresses)
+  fi
+  print_fact unknown-endpoint "$program" "$place" "$state" "$addresses"
+}
+
+# print_limits PROGRAM PID
+print_limits() {
+  local program=$1 pid=$2
+
+  if [[ $program == haproxy ]] && ! haproxy_can_reload "$pid"; then
+    print_fact program-limit "$program" cannot-reload
+  elif [[ $program == keepalived ]] && ! keepalived_can_check "$pid"; then
+    print_fact program-limit "$program" cannot-check
   fi
 }
 
@@ -78,25 +175,16 @@ static_pod_files() {
   done < <(manifests_with_image "$program")
 }
 
-# service_files PROGRAM PIDS
-# Prints the configuration files of the running program, or of its enabled service.
-service_files() {
-  local program=$1 pids=$2
-  local default pid file
+# enabled_service_files PROGRAM
+enabled_service_files() {
+  local name file
 
-  default=/etc/$program/$(main_file_name "$program")
-  if [[ -z $pids && -f $default ]] && systemctl -q is-enabled "$program" 2>/dev/null; then
-    printf '%s\0' "$default"
-  fi
-  for pid in $pids; do
-    while IFS= read -rd '' file; do
-      # In a container, the same path can be another file. The default file may be mounted there.
-      if [[ /proc/$pid/root$file -ef $file ]]; then
+  for name in $("${1}_process_names"); do
+    for file in "/etc/$name"/{,conf/}"$(main_file_name "$name")"; do
+      if [[ -f $file ]] && systemctl -q is-enabled "$name" 2>/dev/null; then
         printf '%s\0' "$file"
-      elif [[ /proc/$pid/root$file -ef $default ]]; then
-        printf '%s\0' "$default"
       fi
-    done < <(files_of_process "$program" "$pid")
+    done
   done
 }
 
@@ -113,34 +201,59 @@ files_of_process() {
   done < <("${program}_main_files" "$pid")
 }
 
-# print_with_includes PROGRAM PATH [BASE_DIRECTORY]
+# print_with_includes PROGRAM PID PATH [BASE_DIRECTORY]
+# The paths are as that process sees them. With an empty PID, they are those of the host.
 print_with_includes() {
-  local program=$1 path=$2 base=${3:-${2%/*}}
+  local program=$1 pid=$2 path=$3 base=${4:-${3%/*}}
+  local root=${pid:+/proc/$pid/root}
   local pattern file
 
   # HAProxy also accepts a directory.
-  if [[ -d $path && $program == haproxy ]]; then
-    for file in "$path"/*.cfg; do
-      print_with_includes haproxy "$file"
+  if [[ -d $root$path && $program == haproxy ]]; then
+    for file in "$root$path"/*.cfg; do
+      print_with_includes haproxy "$pid" "${file#"$root"}"
     done
     return 0
   fi
-  if [[ ! -f $path ]] || is_printed "$path"; then
+  file="$pid $(readlink -m "$path")"
+  if [[ ! -f $root$path || -n ${visited_files[$file]-} ]]; then
     return 0
   fi
-  print_file "$program" "$path"
-  print_obstacles "$program" "$path"
+  visited_files[$file]=yes
+  if [[ -z $pid ]]; then
+    print_program_file "$program" "$path"
+  elif ! has_own_network "$pid" && file=$(host_file_of "$pid" "$path"); then
+    print_program_file "$program" "$file"
+  else
+    print_unknown_process "$program" "$pid" "$root$path"
+  fi
 
   # keepalived resolves a relative path from the including file, and nginx from its main file.
   if [[ $program == keepalived ]]; then
     base=${path%/*}
-    print_keepalived_scripts "$path"
   fi
   while IFS= read -r pattern; do
+    if [[ $pattern == /* ]]; then
+      pattern=$root$pattern
+    fi
     while IFS= read -r file; do
-      print_with_includes "$program" "$file" "$base"
-    done < <(matching_paths "$base" "$pattern")
-  done < <("${program}_includes" "$path")
+      print_with_includes "$program" "$pid" "${file#"$root"}" "$base"
+    done < <(matching_paths "$root$base" "$pattern")
+  done < <("${program}_includes" "$root$path")
+}
+
+# print_program_file PROGRAM FILE
+print_program_file() {
+  local program=$1 file=$2
+
+  if is_printed "$file"; then
+    return 0
+  fi
+  print_file "$program" "$file"
+  print_obstacles "$program" "$file"
+  if [[ $program == keepalived ]]; then
+    print_keepalived_scripts "$file"
+  fi
 }
 
 # print_obstacles PROGRAM FILE

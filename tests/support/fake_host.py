@@ -63,6 +63,7 @@ class FakeHost:
         """Add a process, and return its directory in /proc. `arguments` start with its own name."""
         self._last_pid += 1
         self.write(f"/proc/{self._last_pid}/cmdline", "".join(f"{word}\0" for word in arguments))
+        self.write(f"/proc/{self._last_pid}/cgroup", "" if in_container else f"0::/system.slice/{name}.service\n")
         if not in_container:
             self.path(f"/proc/{self._last_pid}/root").symlink_to("/")
         with self.path(f"/run/pids/{name}").open("a") as pids:

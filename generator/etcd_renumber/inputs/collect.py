@@ -77,6 +77,7 @@ SCRIPT_PARTS = (
     "files",
     "network",
     "endpoint",
+    "processes",
     "etcd",
     "cluster",
     "recovery",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address, addresses_in
@@ -20,10 +21,21 @@ class Obstacle:
 
 
 @dataclass(frozen=True)
+class UnknownProgram:
+    """A program whose configuration the runbook cannot edit."""
+
+    kind: str
+    place: str  # its manifest, container or process
+    is_read: bool = False  # otherwise `addresses` are only those of its arguments and variables
+    addresses: frozenset[Address] = frozenset()
+
+
+@dataclass(frozen=True)
 class EndpointFacts:
-    """Older releases report none of these."""
+    """The facts of one host."""
 
     obstacles: tuple[Obstacle, ...] = ()
+    unknown: tuple[UnknownProgram, ...] = ()
     limits: tuple[tuple[str, str], ...] = ()  # (program, a key of LIMITS in validation/endpoint_programs.py)
 
 
@@ -34,8 +46,18 @@ def parse_endpoint_facts(lines: FactLines) -> EndpointFacts:
             Obstacle(path, condition, _printable(reason), _addresses(text))
             for path, condition, reason, text in lines.rows("obstacle", 4)
         ),
+        unknown=tuple(_unknown_programs(lines)),
         limits=lines.pairs("program-limit"),
     )
+
+
+def _unknown_programs(lines: FactLines) -> Iterator[UnknownProgram]:
+    for kind, place, state, text in lines.rows("unknown-endpoint", 4):
+        yield UnknownProgram(_printable(kind), _printable(place), state == "read", _addresses(text))
+    # Older releases report only this about a container whose files they have not found.
+    for kind, how in lines.pairs("program"):
+        if how == "container":
+            yield UnknownProgram(_printable(kind), "in a container")
 
 
 def _addresses(text: str) -> frozenset[Address]:

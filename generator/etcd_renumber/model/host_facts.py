@@ -97,8 +97,7 @@ class HostFacts:
     managers: tuple[tuple[str, str], ...] = ()
     cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
     cloud_init_hosts: bool = False  # cloud-init writes /etc/hosts at every boot
-    # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: as "service", "static-pod" or "container".
-    # The configuration of a container that is not a static pod was not found.
+    # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: "service", "static-pod" or "in-container".
     programs: tuple[tuple[str, str], ...] = ()
     vips: tuple[tuple[Address, str], ...] = ()  # (address, file) of a keepalived or kube-vip that is in use
     server_names: tuple[tuple[str, tuple[Address, ...]], ...] = ()  # each name in a kubeconfig, and its addresses

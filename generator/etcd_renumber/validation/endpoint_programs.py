@@ -9,12 +9,23 @@ from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import Node
-from etcd_renumber.model.problem import Problem
+from etcd_renumber.model.problem import Problem, Severity
 from etcd_renumber.planning.nodes import host_facts_of, nodes_of
 from etcd_renumber.validation.entries import format_list, host_facts_path
 
 # Each message follows the name of the program.
 LIMITS = {
+    "cannot-reload": Problem(
+        "cannot be reloaded, because it is no systemd service and has no master process",
+        hint="start it with the option -W, then collect the facts again",
+        code="cannot-reload",
+    ),
+    "cannot-check": Problem(
+        "is too old to check a file before it loads it",
+        hint="in a move, each phase that changes its files needs --confirm",
+        severity="warning",
+        code="not-checked",
+    ),
     "needs-ipvsadm": Problem(
         "leaves its former backends in the kernel, and ipvsadm is not installed",
         hint="install it, then collect the facts again",
@@ -45,6 +56,7 @@ def check_endpoint_programs(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterator[Problem]:
+    yield from _check_unknown_programs(mapping, about)
     if node is None:
         return
     for kind, limit in about.endpoint.limits:
@@ -53,6 +65,26 @@ def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterat
     # A recovery only replaces addresses, which works in every file.
     if not mapping.recovers:
         yield from _check_obstacles(mapping, node, about)
+
+
+def _check_unknown_programs(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
+    for program in about.endpoint.unknown:
+        name = f"{program.kind} ({program.place})"
+        accepting_id = f"balancer:{program.kind}"
+        hint = "replace the old addresses in it yourself, and restart it"
+        if moving := sorted(map(str, program.addresses.intersection(mapping.all_moves()))):
+            fact = f"{name} uses {format_list(moving)}, and the runbook cannot edit its configuration"
+            if mapping.moves_cluster and not mapping.recovers:
+                hint = (
+                    "run it on the host's network with a file of the host, then collect the facts again. To update "
+                    f"it yourself before `test-paths`, add {accepting_id} to `allow_references`"
+                )
+            severity: Severity = "warning" if accepting_id in mapping.allow_references else "error"
+            yield Problem(fact, hint=hint, severity=severity, code="endpoint-not-editable")
+        elif not program.is_read:
+            fact = f"the configuration of {name} was not found, so no step updates it"
+            hint = f"if it serves the API, {hint}"
+            yield Problem(fact, hint=hint, severity="warning", code="endpoint-not-understood")
 
 
 def _check_obstacles(mapping: Mapping, node: Node, about: HostFacts) -> Iterator[Problem]:

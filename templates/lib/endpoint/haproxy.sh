@@ -47,11 +47,10 @@ haproxy_runs_despite() {
 }
 
 # haproxy_require_reloadable PID
-# A HAProxy without workers cannot load its configuration again.
 haproxy_require_reloadable() {
   local pid=$1
 
-  if [[ -z $(service_of "$pid") && -z $(pgrep -P "$pid") ]]; then
+  if ! haproxy_can_reload "$pid"; then
     problem cannot-reload "haproxy (process $pid) is no systemd service and has no master process"
     hint 'Start it with the option -W, then run the same command again.'
     refuse 3

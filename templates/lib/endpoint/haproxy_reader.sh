@@ -27,3 +27,14 @@ haproxy_main_files() {
 haproxy_includes() {
   return 0
 }
+
+# haproxy_can_reload PID
+# Without workers, HAProxy cannot load its configuration again. Only its service can replace it.
+haproxy_can_reload() {
+  local pid=$1
+
+  if [[ -n $(pgrep -P "$pid") ]]; then
+    return 0
+  fi
+  [[ /proc/$pid/root -ef / ]] && grep -qsE 'haproxy[^/]*[.]service$' "/proc/$pid/cgroup"
+}

@@ -54,11 +54,15 @@ install_staged_files() {
 # Also removes those of a run that was killed. A staged kubeconfig contains a private key.
 discard_staged_files() {
   local file
+  local -a places=(/etc /var/lib/kubelet)
 
+  for file in ${staged_files[@]+"${staged_files[@]}"}; do
+    places+=("$(staged_path "$file")")
+  done
   staged_files=()
   while read -r file; do
     run rm "$file"
-  done < <(find /etc /var/lib/kubelet -maxdepth 4 -name '.*.etcd-renumber' 2>/dev/null)
+  done < <(find "${places[@]}" -maxdepth 4 -name '.*.etcd-renumber' 2>/dev/null | sort -u)
 }
 
 # checksum_of FILE

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.model.problem import Refused
+from etcd_renumber.recovery.folders import write_input
 from tests.support.cluster_facts import HAPROXY, KEEPALIVED, VIP, write_cluster
 from tests.support.fake_control_plane_node import MANIFESTS, SECRET
 from tests.support.fake_host import FakeHost
+from tests.support.moved_cluster import WITH_VIP
 
 MEMBER = "192.168.100.10"
 # The facts that are added to those of worker1 in a cluster without problems.
@@ -82,3 +85,57 @@ def test_the_files_of_any_nginx_are_found(host: FakeHost, name: str, options: st
     host.write(f"{process}/exe", f"\0configure arguments: {build}\0")
     host.path(f"{process}/cwd").symlink_to(host.path("/var"))
     assert [file.path for file in host.host_facts().files] == ["/var/lb/conf/a.conf", "/var/lb/conf/b.conf"]
+
+
+def start_container(host: FakeHost, source: str, backend: str = MEMBER) -> str:
+    """Start HAProxy with a file in the directory `source` of the host's disk for /var."""
+    host.write(f"/var{source}/a.cfg", f"server {SECRET} {backend}:6443\n")
+    process = host.start("haproxy", "haproxy", "-W", "-f", "/config/a.cfg", in_container=True)
+    host.path(f"{process}/root/config").symlink_to(host.path(f"/var{source}"))
+    host.write(f"{process}/mountinfo", f"3 1 0:50 / / rw\n4 3 8:2 {source} /config ro\n")
+    host.write("/proc/1/mountinfo", "1 0 8:1 / / rw\n2 1 8:2 / /var rw\n")
+    # Its worker.
+    host.write(f"/run/pids/{Path(process).name}", "999\n")
+    return process
+
+
+def test_the_file_of_a_container_is_found_through_its_mounts(host: FakeHost) -> None:
+    start_container(host, "/lb")
+    change, problems = load_validated_change(write_move(host), None)
+    assert [file.path for file in change.cluster.nodes["worker1"].files_of("haproxy")] == ["/var/lb/a.cfg"]
+    assert all(problem.severity == "note" for problem in problems)
+
+
+def test_plan_refuses_a_haproxy_without_a_master_process(host: FakeHost) -> None:
+    process = start_container(host, "/lb")
+    host.write(f"/run/pids/{Path(process).name}", "")
+    assert problems_of(write_move(host)) == {"cannot-reload": "error"}
+
+
+@pytest.mark.parametrize(
+    ("backend", "accepted", "severity"),
+    [(MEMBER, None, "error"), (MEMBER, ["balancer:haproxy"], "warning"), ("10.0.0.1", None, None)],
+)
+def test_a_file_that_cannot_be_edited_matters_if_it_has_an_old_address(
+    host: FakeHost, backend: str, accepted: list[str] | None, severity: str | None
+) -> None:
+    start_container(host, "/lib/kubelet/pods/1/volumes/a", backend)
+    problems = problems_of(write_move(host, allow_references=accepted))
+    assert problems == ({"endpoint-not-editable": severity} if severity else {})
+
+
+def test_a_container_with_its_own_network_is_refused(host: FakeHost) -> None:
+    host.path(f"{start_container(host, '/lb')}/ns/net").symlink_to("net:[2]")
+    assert problems_of(write_move(host)) == {"endpoint-not-editable": "error"}
+
+
+def recovery_problems(host: FakeHost) -> dict[str, str]:
+    cluster = replace(WITH_VIP, extra_facts={"worker1": tuple(endpoint_lines(host))})
+    return problems_of(write_input(host.root, cluster.diagnosis()))
+
+
+def test_programs_without_a_file_are_reported_by_recover(host: FakeHost) -> None:
+    process = host.start("keepalived", "keepalived", in_container=True)
+    host.write(f"{process}/environ", f"PASSWORD={SECRET}\0KEEPALIVED_VIRTUAL_IPS={VIP}\0")
+    host.start("envoy", "envoy")
+    assert recovery_problems(host) == {"endpoint-not-editable": "warning", "endpoint-not-understood": "warning"}

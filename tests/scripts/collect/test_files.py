@@ -155,10 +155,16 @@ def test_only_the_configuration_that_a_service_uses_is_collected(host: FakeHost)
 def test_installed_packages_and_ingress_controllers_do_not_count(host: FakeHost) -> None:
     for path in (HAPROXY, KEEPALIVED, "/etc/nginx/nginx.conf"):
         host.write(path, "virtual_ipaddress { 192.0.2.1 }\n")
-    host.start("nginx", "nginx: master process nginx -c /etc/nginx/nginx.conf", in_container=True)
-    host.start("haproxy", "haproxy", "-f", HAPROXY, in_container=True)
+    for process in (
+        host.start("nginx", "nginx: master process nginx -c /etc/nginx/nginx.conf", in_container=True),
+        host.start("haproxy", "haproxy", "-f", HAPROXY, in_container=True),
+        host.start("envoy", "envoy", in_container=True),
+    ):
+        host.write(f"{process}/cgroup", "0::/kubepods-pod0a1b2c3d_0000_4000_8000_0a1b2c3d4e5f.slice/a.scope\n")
+        host.write(f"{process}/root{host.path(HAPROXY)}", f"server pod {OWN}:9100\n")
     host_facts = host.host_facts()
-    assert (host_facts.files, host_facts.vips, host_facts.programs) == ((), (), (("haproxy", "container"),))
+    assert (host_facts.files, host_facts.vips, host_facts.programs) == ((), (), ())
+    assert (host_facts.endpoint.unknown, host_facts.endpoint.limits) == ((), ())
 
 
 def test_static_pods_lead_to_their_files_on_the_host(host: FakeHost) -> None:
