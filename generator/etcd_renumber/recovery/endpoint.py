@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS
 from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import is_in_member_subnet, is_private, same_host_part
 from etcd_renumber.recovery.hosts import RecoverySurvey
 from etcd_renumber.recovery.references import failing_servers, internal_servers, server_references, working_servers
+from etcd_renumber.validation.entries import format_list
 
 OPTION = "--api-address"
 
@@ -40,8 +42,17 @@ def find_api_address_move(
             return ApiAddress(old, shifted)
         message = f"the API's address {old} is in the network that the nodes have left"
         hint = f"add {OPTION} with its new address. If it still works, add {OPTION} {old}"
+        if managers := format_list(_unknown_vip_managers(survey)):
+            hint = f"no step can edit {managers}, so first change the VIP there. Then {hint}"
         raise Refused(Problem(message, hint=hint, code="api-address-unknown"))
     return None
+
+
+def _unknown_vip_managers(survey: RecoverySurvey) -> Iterator[str]:
+    for host in survey.hosts:
+        for program in host.about.endpoint.unknown:
+            if program.kind in VIP_KINDS:
+                yield f"{program.kind} ({program.place}) on {host.name}"
 
 
 def check_other_vips(survey: RecoverySurvey, api: ApiAddress | None) -> Iterator[Problem]:

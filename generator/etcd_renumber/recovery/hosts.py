@@ -13,6 +13,7 @@ from etcd_renumber.manifests.apiserver import address_of, servers_in_flags
 from etcd_renumber.model.addresses import Address, url_of
 from etcd_renumber.model.change import Facts
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
+from etcd_renumber.model.endpoint_drivers import VIP_KINDS
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts, Interface
 from etcd_renumber.model.roles import Roles
@@ -200,13 +201,33 @@ class RecoverySurvey:
             )
         return tuple(missing_nodes)
 
+    @cached_property
+    def _unconfigured_vips(self) -> frozenset[Address]:
+        """The servers in kubeconfigs that look like a VIP on some host, although no known file has them."""
+        servers: set[Address | None] = set()
+        of_nodes = {address for addresses in self.registered.values() for address in addresses}
+        of_nodes.update(host.server_address for host in self.servers if host.server_address)
+        added = set()
+        for about in (host.about for host in self.hosts):
+            servers.update(url_of(server).address for _, server in about.servers)
+            servers.update(address for _, addresses in about.server_names for address in addresses)
+            of_nodes.update(about.state.configured_node_ips)
+            has_manager = any(program.kind in VIP_KINDS for program in about.endpoint.unknown)
+            first: dict[tuple[str, int], Interface] = {}
+            # The kernel lists the oldest IPv4 address of a device first, and the oldest IPv6 address last.
+            for interface, device in about.interfaces if self.version == 4 else reversed(about.interfaces):
+                is_additional = first.setdefault((device, interface.version), interface) != interface
+                if is_additional and (has_manager or interface.network.num_addresses == 1):
+                    added.add(interface.ip)
+        return frozenset(added.intersection(servers) - of_nodes)
+
     def is_connected(self, node_name: str) -> bool:
         """Return whether this Node's kubelet is known to reach the API."""
         return node_name in (self.api.connected_nodes or ())
 
     def interfaces_of(self, host: SurveyedHost) -> list[tuple[Interface, str]]:
         """Return the addresses that could be this node's own, each with its device."""
-        excluded = {*self.vips, *host.about.state.reconnect_addresses}
+        excluded = {*self.vips, *self._unconfigured_vips, *host.about.state.reconnect_addresses}
         return [
             (interface, device)
             for interface, device in host.about.interfaces

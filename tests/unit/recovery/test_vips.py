@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import obstacles
-from tests.support.cluster_facts import KEEPALIVED
+from tests.support.cluster_facts import KEEPALIVED, VIP
 from tests.support.moved_cluster import WITH_VIP
 
 
@@ -21,3 +22,17 @@ def test_another_vip_in_the_old_network_is_reported(
     cluster = replace(WITH_VIP, extra_facts={"master2": (f"virtual | {vip} | {KEEPALIVED}",)})
     problems = obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), ())
     assert [problem.code for problem in problems] == codes
+
+
+@pytest.mark.parametrize(("prefix", "program"), [(32, "keepalived"), (24, "keepalived"), (32, "")])
+def test_an_old_vip_that_a_node_still_holds_is_not_its_subnet(prefix: int, program: str) -> None:
+    lines = (f"address | {VIP}/{prefix} | eth0 | stays", f"program | {program} | container" if program else "")
+    cluster = replace(
+        WITH_VIP,
+        extra_facts={"master2": lines},
+        edit=lambda node, path, text: text.replace("file\tkeepalived", "ignored"),
+    )
+    with pytest.raises(Refused) as refused:
+        cluster.diagnosis()
+    (problem,) = refused.value.problems
+    assert problem.code == "api-address-unknown" and program in problem.hint
