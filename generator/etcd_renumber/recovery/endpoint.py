@@ -8,6 +8,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.endpoint_drivers import VIP_KINDS
 from etcd_renumber.model.mapping import ApiAddress
 from etcd_renumber.model.problem import Problem, Refused
+from etcd_renumber.planning.node_files import virtual_addresses_of
 from etcd_renumber.recovery.addresses import is_in_member_subnet, is_private, same_host_part
 from etcd_renumber.recovery.hosts import RecoverySurvey
 from etcd_renumber.recovery.references import failing_servers, internal_servers, server_references, working_servers
@@ -82,6 +83,7 @@ def _find_endpoints(survey: RecoverySurvey, node_addresses: Collection[Address])
         not_endpoints.update(
             interface.ip for interface, _ in survey.interfaces_of(host) if interface.network.num_addresses > 1
         )
+        not_endpoints.update(virtual_addresses_of(host.about))
     for addresses in survey.registered.values():
         not_endpoints.update(addresses)
     servers = dict.fromkeys(reference.address for reference in server_references(survey))

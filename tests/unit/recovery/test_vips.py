@@ -8,8 +8,8 @@ import pytest
 
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.recovery import obstacles
-from tests.support.cluster_facts import KEEPALIVED, VIP
-from tests.support.moved_cluster import WITH_VIP
+from tests.support.cluster_facts import KEEPALIVED, VIP, file_facts
+from tests.support.moved_cluster import WITH_VIP, MovedCluster
 
 
 @pytest.mark.parametrize(
@@ -36,3 +36,11 @@ def test_an_old_vip_that_a_node_still_holds_is_not_its_subnet(prefix: int, progr
         cluster.diagnosis()
     (problem,) = refused.value.problems
     assert problem.code == "api-address-unknown" and program in problem.hint
+
+
+def test_the_address_of_lvscare_stays_even_near_the_old_network() -> None:
+    lines = (
+        file_facts("lvscare", "/etc/kubernetes/manifests/a.yaml", "- 192.168.97.2:6443", "- 192.168.100.10:6443"),
+        "server | /etc/kubernetes/kubelet.conf | https://192.168.97.2:6443",
+    )
+    assert MovedCluster(extra_facts={"worker1": lines}).diagnosis().api_address is None
