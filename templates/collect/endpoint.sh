@@ -14,6 +14,7 @@ print_endpoint_files() {
   print_lvscare
   print_kube_vip
   print_other_programs
+  print_endpoint_names
 }
 
 # print_program PROGRAM
@@ -117,7 +118,7 @@ print_unknown_process() {
   fi
   if [[ -n $file ]]; then
     state='read'
-    addresses=$(only_addresses <"$file")
+    addresses=$(names_in "$program" "$file" | with_addresses | cat - "$file" | only_addresses)
   else
     # A process that was started from a login has the host's address in SSH_CONNECTION.
     addresses=$(grep -shzviE '^(ssh_|no_proxy)' "/proc/$pid"/{cmdline,environ} |
@@ -135,6 +136,63 @@ print_limits() {
   elif [[ $program == keepalived ]] && ! keepalived_can_check "$pid"; then
     print_fact program-limit "$program" cannot-check
   fi
+  if has_own_root "$pid" && has_own_hosts_entry "$program" "$pid"; then
+    print_fact program-limit "$program" own-hosts-file
+  fi
+}
+
+# has_own_hosts_entry PROGRAM PID
+# Succeeds if the container has an entry for a backend that cannot follow that of the host.
+has_own_hosts_entry() {
+  local program=$1 copy=/proc/$2/root/etc/hosts
+  local names entries
+
+  names=$(names_of "$program" | cut -f 2 | grep -vx localhost) || return 1
+  entries=$(grep -siwF -e "$names" "$copy") || return 1
+  [[ ! -w $copy || $entries != "$(grep -siwF -e "$names" /etc/hosts)" ]]
+}
+
+print_endpoint_names() {
+  names_of haproxy nginx | with_addresses | sed $'s/^/endpoint-name\t/'
+}
+
+# names_of PROGRAM...
+names_of() {
+  local file
+
+  for file in "${!printed_files[@]}"; do
+    if [[ " $* " == *" ${printed_files[$file]} "* ]] && is_usable_path "$file"; then
+      names_in "${printed_files[$file]}" "$file"
+    fi
+  done
+}
+
+# names_in KIND FILE
+# Prints "ROLE NAME FILE" for each host name in the file of a load balancer.
+names_in() {
+  local kind=$1 file=$2
+  local role name
+
+  if [[ $kind == haproxy || $kind == nginx ]]; then
+    "${kind}_names" "$file" | sort -u | while read -r role name; do
+      print_fact "$role" "$name" "$file"
+    done
+  fi
+}
+
+# Adds the addresses of each name to such lines. The queries run at the same time, because the name
+# server may be unreachable. Any name after the first 200 counts as not resolved.
+with_addresses() {
+  local role name file
+  local count=0
+
+  while IFS=$'\t' read -r role name file; do
+    if [[ $name == [-$]* ]] || ((++count > 200)); then
+      print_fact "$role" "$name" "$file" ''
+    else
+      print_fact "$role" "$name" "$file" "$(resolve "$name")" &
+    fi
+  done | sort
 }
 
 # main_file_name PROGRAM

@@ -57,13 +57,13 @@ print_file() {
 
   if ! lines=$(lines_with_addresses "$syntax" <"$path") || ! checksum=$(sha256sum <"$path"); then
     not_checked "$kind" "Could not read $path."
-  elif [[ -z $lines ]]; then
+  elif [[ -z $lines && -z $(names_in "$kind" "$path") ]]; then
     return 0
   elif ! is_usable_path "$path" "$kind"; then
     print_fact refused-file "$kind" "${path//[^[:print:]]/?}"
   else
     print_fact file "$kind" "$path" "${checksum%% *}"
-    while IFS= read -r line; do
+    while IFS= read -r line && [[ -n $line ]]; do
       print_fact line "$path" "$line"
     done <<<"$lines"
   fi

@@ -234,3 +234,36 @@ def test_programs_in_containers_check_and_load_their_single_files(tmp_path: Path
             lab.run("master1", "undo", "open-endpoint")
         assert lab.holders(VIP.new) == []
         assert master.run_or_fail(["ss", "-Hltn", "src", str(VIP.new)]) == ""
+
+
+def test_backends_with_names_follow_them_in_a_container(tmp_path: Path) -> None:
+    files = files_of(MASTERS, unicast=False)
+    for member in MASTERS:
+        files[WORKER][HAPROXY] = files[WORKER][HAPROXY].replace(str(member.old), member.name)
+    old_names = "".join(f"{member.old} {member.name}\n" for member in MASTERS)
+    new_names = "".join(f"{member.new} {member.name}\n" for member in MASTERS)
+
+    with endpoint_lab(tmp_path, files, VIP, in_containers=("worker1",)) as lab:
+        worker = lab.machines["worker1"]
+        worker.write_text("/etc/hosts", old_names)
+        run_in_container(worker, HAPROXY, "/config/h.cfg", "haproxy", "-W", "-db", "-f", "/config/h.cfg")
+        lab.run_at_once(ALL_NODES, "apply", "open-endpoint")
+        worker.write_text("/etc/hosts", new_names)
+        lab.pretend_completed("check-references")
+        watcher = lab.watch("127.0.0.1", "127.0.0.1")
+        lab.run("worker1", "apply", "close-endpoint")
+        assert not watcher.is_running
+        remove_old_addresses(lab)
+        with lab.probing("127.0.0.1"):
+            lab.run("worker1", "verify", "close-endpoint")
+            time.sleep(2)
+
+        restore_old_addresses(lab)
+        lab.run("worker1", "undo", "close-endpoint")
+        assert "(ID balancer:master1)" in lab.run("worker1", "undo", "open-endpoint", expect=3).err
+        worker.write_text("/etc/hosts", old_names)
+        lab.run("worker1", "undo", "open-endpoint")
+        for member in MASTERS:
+            lab.machines[member.name].remove_address(f"{member.new}/24")
+        with lab.probing("127.0.0.1"):
+            time.sleep(2)

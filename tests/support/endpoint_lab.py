@@ -83,6 +83,7 @@ mkdir -p usr proc dev tmp run old var/log/nginx var/lib/nginx etc ".${target%/*}
 cp -P /bin /sbin /lib* . && cp /etc/passwd /etc/group etc
 if [[ -d $source ]]; then mkdir -p ".$target"; else touch ".$target"; fi
 mount --bind /usr usr && mount --rbind /dev dev && mount -t proc none proc && mount --bind "$source" ".$target" || exit
+cp /etc/hosts "$root.hosts" && touch etc/hosts && mount --bind "$root.hosts" etc/hosts || exit
 pivot_root . old && umount -l /old && exec "${@:4}"
 """
 

@@ -31,10 +31,21 @@ class UnknownProgram:
 
 
 @dataclass(frozen=True)
+class EndpointName:
+    """A host name in the file of a load balancer, and the addresses that it has on that host."""
+
+    role: str  # "backend" or "listener"
+    name: str
+    path: str
+    addresses: frozenset[Address]
+
+
+@dataclass(frozen=True)
 class EndpointFacts:
     """The facts of one host."""
 
     obstacles: tuple[Obstacle, ...] = ()
+    names: tuple[EndpointName, ...] = ()
     unknown: tuple[UnknownProgram, ...] = ()
     limits: tuple[tuple[str, str], ...] = ()  # (program, a key of LIMITS in validation/endpoint_programs.py)
 
@@ -45,6 +56,10 @@ def parse_endpoint_facts(lines: FactLines) -> EndpointFacts:
         obstacles=tuple(
             Obstacle(path, condition, _printable(reason), _addresses(text))
             for path, condition, reason, text in lines.rows("obstacle", 4)
+        ),
+        names=tuple(
+            EndpointName(role, _printable(name), _printable(path), _addresses(text))
+            for role, name, path, text in lines.rows("endpoint-name", 4)
         ),
         unknown=tuple(_unknown_programs(lines)),
         limits=lines.pairs("program-limit"),

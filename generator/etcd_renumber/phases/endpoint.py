@@ -10,14 +10,15 @@ from etcd_renumber.phases.shared_commands import ORIGINAL, STAGED, stage_config
 MANIFEST = "/etc/kubernetes/manifests/FILE"
 STAGED_MANIFEST = "/etc/kubernetes/manifests/.FILE.etcd-renumber"
 
-INSTALL_AND_RELOAD = (
-    # A file that a static pod has mounted is overwritten in place.
-    Command(f"cp {STAGED} DIR/FILE"),
-    Command("sync DIR/FILE"),
+RELOAD = (
+    Command("with_entries_of /etc/hosts FILE /proc/NUMBER/root/etc/hosts >{state}/container-hosts"),
+    Command("cp {state}/container-hosts /proc/NUMBER/root/etc/hosts"),
     Command("systemctl reload SERVICE"),
     Command("kill -HUP NUMBER"),
     Command("kill -USR2 NUMBER"),
 )
+# A file that a container has mounted is overwritten in place.
+INSTALL_AND_RELOAD = (Command(f"cp {STAGED} DIR/FILE"), Command("sync DIR/FILE"), *RELOAD)
 FLUSH_BALANCERS = tuple(Command(pattern) for driver in ENDPOINT_DRIVERS for pattern in driver.flush_commands)
 
 # For `move`. See templates/lib/endpoint/handover.sh.
@@ -97,6 +98,6 @@ CLOSE = Phase(
     hosts="nodes with a load balancer or VIP",
     description="Removes the old addresses from the configuration of {endpoint_programs}.{old_vip}",
     rollback="`bash runbook.sh undo close-endpoint`",
-    commands=(*_change_to("closed"), *_remove_vip("{old_api}")),
+    commands=(*_change_to("closed"), *_remove_vip("{old_api}"), Command("ss -Kt state established dst BACKEND")),
     undo_commands=_change_to("switched"),
 )

@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import cluster, finish, host_network, move, name_servers, preflight, prepare
-from etcd_renumber.phases.endpoint import HAND_OVER_VIPS
+from etcd_renumber.phases.endpoint import HAND_OVER_VIPS, RELOAD
 from etcd_renumber.phases.shared_commands import (
     DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
@@ -91,6 +91,7 @@ SWITCH_COMMANDS = (
     *stage_config("without_former_addresses", "cat"),
     Command("systemctl daemon-reload"),
     Command("systemctl restart kubelet"),
+    *RELOAD,
     *hook_commands("switch"),
     DELETE_ENDPOINT_CHAIN,
     *STOP_PROCESSES,

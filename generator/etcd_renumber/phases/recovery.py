@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import addons, cluster, prepare
-from etcd_renumber.phases.endpoint import FLUSH_BALANCERS
+from etcd_renumber.phases.endpoint import FLUSH_BALANCERS, INSTALL_AND_RELOAD
 from etcd_renumber.phases.shared_commands import (
     ADD_ROUTES,
     DELETE_ENDPOINT_CHAIN,
@@ -26,14 +26,6 @@ KEEP_ORIGINAL = (
     Command(f"sync {ORIGINAL}.part"),
     Command(f"mv {ORIGINAL}.part {ORIGINAL}"),
 )
-LOAD_CONFIG_FILES = (
-    # A file that a static pod has mounted is overwritten in place.
-    Command(f"cp {STAGED} DIR/FILE"),
-    Command("sync DIR/FILE"),
-    Command("systemctl reload SERVICE"),
-    Command("kill -HUP NUMBER"),
-    Command("kill -USR2 NUMBER"),
-)
 DELETE_NAT_RULES = (Command("nft delete table NFT_FAMILY NAT_NAME"), Command("IPTABLES -w -t nat -D NAT_RULE"))
 
 REPAIR_FILES = (
@@ -44,7 +36,7 @@ REPAIR_FILES = (
         f"without_former_addresses {ORIGINAL}",
         f"repaired_config ENDPOINT_KIND VIP_PREFIX {ORIGINAL}",
     ),
-    *LOAD_CONFIG_FILES,
+    *INSTALL_AND_RELOAD,
     Command("systemctl reset-failed SERVICE"),
     Command("systemctl restart SERVICE"),
     Command("systemctl daemon-reload"),
@@ -55,7 +47,7 @@ REPAIR_FILES = (
 )
 RESTORE_FILES = (
     *stage_and_install(f"cat {ORIGINAL}"),
-    *LOAD_CONFIG_FILES,
+    *INSTALL_AND_RELOAD,
     Command("systemctl daemon-reload"),
     Command("mv {originals} {originals}.NUMBER"),
 )

@@ -24,6 +24,8 @@ class FileSelector:
     def __init__(self, mapping: Mapping) -> None:
         self._mapping = mapping
         self._moving = mapping.all_moves().keys()
+        # A load balancer may have resolved a name before somebody gave it the new address.
+        self._old_and_new = {*self._moving, *mapping.all_moves().values()}
         self._moving_lines: dict[tuple[str, ...], tuple[str, ...]] = {}
 
     def files_of(self, node: Node, about: HostFacts) -> Iterator[ConfigFile]:
@@ -49,9 +51,18 @@ class FileSelector:
         if file.kind in VIP_KINDS:
             has_vip = api and (api.old, file.path) in about.vips
             return self._with_moving_address(file.lines) if has_vip else ()
-        if file.kind in (*BALANCER_KINDS, "etcd-backup") or (file.kind == "hosts" and mapping.hosts_file):
+        if file.kind in BALANCER_KINDS:
+            return (*self._with_moving_address(file.lines), *self._moving_names(file, about))
+        if file.kind == "etcd-backup" or (file.kind == "hosts" and mapping.hosts_file):
             return self._with_moving_address(file.lines)
         return ()
+
+    def _moving_names(self, file: HostFile, about: HostFacts) -> Iterator[str]:
+        """Yield a line for each name that requires a reload, although the text of the file stays."""
+        for entry in about.endpoint.names:
+            if entry.path == file.path:
+                for address in sorted(entry.addresses & self._old_and_new, key=int):
+                    yield f"(the {entry.role} {entry.name} resolves to {address})"
 
     def _with_moving_address(self, lines: tuple[str, ...]) -> tuple[str, ...]:
         if lines not in self._moving_lines:

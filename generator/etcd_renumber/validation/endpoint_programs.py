@@ -12,6 +12,7 @@ from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.problem import Problem, Severity
 from etcd_renumber.planning.nodes import host_facts_of, nodes_of
 from etcd_renumber.validation.entries import format_list, host_facts_path
+from etcd_renumber.validation.hosts import hosts_entries
 
 # Each message follows the name of the program.
 LIMITS = {
@@ -25,6 +26,11 @@ LIMITS = {
         hint="in a move, each phase that changes its files needs --confirm",
         severity="warning",
         code="not-checked",
+    ),
+    "own-hosts-file": Problem(
+        "finds its backends in a container's /etc/hosts that is read-only, or differs from that of the host",
+        hint="write addresses instead of names into its configuration, then collect the facts again",
+        code="endpoint-not-editable",
     ),
     "needs-ipvsadm": Problem(
         "leaves its former backends in the kernel, and ipvsadm is not installed",
@@ -57,6 +63,7 @@ def check_endpoint_programs(cluster: Cluster) -> Iterator[Problem]:
 
 def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterator[Problem]:
     yield from _check_unknown_programs(mapping, about)
+    yield from _check_names(mapping, about)
     if node is None:
         return
     for kind, limit in about.endpoint.limits:
@@ -85,6 +92,39 @@ def _check_unknown_programs(mapping: Mapping, about: HostFacts) -> Iterator[Prob
             fact = f"the configuration of {name} was not found, so no step updates it"
             hint = f"if it serves the API, {hint}"
             yield Problem(fact, hint=hint, severity="warning", code="endpoint-not-understood")
+
+
+def _check_names(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
+    if not about.endpoint.names:
+        return
+    if unresolved := [f"{entry.name} in {entry.path}" for entry in about.endpoint.names if not entry.addresses]:
+        fact = f"the address of {format_list(unresolved)} is unknown"
+        hint = (
+            "if it is that of a node, make the name resolve, or write the address there. Then collect the facts again"
+        )
+        yield Problem(fact, hint=hint, severity="warning", code="endpoint-not-understood")
+
+    moves = mapping.all_moves()
+    moving = [entry for entry in about.endpoint.names if any(address in moves for address in entry.addresses)]
+    rewritten: set[str] = set()
+    if mapping.moves_cluster and mapping.hosts_file:
+        rewritten.update(*hosts_entries(about).values())
+    if manual := [entry.name for entry in moving if entry.name.lower() not in rewritten]:
+        fact = f"a load balancer uses names that lead to old addresses, and no step changes them: {format_list(manual)}"
+        yield Problem(fact, hint=_hint_for_names(mapping), severity="warning", code="backend-name-not-updated")
+    for entry in moving:
+        if entry.role == "listener" and mapping.moves_cluster and not mapping.recovers:
+            yield _unsupported_file(
+                entry.path, f"it listens on the name {entry.name}, which cannot have both addresses"
+            )
+
+
+def _hint_for_names(mapping: Mapping) -> str:
+    if mapping.recovers:
+        return "change them in DNS now. If you do so after the repair, also reload the load balancer"
+    if mapping.moves_cluster:
+        return "change them in DNS or /etc/hosts after `test-paths`. `check-references` does not pass before that"
+    return "change them in DNS or /etc/hosts, and reload the load balancer, before the old addresses are removed"
 
 
 def _check_obstacles(mapping: Mapping, node: Node, about: HostFacts) -> Iterator[Problem]:

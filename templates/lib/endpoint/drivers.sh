@@ -8,6 +8,7 @@
 # A program that reloads its files also has:
 #   main_files PID              Prints the files that this process was started with.
 #   includes FILE               Prints the patterns of the files that this one includes.
+#   names FILE                  Prints "backend NAME" or "listener NAME" for each host name.
 #   can_check PID               Succeeds if this version can check a file without loading it.
 #   check_options PID WORD...   Prints the options with which that command line only checks.
 #   runs_despite STATUS         Succeeds if this exit status of the check is only a warning.

@@ -38,3 +38,18 @@ haproxy_can_reload() {
   fi
   [[ /proc/$pid/root -ef / ]] && grep -qsE 'haproxy[^/]*[.]service$' "/proc/$pid/cgroup"
 }
+
+# haproxy_names FILE
+haproxy_names() {
+  awk '
+    function print_name(role, word) {
+      # Examples: ipv4@master1:6443 and "${MASTER}:6443"
+      gsub(/["\047\r]|(ipv|tcp)[46]?@/, "", word)
+      sub(/:[^:]*$/, "", word)
+      if (word ~ /^[0-9.-]*[A-Za-z][A-Za-z0-9_.-]*$|^[$][{]?[A-Za-z0-9_]+[}]?$/) print role, word
+    }
+    $1 == "server" { print_name("backend", $3) }
+    $1 == "server-template" { print_name("backend", $4) }
+    $1 == "bind" { for (n = split($2, item, ","); n > 0; n--) print_name("listener", item[n]) }
+  ' "$1"
+}

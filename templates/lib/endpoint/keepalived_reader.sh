@@ -93,3 +93,7 @@ keepalived_includes() {
 
   sed -nE "s/$include/\1/p" "$1"
 }
+
+keepalived_names() {
+  return 0
+}

@@ -49,6 +49,21 @@ nginx_includes() {
   nginx_directives "$1" | sed -n 's/^include //p'
 }
 
+# nginx_names FILE
+nginx_names() {
+  nginx_directives "$1" | awk '
+    $1 ~ /^(server|proxy_pass|listen)$/ && $2 !~ /unix:|@/ {
+      # Examples: master1:6443 and https://master1:6443/
+      sub("^[a-z]+://", "", $2)
+      sub("/.*", "", $2)
+      # Without a port, proxy_pass usually has the name of an upstream.
+      if (!sub(/:[0-9]+$/, "", $2) && $1 == "proxy_pass") next
+      role = $1 == "listen" ? "listener" : "backend"
+      if ($2 ~ /^[0-9.-]*[A-Za-z][A-Za-z0-9_.-]*$/) print role, $2
+    }
+  '
+}
+
 # nginx_directives FILE
 # Prints each directive on a line of its own, with single spaces and without quotes.
 nginx_directives() {

@@ -242,7 +242,16 @@ reload_program() {
 
   for pid in $(main_processes_of "$kind"); do
     heading "Reload $kind"
+    refresh_hosts_file_of "$kind" "$pid"
     endpoint_hook "$kind" reload "$pid"
+  done
+}
+
+reload_programs_with_moving_names() {
+  local kind
+
+  for kind in $(kinds_with_moving_names); do
+    reload_program "$kind"
   done
 }
 

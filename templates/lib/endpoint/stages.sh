@@ -102,8 +102,12 @@ install_endpoint_files() {
       pending_reloads+=" $kind "
     fi
   done
-  begin_endpoint_stage "$stage"
+  # After these two stages, addresses are removed.
+  if contains_word "$stage" closed reviewed && [[ $(endpoint_stage) != "$stage" ]]; then
+    pending_reloads+=$(kinds_with_moving_names)
+  fi
   remember reloads "$pending_reloads"
+  begin_endpoint_stage "$stage"
   install_staged_configs
 }
 

@@ -32,7 +32,7 @@ require_no_other_balancer_file() {
   local advice='No step rewrites such a file. Add the new backends beside the old ones.'
 
   # shellcheck disable=SC2046 # One address per word.
-  in_load_balancers $(departing_addresses)
+  in_balancer_files $(departing_addresses)
   require_successful_queries
   refuse_blocking_references "$advice If no program reads it, add .bak to its name."
 }
@@ -90,8 +90,13 @@ in_connections() {
   done
 }
 
-# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
 in_load_balancers() {
+  in_balancer_files "$@"
+  in_backend_names "$@"
+}
+
+# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
+in_balancer_files() {
   local file text former new
   local -a servers
 

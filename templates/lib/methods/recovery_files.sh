@@ -35,7 +35,13 @@ repair_config_files() {
   local kind file
 
   if [[ $(remembered config-files reviewed) == repaired ]]; then
+    # A load balancer may have started with the original of /etc/hosts again.
+    if has_config /etc/hosts && ! hosts_file_is_repaired; then
+      remember reloads "$(kinds_with_moving_names)"
+    fi
     repair_hosts_file
+    pending_reloads=$(remembered reloads '')
+    reload_if_changed "${RELOADING_KINDS[@]}"
     return 0
   fi
   finish_interrupted_overwrite
@@ -97,6 +103,7 @@ install_and_load_config_files() {
       pending_reloads+=" $kind "
     fi
   done
+  pending_reloads+=$(kinds_with_moving_names)
   remember reloads "$pending_reloads"
   install_staged_configs
   for kind in "${RELOADING_KINDS[@]}"; do

@@ -139,3 +139,30 @@ def test_programs_without_a_file_are_reported_by_recover(host: FakeHost) -> None
     host.write(f"{process}/environ", f"PASSWORD={SECRET}\0KEEPALIVED_VIRTUAL_IPS={VIP}\0")
     host.start("envoy", "envoy")
     assert recovery_problems(host) == {"endpoint-not-editable": "warning", "endpoint-not-understood": "warning"}
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "problems"),
+    [
+        (HAPROXY, f"bind :8443\nserver {SECRET} worker1:6443 check\n", {}),
+        ("/etc/nginx/nginx.conf", "upstream a { server worker1:6443; } server { listen 8443; proxy_pass a; }", {}),
+        (HAPROXY, "server a w.example.com:6443\n", {"backend-name-not-updated": "warning"}),
+        (HAPROXY, 'server a "${MASTER}:6443"\n', {"endpoint-not-understood": "warning"}),
+        (HAPROXY, "bind worker1:8443\n", {"unsupported-endpoint-file": "error"}),
+    ],
+)
+def test_a_file_with_names_is_part_of_the_change(
+    host: FakeHost, path: str, text: str, problems: dict[str, str]
+) -> None:
+    host.write(path, text)
+    host.write(f"/run/enabled/{Path(path).stem}", "")
+    mapping = write_move(host)
+    assert problems_of(mapping) == problems
+    if not problems:
+        assert load_validated_change(mapping, None)[0].cluster.nodes["worker1"].files_of(Path(path).stem)
+
+
+def test_a_container_with_its_own_entry_for_a_backend_is_refused(host: FakeHost) -> None:
+    process = start_container(host, "/lb", "worker1")
+    host.write(f"{process}/root/etc/hosts", f"{host.address} worker1\n")
+    assert problems_of(write_move(host)) == {"endpoint-not-editable": "error"}

@@ -25,6 +25,7 @@ def test_every_driver_has_its_hooks(tmp_path: Path) -> None:
             hooks += [
                 "main_files",
                 "includes",
+                "names",
                 "can_check",
                 "check_options",
                 "runs_despite",

@@ -56,7 +56,8 @@ def test_a_pod_on_the_earlier_address_is_refreshed(tmp_path: Path) -> None:
 def test_a_backend_on_the_earlier_address_blocks(tmp_path: Path) -> None:
     file = tmp_path / "haproxy.cfg"
     file.write_text(f"server master1 {EARLIER}:6443\n")
-    result = run(file, "balancer_files() { echo FILE; }; require_no_blocking_reference in_load_balancers")
+    fakes = "balancer_files() { echo FILE; }; config_files() { :; }"
+    result = run(file, f"{fakes}; require_no_blocking_reference in_load_balancers")
     assert result.returncode == 3 and f"(ID balancer:{file})" in result.stderr
 
 
