@@ -82,8 +82,10 @@ main() {
   } >"$dir/host.txt"
   if [[ $option != --no-references ]]; then
     print_references "$role" "$dir/host.txt" >"$temporary/references"
-    cat "$temporary/references" >>"$dir/host.txt"
+  else
+    print_access_lists "$dir/host.txt" >"$temporary/references"
   fi
+  cat "$temporary/references" >>"$dir/host.txt"
   tar -C "$dir" -cf - .
 }
 

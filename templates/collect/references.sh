@@ -12,7 +12,7 @@ print_references() {
 
   rules=$(reference_rules)
   {
-    search_files "$rules" '' /etc
+    search_with_collected_files "$rules" "$facts_file" /etc
     search_mounts "$rules" /proc/mounts
   } | select_references "$rules" "$facts_file"
   print_fact searched files
@@ -20,6 +20,28 @@ print_references() {
     search_objects "$rules" 180 | select_references "$rules" "$facts_file"
     print_fact searched objects
   fi
+}
+
+# print_access_lists FACTS_FILE
+# The whole search would delay a recovery, but these files can keep the cluster down.
+print_access_lists() {
+  local facts_file=$1
+  local rules
+
+  rules=$(reference_rules)
+  search_with_collected_files "$rules" "$facts_file" \
+    /etc/{firewalld,ufw} /etc/{,sysconfig/}{ip,ip6,nf}tables* |
+    select_references "$rules" "$facts_file"
+}
+
+# search_with_collected_files RULES FACTS_FILE PATH...
+# A load balancer can have its file anywhere.
+search_with_collected_files() {
+  local rules=$1 facts_file=$2
+  local -a paths=("${@:3}")
+
+  mapfile -t -O "${#paths[@]}" paths < <(awk -F '\t' '$1 == "file" { print $3 }' "$facts_file")
+  search_files "$rules" '' "${paths[@]}"
 }
 
 # select_references RULES FACTS_FILE

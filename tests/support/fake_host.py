@@ -15,7 +15,7 @@ TOOLS = (
     "tail tar timeout tr wc head nice xargs"
 )
 # The start of a path on the host. Example: /etc in "source /etc/network/interfaces.d/*"
-HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:etc|run|proc|var|usr/local/bin/kube-scripts)\b)")
+HOST_PATH = re.compile(r"(?<![\w/*}.])/(?=(?:\(?etc|run|proc|var|usr/local/bin/kube-scripts)\b)")
 
 
 class FakeHost:
@@ -70,11 +70,11 @@ class FakeHost:
             pids.write(f"{self._last_pid}\n")
         return f"/proc/{self._last_pid}"
 
-    def collect(self) -> Files:
+    def collect(self, *options: str) -> Files:
         """Run the script, and return the files in its archive."""
         text = self._below_root(collect_script_text()).replace("$EUID != 0", "0 != 0")
         text = re.sub(r"(?m)^export PATH=.*", f"export PATH={self.bin}", text)
-        command = ["bash", "-s", f"192.0.2.9 50000 {self.address} 22"]
+        command = ["bash", "-s", f"192.0.2.9 50000 {self.address} 22", *options]
         result = subprocess.run(command, input=text.encode(), capture_output=True, timeout=60, check=False)
         assert result.returncode == 0, result.stderr
         self.stderr = result.stderr.decode()

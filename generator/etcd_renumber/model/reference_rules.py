@@ -113,6 +113,17 @@ FILE_RULES = (
     Rule("backup-directory", "later", BACKUPS, FILE, "(/etc/kubernetes(/tmp|[^/]+)|.*backup[^/]*)/.*"),
     Rule("comment", "later", OTHER, FILE, text="^ *[#;]"),
     INSTALLER_FILE,
+    # The runbook rewrites single addresses in these lists, but no subnets.
+    Rule(
+        "balancer-acl",
+        "preflight",
+        FIREWALLS,
+        FILE,
+        "/(etc|opt|srv|usr/local)/.*(haproxy|nginx|kube-lb).*",
+        text="^([^#]*[ ;{])?(src|dst|allow) [^#]*[0-9a-f:]/([124-9]?[0-9]|3[01]|1[01][0-9])([^0-9]|$)",
+        meaning="filter",
+        advice=f"{ADD_TO_LIST} Then reload the program, and collect the facts again.",
+    ),
     Rule("balancer-file", "now", BALANCERS, FILE, ".*(haproxy|nginx|keepalived|kube-lb|kube-vip|lvscare|envoy).*"),
     # iptables-save also writes the rules of kube-proxy and the network plugin, which replace them when they start.
     Rule("saved-chain", "later", OTHER, FILE, text="^-a .*(kube-|cali-|flannel|cilium)"),

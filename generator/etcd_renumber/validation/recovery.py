@@ -8,7 +8,9 @@ from dataclasses import replace
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.model.reference_rules import FIREWALLS
 from etcd_renumber.planning.nodes import cluster_facts_of, host_facts_of
+from etcd_renumber.planning.references import references_of
 from etcd_renumber.validation.address_ranges import check_address_ranges
 from etcd_renumber.validation.entries import (
     AddressEntry,
@@ -92,10 +94,24 @@ def check_recovery_facts(cluster: Cluster) -> Iterator[Problem]:
         yield from _check_repair_is_complete(cluster)
         return
     yield from _check_ca_keys(cluster)
+    yield from _check_access_lists(cluster)
     if mapping.hosts_file:
         yield from check_cloud_init_hosts_file(survey_of(cluster))
     # The cluster is down, so these must not prevent the repair. `recover` checks no_proxy again at the end.
     yield from (replace(problem, severity="warning") for problem in check_address_ranges(cluster))
+
+
+def _check_access_lists(cluster: Cluster) -> Iterator[Problem]:
+    """Warn about each line of a firewall or an ACL that matches an old address, unless its list has the new one."""
+    for entry in references_of(cluster).treated_as("manual"):
+        if entry.hosts and entry.rule.category == FIREWALLS:
+            fact = (
+                f"line {entry.field} of {entry.name} on {format_list(entry.hosts)} has {entry.address}, "
+                "so it may reject the new addresses"
+            )
+            hint = "no step changes it. Add the new address or subnet and load the file, then run this command again"
+            place = host_facts_path(cluster.mapping, entry.hosts[0])
+            yield Problem(fact, place, entry.hosts[0], hint, "warning", code="old-address-in-access-list")
 
 
 def _check_ca_keys(cluster: Cluster) -> Iterator[Problem]:

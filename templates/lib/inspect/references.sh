@@ -138,8 +138,11 @@ search_everything() {
   mapfile -t -O "${#roots[@]}" roots < <(
     sed -nE "s#$file_flag#\\2#p" "$MANIFESTS/kube-apiserver.yaml" 2>/dev/null
   )
+  if [[ -f $HERE/config-files.txt ]]; then
+    mapfile -t -O "${#roots[@]}" roots < <(config_files "${BALANCER_KINDS[@]}" | grep -v '^/etc/')
+  fi
   search_files "$rules" "$own_folder" /etc
-  # Only a file in /etc can stop a move, so a failure elsewhere must not stop it either.
+  # Few files outside /etc can stop a move, so a failed search there must not stop it.
   search_files "$rules" "$own_folder" "${roots[@]}" |
     sed $'s/^unsearched\tfile/unsearched\tother-files/'
   search_mounts "$rules" /proc/mounts

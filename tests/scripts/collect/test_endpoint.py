@@ -25,8 +25,8 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> FakeHost:
     return FakeHost(tmp_path_factory.mktemp("host"))
 
 
-def endpoint_lines(host: FakeHost) -> list[str]:
-    text = host.collect()["host.txt"].decode()
+def endpoint_lines(host: FakeHost, *options: str) -> list[str]:
+    text = host.collect(*options)["host.txt"].decode()
     assert SECRET not in text
     return [line for line in text.splitlines(keepends=True) if line.startswith(FACTS)]
 
@@ -130,7 +130,7 @@ def test_a_container_with_its_own_network_is_refused(host: FakeHost) -> None:
 
 
 def recovery_problems(host: FakeHost) -> dict[str, str]:
-    cluster = replace(WITH_VIP, extra_facts={"worker1": tuple(endpoint_lines(host))})
+    cluster = replace(WITH_VIP, extra_facts={"worker1": tuple(endpoint_lines(host, "--no-references"))})
     return problems_of(write_input(host.root, cluster.diagnosis()))
 
 
@@ -166,3 +166,18 @@ def test_a_container_with_its_own_entry_for_a_backend_is_refused(host: FakeHost)
     process = start_container(host, "/lb", "worker1")
     host.write(f"{process}/root/etc/hosts", f"{host.address} worker1\n")
     assert problems_of(write_move(host)) == {"endpoint-not-editable": "error"}
+
+
+@pytest.mark.parametrize(
+    ("path", "text", "is_reported"),
+    [
+        (HAPROXY, "tcp-request connection reject unless { src 192.168.100.0/24 }", True),
+        (HAPROXY, f"acl nodes src {MEMBER}/32 # src 192.168.100.0/24", False),
+        ("/etc/ufw/user.rules", "-A ufw-user-input -p udp --dport 8472 -s 192.168.100.0/24 -j ACCEPT", True),
+        ("/etc/firewalld/zones/trusted.xml", '<source address="192.168.0.0/16"/>', False),
+    ],
+)
+def test_recover_shows_access_lists_before_the_repair(host: FakeHost, path: str, text: str, is_reported: bool) -> None:
+    host.write(path, f"{text}\n")
+    host.write("/run/enabled/haproxy", "")
+    assert recovery_problems(host) == ({"old-address-in-access-list": "warning"} if is_reported else {})

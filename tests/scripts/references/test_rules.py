@@ -104,6 +104,8 @@ FILES = [
     ("installer-file", "information", "/etc/kubernetes/kubeadm-config.yaml", f"advertiseAddress: {NODE}"),
     ("backup-file", "information", "/etc/kubernetes/kubeadm-config.yaml.1234.2026-01-01@10:00:00~", NODE),
     ("backup-file", "information", "/etc/nftables.conf.20250314", f"ip saddr {SUBNET} accept"),
+    ("balancer-acl", "manual", "/etc/haproxy/acl.cfg", f"tcp-request connection reject unless {{ src {SUBNET} }}"),
+    ("balancer-acl", "information", "/etc/nginx/acl.conf", f"allow {SUBNET}; allow 192.168.110.0/24;"),
     ("firewall", "manual", "/etc/exports", f"/srv {SUBNET}(rw)"),
     ("firewall", "information", "/etc/hosts.allow", f"ALL: {NODE} {NEW_NODE}"),
     ("firewall", "manual", "/etc/exports.d/a", "/srv 192.168.100.0/255.255.255.0(rw) 192.168.0.0/16(ro)"),
