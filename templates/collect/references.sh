@@ -56,11 +56,17 @@ select_references() {
         parse_span(private[n])
         last_of[span_first] = span_last
       }
-      while ((getline fact < facts_file) > 0) add_neighbourhoods(fact)
+      while ((getline fact < facts_file) > 0) {
+        add_neighbourhoods(fact)
+        if (split(fact, fields) > 2 && fields[1] == "file") is_collected[fields[3]] = 1
+      }
     }
     $1 == "unsearched" {
       print
       next
+    }
+    $1 == "balancer-file" && !is_collected[$4] && is_near($6) && ++other_count <= 1000 {
+      print "other-balancer-file", $4, $6
     }
     $3 == "file" && !has_advice[$1] { next }
     meaning[$1] == "announced" || is_near($6) {

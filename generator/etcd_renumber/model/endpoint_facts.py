@@ -45,6 +45,8 @@ class EndpointFacts:
     """The facts of one host."""
 
     obstacles: tuple[Obstacle, ...] = ()
+    # (path, address) in files that are named after such a program, but that none was found to read
+    other_files: frozenset[tuple[str, Address]] = frozenset()
     names: tuple[EndpointName, ...] = ()
     unknown: tuple[UnknownProgram, ...] = ()
     limits: tuple[tuple[str, str], ...] = ()  # (program, a key of LIMITS in validation/endpoint_programs.py)
@@ -60,6 +62,11 @@ def parse_endpoint_facts(lines: FactLines) -> EndpointFacts:
         names=tuple(
             EndpointName(role, _printable(name), _printable(path), _addresses(text))
             for role, name, path, text in lines.rows("endpoint-name", 4)
+        ),
+        other_files=frozenset(
+            (_printable(path), address)
+            for path, text in lines.pairs("other-balancer-file")
+            for address in _addresses(text)
         ),
         unknown=tuple(_unknown_programs(lines)),
         limits=lines.pairs("program-limit"),

@@ -72,6 +72,7 @@ def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterat
     # A recovery only replaces addresses, which works in every file.
     if not mapping.recovers:
         yield from _check_obstacles(mapping, node, about)
+        yield from _check_other_files(mapping, about)
 
 
 def _check_unknown_programs(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
@@ -125,6 +126,19 @@ def _hint_for_names(mapping: Mapping) -> str:
     if mapping.moves_cluster:
         return "change them in DNS or /etc/hosts after `test-paths`. `check-references` does not pass before that"
     return "change them in DNS or /etc/hosts, and reload the load balancer, before the old addresses are removed"
+
+
+def _check_other_files(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
+    moves = mapping.moves()
+    found = about.endpoint.other_files
+    for path in sorted({path for path, old in found if old in moves and (path, moves[old]) not in found}):
+        if f"balancer:{path}" not in mapping.allow_references:
+            fact = f"{path} has an old address of the control plane, and no step rewrites it"
+            hint = (
+                "`preflight` stops if that is a backend for the API. Add the new address beside it. If no program "
+                "reads the file, add .bak to its name"
+            )
+            yield Problem(fact, hint=hint, severity="warning", code="balancer-file-not-rewritten")
 
 
 def _check_obstacles(mapping: Mapping, node: Node, about: HostFacts) -> Iterator[Problem]:

@@ -17,7 +17,17 @@ from tests.support.moved_cluster import WITH_VIP
 
 MEMBER = "192.168.100.10"
 # The facts that are added to those of worker1 in a cluster without problems.
-FACTS = ("file", "line", "program", "obstacle", "kube-vip", "unknown-endpoint", "endpoint-name", "reference")
+FACTS = (
+    "file",
+    "line",
+    "program",
+    "obstacle",
+    "kube-vip",
+    "unknown-endpoint",
+    "endpoint-name",
+    "reference",
+    "other-balancer-file",
+)
 
 
 @pytest.fixture
@@ -181,3 +191,9 @@ def test_recover_shows_access_lists_before_the_repair(host: FakeHost, path: str,
     host.write(path, f"{text}\n")
     host.write("/run/enabled/haproxy", "")
     assert recovery_problems(host) == ({"old-address-in-access-list": "warning"} if is_reported else {})
+
+
+@pytest.mark.parametrize(("suffix", "problems"), [("_bak", {}), (".test", {"balancer-file-not-rewritten": "warning"})])
+def test_plan_names_a_file_that_no_step_rewrites(host: FakeHost, suffix: str, problems: dict[str, str]) -> None:
+    host.write(HAPROXY + suffix, f"server a {MEMBER}:6443\n")
+    assert problems_of(write_move(host)) == problems
