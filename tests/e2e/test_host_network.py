@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.rehearsal.lab.process import CommandResult
-from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, BootedWorker, booted_worker
+from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, booted_worker, no_packet_lost
 
 ON_BOTH_FAMILIES = pytest.mark.parametrize("addresses", [IPV4, IPV6], ids=["IPv4", "IPv6"])
 BEFORE_GATEWAY = ("preflight", "add-address", "test-paths")
@@ -20,20 +18,6 @@ UNDO_ORDER = ("release", "remove-address", "confirm-gateway", "gateway", "add-ad
 
 def status_and_codes(result: CommandResult) -> tuple[int, list[str]]:
     return result.exit, re.findall(r"\[([a-z-]+)\]$", result.err, re.MULTILINE)
-
-
-@contextmanager
-def no_packet_lost(worker: BootedWorker, *addresses: str) -> Iterator[None]:
-    """Send 100 pings per second from the router to each address."""
-    pings = [
-        worker.router.start(["bash", "-c", f"echo $$ >/run/ping-{address}; exec ping -i 0.01 {address}"])
-        for address in addresses
-    ]
-    yield
-    for address, ping in zip(addresses, pings, strict=True):
-        worker.router.run_or_fail(["kill", "-INT", worker.router.read_text(f"/run/ping-{address}").strip()])
-        answered = {int(number) for number in re.findall(r"bytes from .* icmp_seq=(\d+)", ping.wait().out)}
-        assert len(answered) == max(answered) > 10, address
 
 
 @ON_BOTH_FAMILIES

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import subprocess
 import time
 from collections.abc import Iterator, Mapping
@@ -103,9 +104,19 @@ MANAGERS = {
     ),
     "ifupdown": ("ifupdown", "/etc/network/interfaces", IFUPDOWN, "networking"),
 }
+# The same for the tests with router advertisements.
+VARIANTS = {
+    "NetworkManager with SLAAC": (
+        *MANAGERS["NetworkManager"][:2],
+        KEYFILE.replace("{other_method}", "auto").replace("id=eth0", 'id=Büro "1" 100%\nautoconnect-priority=-999'),
+        "NetworkManager",
+    ),
+    "netplan with SLAAC": (*MANAGERS["netplan"][:2], NETPLAN + "      dhcp6: true\n", "NetworkManager"),
+}
 SERVICES = {"systemd-networkd", "NetworkManager", "networking"}
 
 # These replace what needs Kubernetes. KILL_AT kills the run after that many commands.
+# PAUSE gives the network manager that many seconds to restore a deleted address.
 WITHOUT_KUBERNETES = """
 certified_node_name() { echo worker1; }
 for name in show_references save_baseline require_place_for_node_ip_flag wait_for_working_node \\
@@ -124,6 +135,11 @@ eval "real_$(declare -f journal_command)"
 journal_command() {
   real_journal_command "$@"
   if ((commands_run == ${KILL_AT:-0})); then kill -KILL $$; fi
+}
+eval "real_$(declare -f delete_live_address)"
+delete_live_address() {
+  real_delete_live_address "$@"
+  sleep "${PAUSE:-0}"
 }
 main "$@"
 """
@@ -168,7 +184,7 @@ class BootedWorker:
         self, node: Machine, router: Machine, manager: str, addresses: Addresses, tmp: Path, resolver: Resolver | None
     ) -> None:
         self.node, self.router, self.addresses = node, router, addresses
-        kind, self.path, template, service = MANAGERS[manager]
+        kind, self.path, template, service = (MANAGERS | VARIANTS)[manager]
         if resolver:
             anchor, setting = resolver.setting
             template = template.replace(anchor, setting + anchor, 1)
@@ -322,3 +338,17 @@ def booted_worker(
             worker.reboot()
         worker.expect({addresses.old}, addresses.old_gateway, addresses.old)
         yield worker
+
+
+@contextmanager
+def no_packet_lost(worker: BootedWorker, *addresses: str) -> Iterator[None]:
+    """Send 100 pings per second from the router to each address."""
+    pings = [
+        worker.router.start(["bash", "-c", f"echo $$ >/run/ping-{address}; exec ping -i 0.01 {address}"])
+        for address in addresses
+    ]
+    yield
+    for address, ping in zip(addresses, pings, strict=True):
+        worker.router.run_or_fail(["kill", "-INT", worker.router.read_text(f"/run/ping-{address}").strip()])
+        answered = {int(number) for number in re.findall(r"bytes from .* icmp_seq=(\d+)", ping.wait().out)}
+        assert len(answered) == max(answered) > 10, address

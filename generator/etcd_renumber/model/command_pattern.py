@@ -90,7 +90,9 @@ PLACEHOLDERS = {
     "TEMPLATE_HASH": r"[a-z0-9]+",
     "ROLLBACK_SCRIPT": (
         r"exec 9>>{state}/lock; flock -w 60 9; mv (?P<armed>/run/etcd-renumber-rollback-[a-z-]+) (?P=armed)\.fired"
-        r" && xargs -rL 1 ip -[46] <(?P=armed)\.fired; exit 0"
+        r" && xargs -rL 1 ip -[46] <(?P=armed)\.fired"
+        r"(?:; test -e (?P=armed)\.fired && busctl call org\.freedesktop\.NetworkManager"
+        r" /org/freedesktop/NetworkManager/Devices/[0-9]+ [A-Za-z.]+ Reapply a[{]sa[{]sv[}][}]tu 0 0 1)?; exit 0"
     ),
     "DROP_INS": r"(?:\t?/run/systemd/network/[^\t/]+\.network\.d/zz-etcd-renumber\.conf)+",
     "REAPPLY": r"/org/freedesktop/NetworkManager/Devices/[0-9]+\t[A-Za-z.]+\tReapply\ta[{]sa[{]sv[}][}]tu\t0\t0\t1",

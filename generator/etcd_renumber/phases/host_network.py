@@ -57,6 +57,7 @@ def _forget_rollback(phase: str) -> tuple[Command, ...]:
 
 PROMOTE_SECONDARIES = Command("sysctl -qw net.ipv4.conf.all.promote_secondaries=1")
 REPLACE_ROUTE = Command("ip IP_VERSION route replace STATIC_ROUTE")
+LOAD_PROFILES = (Command("netplan generate"), Command("nmcli connection reload"))
 
 REFRESH_FILES = _write_files("NETWORK_VERSION")
 
@@ -64,8 +65,7 @@ REFRESH_FILES = _write_files("NETWORK_VERSION")
 CONFIRM_REMOVAL = (*_stop_timer("remove-address"), *_write_files("new-only"))
 UNDO_RELEASE = _write_files("new-gateway")
 RELOAD_MANAGER = (
-    Command("netplan generate"),
-    Command("nmcli connection reload"),
+    *LOAD_PROFILES,
     Command("busctl call org.freedesktop.NetworkManager REAPPLY"),
     Command("install -D -m 0644 {state}/keep-configuration.conf DROP_INS"),
     Command("systemctl restart systemd-networkd"),
@@ -101,7 +101,7 @@ GATEWAY = Phase(
     description="Switches the default route to {new_gateway}. A timer reverts that unless the next step confirms it.",
     rollback="`bash runbook.sh undo gateway`",
     confirmed_by="confirm-gateway",
-    commands=(*_arm_timer("gateway"), REPLACE_ROUTE),
+    commands=(*_arm_timer("gateway"), REPLACE_ROUTE, *LOAD_PROFILES, Command("reapply_profile_as new-gateway")),
     undo_commands=(*_write_files("both"), REPLACE_ROUTE, *_forget_rollback("gateway"), *RELOAD_MANAGER),
     when=_is_automatic,
 )
@@ -130,6 +130,8 @@ REMOVE_ADDRESS = Phase(
         REPLACE_ROUTE,
         Command("ip address del {old_cidr} dev {old_interface}"),
         Command("ip route prepend SUBNET dev {new_interface} proto static src {new}"),
+        *LOAD_PROFILES,
+        Command("reapply_profile_as new-only"),
     ),
     undo_commands=(
         *_add_address("{old_cidr} dev {old_interface}"),
