@@ -60,6 +60,24 @@ NETPLAN = """network:
           via: "{old_gateway}"
         - {{to: "{branch}/{host_prefix}", via: "{old_gateway}", from: "{old}"}}
 """
+# As Ubuntu's NetworkManager stores a profile.
+PASSTHROUGH = """network:
+  version: 2
+  ethernets:
+    eth0:
+      renderer: NetworkManager
+      addresses:
+      - "{old}/{prefix}"
+      dhcp6: true
+      routes:
+      - {{to: "{branch}/{host_prefix}", via: "{old_gateway}", from: "{old}"}}
+      networkmanager:
+        uuid: "0b7d4c52-3f1e-4a60-9c11-6e2a5d8f7a01"
+        name: "office"
+        passthrough:
+          ipv4.address1: "{old}/{prefix},{old_gateway}"
+          ipv4.method: "manual"
+"""
 NETWORKD = """[Match]
 Name=eth0
 [Network]
@@ -111,7 +129,7 @@ VARIANTS = {
         KEYFILE.replace("{other_method}", "auto").replace("id=eth0", 'id=Büro "1" 100%\nautoconnect-priority=-999'),
         "NetworkManager",
     ),
-    "netplan with SLAAC": (*MANAGERS["netplan"][:2], NETPLAN + "      dhcp6: true\n", "NetworkManager"),
+    "netplan with SLAAC": (*MANAGERS["netplan"][:2], PASSTHROUGH, "NetworkManager"),
 }
 SERVICES = {"systemd-networkd", "NetworkManager", "networking"}
 

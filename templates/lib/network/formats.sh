@@ -81,7 +81,7 @@ readonly NETWORK_EDITOR='
 readonly NETPLAN_FORMAT='
   function edit(    i, rest, done, word, before) {
     # Matches a key such as "via: ", or a value such as "<OLD>/24". Both can be in quotes.
-    key_or_value = "[A-Za-z0-9_-]+[\"\047]?:([ \t]|$)|[\"\047]?<(OLD|GATEWAY)>(/[0-9]+)?[\"\047]?"
+    key_or_value = "[A-Za-z0-9_.-]+[\"\047]?:([ \t]|$)|[\"\047]?<(OLD|GATEWAY)>(/[0-9]+)?[\"\047]?"
     for (i = 1; i <= NR; i++) {
       done = ""
       rest = code[i]
@@ -90,20 +90,25 @@ readonly NETPLAN_FORMAT='
         word = substr(rest, RSTART, RLENGTH)
         rest = substr(rest, RSTART + RLENGTH)
         if (word ~ /</) word = edit_value(i, word, done before, rest)
-        else note_key(word)
+        else note_key(i, word)
         done = done before word
       }
       code[i] = done rest
     }
   }
 
-  function note_key(word) {
+  function note_key(i, word) {
     key = word
     sub(/["\047]?:.*/, "", key)
     if (key == "routes" || key == "routing-policy") list = key
+    # Such a key would overwrite the new address, which is inserted right after the old one.
+    if (key ~ "^ipv" (old ~ /:/ ? 6 : 4) "[.]address(es)?[2-9]" && code[i] !~ /<OLD>/) {
+      if ("address" in found) refused[i] = 1
+    }
   }
 
   function edit_value(i, word, before, rest,    sibling) {
+    if (key ~ /^ipv[46][.]/) return edit_passthrough(word, before)
     if (key ~ /^(via|gateway4|gateway6)$/) return edit_gateway(word)
     if (key == "from" && list == "routes") return edit_source(word)
     if (key == "addresses" && word !~ /\//) return edit_name_servers(word)
@@ -115,6 +120,18 @@ readonly NETPLAN_FORMAT='
     if (adds_new && before ~ /^ *- +$/) add_line_after(i, before sibling)
     else if (adds_new) return edit_address(word) ", " sibling
     return edit_address(word)
+  }
+
+  # The settings of a keyfile that netplan has no key for. They override what netplan generates.
+  # Example: ipv4.address1: "192.0.2.10/24,192.0.2.1"
+  function edit_passthrough(word, before) {
+    if (key ~ /[.]dns$/) return edit_name_servers(word)
+    if (key ~ /[.]gateway$/) return edit_gateway(word)
+    if (key ~ /[.](address(es)?|routes?)[0-9]*$/ && before ~ /,$/) return edit_gateway(word)
+    if (key ~ /[.]routes?[0-9]*_options$/ && before ~ /src=$/) return edit_source(word)
+    # The new address can only be added to the list "addresses", so that must have the old one too.
+    if (key ~ /[.]address(es)?[0-9]*$/ && "address" in found) return edit_address(word)
+    return word
   }
 '
 

@@ -73,6 +73,26 @@ FILES = {
         OBG.   routes: [{to: default, via: 192.168.100.1, from: 192.168.100.10}]}}}
         ...N   routes: [{to: default, via: 192.168.100.1, from: 192.168.100.110}]}}}
     """,
+    "passthrough.yaml": """
+        OBGN network:
+        OBGN   ethernets:
+        OBGN     eth0:
+        OBGN       addresses:
+        OBG.       - "192.168.100.10/24"
+        .BGN       - "192.168.110.10/23"
+        OBGN       networkmanager:
+        OBGN         passthrough:
+        OB..           ipv4.address1: "192.168.100.10/24,192.168.100.1"
+        ..G.           ipv4.address1: "192.168.100.10/24,192.168.110.1"
+        ...N           ipv4.address1: "192.168.110.10/23,192.168.110.1"
+        OB..           ipv4.gateway: "192.168.100.1"
+        ..GN           ipv4.gateway: "192.168.110.1"
+        OBGN           ipv4.dns: "192.168.100.1;"
+        OB..           ipv4.route1: "10.9.0.0/16,192.168.100.1,50"
+        ..GN           ipv4.route1: "10.9.0.0/16,192.168.110.1,50"
+        OB..           ipv4.route1_options: "lock-mtu=true,src=192.168.100.10"
+        ..GN           ipv4.route1_options: "lock-mtu=true,src=192.168.110.10"
+    """,
     "plain.network": """
         OBGN [Network]
         OBGN ; Address=192.168.100.10/16
@@ -180,7 +200,10 @@ FILES = {
 ADDRESS = "network:\n  ethernets:\n    eth0:\n      addresses: [192.168.100.10/24]\n"
 GATEWAY = "network:\n  ethernets:\n    eth0:\n      gateway4: 192.168.100.1\n"
 STANZA = "iface eth0 inet static\n address 192.168.100.10/24\n gateway 192.168.100.1\n"
+PASSTHROUGH = "      networkmanager:\n        passthrough:\n          ipv4.address1: 192.168.100.10/24,192.168.100.1\n"
 NOT_EDITABLE = {
+    "only-passthrough.yaml": GATEWAY + PASSTHROUGH,
+    "later-passthrough.yaml": ADDRESS + PASSTHROUGH + "          ipv4.address2: 10.0.0.5/8,10.0.0.1\n",
     "options.yaml": GATEWAY + "      addresses:\n      - 192.168.100.10/24:\n          label: secret\n",
     "policy.yaml": ADDRESS + "      gateway4: 192.168.100.1\n      routing-policy: [{from: 192.168.100.10}] # secret\n",
     "no-gateway.yaml": ADDRESS + "      nameservers: {addresses: [192.168.100.1]}\n",
@@ -241,7 +264,15 @@ def test_each_version_is_derived_from_the_original(tmp_path: Path, name: str) ->
 
 @pytest.mark.parametrize(
     "name",
-    ["block.yaml", "flow.yaml", "plain.network", "eth0.nmconnection", "sysconfig/ifcfg-eth0", "netmask.interfaces"],
+    [
+        "block.yaml",
+        "flow.yaml",
+        "passthrough.yaml",
+        "plain.network",
+        "eth0.nmconnection",
+        "sysconfig/ifcfg-eth0",
+        "netmask.interfaces",
+    ],
 )
 def test_a_name_server_changes_independently_of_the_gateway_at_its_address(tmp_path: Path, name: str) -> None:
     write_reviewed_files(tmp_path, {name: version_of(name, "O")})
