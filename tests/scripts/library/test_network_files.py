@@ -295,6 +295,42 @@ def test_a_form_that_is_not_understood_is_refused_without_its_text(tmp_path: Pat
     assert "secret" not in result.stdout + result.stderr
 
 
+# The second setting of the gateway is for the interface NAME.
+SECOND_GATEWAY = {
+    "netplan": {"a.yaml": ADDRESS + "    'NAME':\n      routes:\n      - {to: 10.70.0.0/16, via: 192.168.100.1}\n"},
+    "netplan in flow style": {
+        "a.yaml": ADDRESS,
+        "b.yaml": "network: {ethernets: {eth0: {match: {name: a}},\n NAME: {routes: [{via: 192.168.100.1}]}}}\n",
+    },
+    "networkd": {
+        "eth0.network": "[Network]\nAddress=192.168.100.10/24\n",
+        "NAME.network.d/route.conf": "[Route]\nGateway=192.168.100.1\n",
+    },
+    "keyfile": {
+        "NAME a.nmconnection": "[ipv4]\ngateway=192.168.100.1\n",
+        "eth0 a.nmconnection": "[ipv4]\naddress1=192.168.100.10/24,192.168.100.1\n",
+    },
+    "ifcfg": {
+        "sysconfig/ifcfg-eth0": "IPADDR=192.168.100.10\n",
+        "sysconfig/network": "GATEWAY=192.168.100.1\n",
+        "sysconfig/route-NAME": "10.70.0.0/16 via 192.168.100.1\n",
+    },
+    "ifupdown": {"interfaces": STANZA + "iface NAME:1 inet static\n gateway 192.168.100.1\n"},
+    "a command": {"interfaces": STANZA + " up ip route add 10.70.0.0/16 via 192.168.100.1 dev NAME\n"},
+}
+
+
+@pytest.mark.parametrize(("interface", "status"), [("eth0", 0), ("eth1", 4)])
+@pytest.mark.parametrize("case", SECOND_GATEWAY)
+def test_the_gateway_of_another_interface_is_refused(tmp_path: Path, case: str, interface: str, status: int) -> None:
+    files = SECOND_GATEWAY[case].items()
+    write_reviewed_files(
+        tmp_path, {name.replace("NAME", interface): text.replace("NAME", interface) for name, text in files}
+    )
+    result = run(tmp_path, "require_network_versions")
+    assert result.returncode == status, result.stderr
+
+
 def test_a_new_address_for_another_interface_is_refused(tmp_path: Path) -> None:
     write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
     assert run(tmp_path, "require_network_versions").returncode == 0
