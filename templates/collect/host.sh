@@ -15,6 +15,7 @@ print_host_facts() {
   record_failure processes can_search_processes
   record_failure addresses print_addresses
   record_failure routes print_routes
+  optional print_routing_rules
   print_fact resolves "$(optional resolve "$(uname -n)")"
   record_failure kubeconfigs print_kubeconfig_servers
   record_failure network print_network_files
@@ -106,6 +107,19 @@ print_routes() {
 list_routes() {
   ip -4 -o route || return
   ip -6 -o route
+}
+
+# Prints the rules that select addresses, without their priority and their origin.
+print_routing_rules() {
+  {
+    ip -4 rule show || return
+    # This fails if the kernel has no IPv6.
+    ip -6 rule show 2>/dev/null || true
+  } | awk '/(from|to) [0-9a-f]*[.:]/ && ++count <= 500 {
+    sub(/^[0-9]+:[ \t]*/, "")
+    sub(/ proto [^ ]+/, "")
+    print "routing-rule\t" $0
+  }'
 }
 
 # resolve NAME

@@ -92,6 +92,8 @@ class HostFacts:
     vxlan_devices: tuple[str, ...] = ()
     runs_kube_proxy: bool = False
     default_routes: tuple[DefaultRoute, ...] = ()  # the preferred one first
+    routes: tuple[str, ...] = ()  # lines of `ip route`
+    routing_rules: tuple[str, ...] = ()  # such as "from 192.0.2.0/24 lookup 102"
     name_servers: tuple[Address, ...] = ()  # without a resolver on a loopback address
     # (interface, manager). The manager is a NetworkKind of model/nodes.py, "network-scripts", "wicked" or "unknown".
     managers: tuple[tuple[str, str], ...] = ()
@@ -195,6 +197,8 @@ def parse_host_facts(text: str) -> HostFacts:
         vxlan_devices=tuple(lines.value("vxlan-devices").split()),
         runs_kube_proxy=lines.value("kube-proxy-runs") == "true",
         default_routes=tuple(route for line in lines.values("route") if (route := _default_route(line))),
+        routes=tuple(filter(str.isprintable, lines.values("route"))),
+        routing_rules=tuple(filter(str.isprintable, lines.values("routing-rule"))),
         name_servers=tuple(dict.fromkeys(server for server in name_servers if not server.is_loopback)),
         managers=lines.pairs("manager"),
         cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),

@@ -10,6 +10,7 @@ from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
+from etcd_renumber.validation.whole_cluster.routing import check_routing
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, subnets_after, subnets_before
 
 MANUAL_NETWORK_HINT = "set `host_network: manual`, and change the addresses yourself or with `address_command`"
@@ -39,6 +40,7 @@ def check_host_networks(survey: NodeSurvey) -> Iterator[Problem]:
     """Yield one problem of each kind, for all nodes that have it."""
     yield from _check_interfaces_and_prefixes(survey)
     yield from _check_default_routes(survey)
+    yield from check_routing(survey)
     yield from _check_auto_mode(survey) if survey.mapping.host_network == "auto" else _check_manual_mode(survey)
 
 
