@@ -3,7 +3,7 @@
 
 print_network_configuration() {
   local pod_device="^(kube-ipvs0|nodelocaldns|cni0|docker0|$PLUGIN_DEVICES)\$"
-  local listing index interface
+  local listing index interface kind
 
   listing=$(ip -o address show scope global) || return
   while read -r index interface; do
@@ -11,6 +11,41 @@ print_network_configuration() {
       print_interface_configuration "${index%:}" "$interface"
     fi
   done < <(awk '!seen[$2]++ { print $1, $2 }' <<<"$listing")
+
+  for kind in netplan networkd networkmanager ifupdown; do
+    print_edit_obstacles "$kind" "$listing"
+  done
+}
+
+# print_edit_obstacles KIND ADDRESS_LISTING
+# The mapping is not known yet. So this tries the runbook's editor on each address in the files,
+# alone and with each default gateway.
+print_edit_obstacles() {
+  local kind=$1 listing=$2
+  local file gateways reason
+  local -a files=() arguments=()
+
+  for file in "${!printed_files[@]}"; do
+    if [[ ${printed_files[$file]} == "$kind" ]]; then
+      files+=("$file")
+      arguments+=("$kind" "$file")
+    fi
+  done
+  ((${#files[@]} > 0)) || return 0
+  gateways=$(list_routes | awk '$1 == "default" && $2 == "via" && !seen[$3]++ { print $3 }')
+
+  # The editor reads these variables, which runbook.sh declares.
+  NEW=- NEW_CIDR=-
+  while read -r OLD_CIDR; do
+    OLD=${OLD_CIDR%/*}
+    grep -qiwE "$(address_pattern "$OLD")" "${files[@]}" || continue
+    for OLD_GATEWAY in - $gateways; do
+      reason=$(find_edit_obstacle "${arguments[@]}")
+      if [[ -n $reason ]]; then
+        print_fact not-editable "$OLD" "$OLD_GATEWAY" "${reason//[^[:print:]]/?}"
+      fi
+    done
+  done < <(awk '$2 != "kube-ipvs0" { print $4 }' <<<"$listing")
 }
 
 # print_interface_configuration INDEX INTERFACE
@@ -22,6 +57,9 @@ print_interface_configuration() {
   file=${file:-$(networkmanager_file "$interface")}
   manager=$(manager_of "$interface" "$file")
   print_fact manager "$interface" "$manager"
+  if [[ $manager == networkmanager || $file == */NetworkManager/*/netplan-* ]]; then
+    optional print_enforced_profile "$interface"
+  fi
 
   case $manager in
     netplan) print_manager_files netplan /etc/netplan/*.yaml ;;
@@ -77,6 +115,20 @@ networkmanager_file() {
       printf '%s\n' "$file"
     fi
   done < <(optional timeout 5 "${profiles[@]}")
+}
+
+# print_enforced_profile INTERFACE
+print_enforced_profile() {
+  local interface=$1
+  local version advertised foreign
+
+  version=$(network_manager_version "$interface") || return
+  version_enforces_profile "$version" || return 0
+  advertised=$(advertised_routes "$interface") || return
+  foreign=$(foreign_ipv6_settings "$interface") || return
+  if [[ -n $advertised ]]; then
+    print_fact enforced-profile "$interface" "${foreign:+foreign-ipv6}"
+  fi
 }
 
 # print_networkmanager_files PROFILE_FILE
@@ -193,6 +245,9 @@ print_resolver_files() {
       continue
     elif [[ -f $file && $(readlink -f "$file") == /etc/* ]]; then
       print_file resolver "$file"
+      if [[ ! -w $file ]]; then
+        print_fact read-only "$(readlink -f "$file")"
+      fi
     fi
   done
 }

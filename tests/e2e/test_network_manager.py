@@ -79,6 +79,7 @@ def test_a_move_inside_the_subnet_is_refused_with_an_ipv6_vip_and_lasts_without(
         worker.node.run_or_fail(["ip", "address", "add", "fd00:9::5", "dev", "eth0"])
         result = worker.run("apply", "preflight")
         assert result.exit == 4 and "[network-not-editable]" in result.err
+        assert worker.collect().enforced_profiles == (("eth0", True),)
 
         worker.node.run_or_fail(["ip", "address", "del", "fd00:9::5", "dev", "eth0"])
         worker.node.run_or_fail(["ip", "route", "add", "10.244.1.0/24", "dev", "eth0", "proto", "bird"])

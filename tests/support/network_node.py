@@ -13,7 +13,8 @@ from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from pathlib import Path
 
-from etcd_renumber.model.host_facts import Link
+from etcd_renumber.inputs.collect import collect_script_text
+from etcd_renumber.model.host_facts import HostFacts, Link, parse_host_facts
 from etcd_renumber.model.mapping import NameServer
 from etcd_renumber.model.nodes import Addons, ConfigFile, Node
 from etcd_renumber.planning.command_values import is_allowed
@@ -294,6 +295,11 @@ class BootedWorker:
         run_ip(self.node.lab.namespaces, "address", "add", *address_arguments)
         yield
         run_ip(self.node.lab.namespaces, "address", "del", *address_arguments)
+
+    def collect(self) -> HostFacts:
+        self.node.write_text("/opt/collect.sh", collect_script_text())
+        script = "bash /opt/collect.sh '' --no-references | tar -xO ./host.txt"
+        return parse_host_facts(self.node.run_or_fail(["bash", "-c", script], timeout=120))
 
     def has_timer(self) -> bool:
         return bool(

@@ -86,7 +86,15 @@ SCRIPT_PARTS = (
     "output",
 )
 # The runbook searches and reads files with the same code.
-LIBRARY_PARTS = ("lib/core/spans.sh", "lib/references/scanner.sh", "lib/references/search.sh", *ENDPOINT_READERS)
+LIBRARY_PARTS = (
+    "lib/core/addresses.sh",
+    "lib/core/spans.sh",
+    "lib/network/formats.sh",
+    "lib/network/profile_queries.sh",
+    "lib/references/scanner.sh",
+    "lib/references/search.sh",
+    *ENDPOINT_READERS,
+)
 SCRIPT_END = '# This must be the last line: over SSH, bash reads the script from stdin.\nmain "$@"\n'
 
 

@@ -8,9 +8,10 @@ from ipaddress import IPv4Network, IPv6Network
 
 from etcd_renumber.inputs.discovery import FoundCluster, FoundHost, as_same_user
 from etcd_renumber.inputs.mapping_text import Draft, DraftAddress, DraftHost
-from etcd_renumber.model.addresses import Address, addresses_in, url_of
+from etcd_renumber.model.addresses import Address, url_of
 from etcd_renumber.model.mapping import NameServer, Network
-from etcd_renumber.model.nodes import NETWORK_KINDS
+from etcd_renumber.model.network_obstacles import find_network_obstacle
+from etcd_renumber.model.nodes import NETWORK_KINDS, Node
 from etcd_renumber.model.problem import Problem, Refused
 
 Subnet = IPv4Network | IPv6Network
@@ -62,7 +63,7 @@ def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Dest
     olds = {host.address: host.name for host in moving} | ({api: THE_API} if api else {})
     moves = _moves(olds, network)
 
-    reason = _reason_for_manual(moving)
+    reason = _reason_for_manual(moving, moves)
     if not reason:
         _require_gateway(moving, to)
     return Draft(
@@ -203,30 +204,22 @@ def _moved_host(host: FoundHost, new: Address) -> DraftHost:
     return DraftHost(host.name, host.address, new, host.target)
 
 
-def _reason_for_manual(moving: Sequence[FoundHost]) -> str:
+def _reason_for_manual(moving: Sequence[FoundHost], moves: dict[Address, Address]) -> str:
     """Return why `host_network: auto` would not work, or "". `plan` checks hosts that have no facts yet."""
     names_by_reason: dict[str, list[str]] = {}
     for host in moving:
-        if host.files and (reason := _obstacle(host)):
+        if host.files and (reason := _obstacle(host, moves[host.address])):
             names_by_reason.setdefault(reason, []).append(host.name)
     return " ".join(f"On {_some_of(names)}, {reason}." for reason, names in names_by_reason.items())
 
 
-def _obstacle(host: FoundHost) -> str:
+def _obstacle(host: FoundHost, new: Address) -> str:
     about = host.about
-    manager = about.manager_of(host.address)
-    lines = "\n".join(line for file in about.files if file.kind == manager for line in file.lines)
-    if about.is_leased(host.address):
-        return "the old address is a lease from DHCP or SLAAC"
-    if about.cloud_init_network:
-        return "cloud-init may write the network configuration again"
-    if manager not in NETWORK_KINDS:
-        return "the interface is not configured by netplan, systemd-networkd, NetworkManager or ifupdown"
     if any(kind in NETWORK_KINDS for kind, _ in about.refused_files):
         return "the path of a network configuration file contains a blank or a control character"
-    if all(address != host.address for address, _ in addresses_in(lines)):
-        return "no network configuration file below /etc contains the old address"
-    return ""
+    node = Node(host.name, about.node_name, host.address, new, old_gateway=about.gateway_behind(host.address))
+    obstacle = find_network_obstacle(node, about)
+    return (obstacle.detail or obstacle.reason) if obstacle else ""
 
 
 def _some_of(names: Sequence[str]) -> str:

@@ -97,6 +97,11 @@ class HostFacts:
     name_servers: tuple[Address, ...] = ()  # without a resolver on a loopback address
     # (interface, manager). The manager is a NetworkKind of model/nodes.py, "network-scripts", "wicked" or "unknown".
     managers: tuple[tuple[str, str], ...] = ()
+    # (address, the gateway if it changes too, why the runbook could not replace them in the network's files)
+    edit_obstacles: tuple[tuple[Address | None, Address | None, str], ...] = ()
+    # (interface, whether other programs use IPv6 on it), if each router advertisement restores its profile
+    enforced_profiles: tuple[tuple[str, bool], ...] = ()
+    read_only_files: tuple[str, ...] = ()  # of the resolver
     cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
     cloud_init_hosts: bool = False  # cloud-init writes /etc/hosts at every boot
     # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: "service", "static-pod" or "in-container".
@@ -201,6 +206,12 @@ def parse_host_facts(text: str) -> HostFacts:
         routing_rules=tuple(filter(str.isprintable, lines.values("routing-rule"))),
         name_servers=tuple(dict.fromkeys(server for server in name_servers if not server.is_loopback)),
         managers=lines.pairs("manager"),
+        edit_obstacles=tuple(
+            (address_or_none(address), address_or_none(gateway), re.sub(r"[^ -~]", "?", reason[:300]))
+            for address, gateway, reason in lines.rows("not-editable", 3)
+        ),
+        enforced_profiles=tuple((name, ipv6 == "foreign-ipv6") for name, ipv6 in lines.pairs("enforced-profile")),
+        read_only_files=lines.values("read-only"),
         cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),
         cloud_init_hosts=any(subject == "hosts" for subject, _ in lines.pairs("cloud-init")),
         programs=lines.pairs("program"),

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The file formats of netplan, systemd-networkd, NetworkManager and ifupdown.
+# collect.sh contains this file too, so that `plan` knows what the runbook would refuse.
 #
 # Each format has an awk function "edit". It finds the lines of the file in code[1] to code[NR],
 # without comments, and with the marks <OLD>, <NEW> and <GATEWAY> in place of the old address, the

@@ -64,3 +64,11 @@ def test_plan_and_preflight_agree_on_routing_rules(host: FakeHost, rules: list[s
 def test_a_route_that_no_step_switches_is_reported(host: FakeHost, hop: str, is_stranded: bool) -> None:
     host.write("/run/routes", f"default via 192.168.100.1 dev eth0\n10.9.0.0/16 via {hop} dev eth0\n")
     assert codes_of_plan(host) == ["route-left-behind"] * is_stranded
+
+
+@pytest.mark.parametrize(
+    "more", ["      routing-policy: [{from: 192.168.100.20}]\n", "    eth1: {routes: [{via: 192.168.100.1}]}\n"]
+)
+def test_plan_refuses_what_the_editor_would_refuse(host: FakeHost, more: str) -> None:
+    host.write(NETPLAN, STATIC + more)
+    assert codes_of_plan(host) == ["network-not-editable"]

@@ -196,6 +196,8 @@ def test_addresses_outside_the_subnet_stay(site: FakeSite) -> None:
     [
         ("\tstays", "\tlease"),
         ("cni\t", facts(f"cloud-init | network | {NETPLAN}") + "cni\t"),
+        ("cni\t", facts("not-editable | 192.168.100.20 | 192.168.100.1 | line 7") + "cni\t"),
+        ("via: 192.168.100.1", "..."),
         ("eth0\tnetplan", "eth0\twicked"),
         ("cni\t", facts("refused-file | netplan | /etc/netplan/a b.yaml") + "cni\t"),
         ("- 192.168.100.20/24", "..."),

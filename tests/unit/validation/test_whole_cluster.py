@@ -243,6 +243,12 @@ ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "no new gateway": ("gateway-missing", (key("networks.0.gateway"),)),
     "auto with DHCP": ("auto-with-dhcp", (LEASE,)),
     "auto with cloud-init": ("auto-with-cloud-init", (fact(f"cloud-init|network|{NETPLAN}", "worker1"),)),
+    "auto with an IPv6 VIP under NetworkManager": (
+        "auto-with-enforced-profile", (fact("enforced-profile|eth0|foreign-ipv6"),)),
+    "auto with the new address in a file of ifupdown": (
+        "network-not-editable", (replaced("|netplan", "|ifupdown"), fact(f"line|{NETPLAN}|address 192.168.110.10"))),
+    "auto with the default route on another interface": (
+        "network-not-editable", (replaced("eth0 proto static", "eth1 src 192.168.100.20", "worker1"),)),
     "auto with wicked": ("auto-without-manager", (replaced("eth0|netplan", "eth0|wicked", "master2"),)),
     "auto without a file": ("auto-without-file", (replaced("file|netplan", "ignored|", "worker1"),)),
     "auto without the gateway in a file": ("auto-without-file", (replaced("|via: 192.168.100.1", "|", "worker1"),)),
@@ -281,6 +287,7 @@ REMARKS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "an external load balancer": ("external-endpoint", EXTERNAL),
     "a manual gateway": ("default-route-by-hand", (MANUAL, replaced("\nnetwork|", "\nignored|"))),
     "one holder of the VIP leaves": ("vip-left-behind", (NO_API, stay("master2", "master3"))),
+    "auto with an immutable file": ("file-not-writable", (fact(f"read-only|{NETPLAN}"),)),
     "host names in /etc/hosts": ("hosts-file-not-updated", (key("hosts_file"),)),
     "/etc/hosts from cloud-init": ("hosts-file-from-cloud-init", (fact("cloud-init|hosts|/etc/hosts", "worker1"),)),
     "a Node that is not Ready": ("node-not-ready", (replaced("100.21|True", "100.21|False"),)),

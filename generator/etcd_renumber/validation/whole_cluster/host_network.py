@@ -4,36 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcd_renumber.model.addresses import addresses_in
-from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping
-from etcd_renumber.model.nodes import NETWORK_KINDS, Node
+from etcd_renumber.model.network_obstacles import Obstacle, find_network_obstacle
+from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
 from etcd_renumber.validation.whole_cluster.routing import check_routing
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, subnets_after, subnets_before
 
 MANUAL_NETWORK_HINT = "set `host_network: manual`, and change the addresses yourself or with `address_command`"
-# For each code: why `host_network: auto` cannot change a host, and what makes it possible.
-OBSTACLES = {
-    "auto-with-dhcp": ("the old address is a lease from DHCP or SLAAC", "configure the old address statically"),
-    "auto-with-cloud-init": (
-        "cloud-init may write the network configuration again",
-        "write `network: {config: disabled}` into a file in /etc/cloud/cloud.cfg.d",
-    ),
-    "auto-without-manager": (
-        "the interface is not configured by netplan, systemd-networkd, NetworkManager or ifupdown",
-        "configure it with one of these",
-    ),
-    "auto-without-file": (
-        "no network configuration file below /etc contains the old address, or the gateway that changes",
-        "write both into the network configuration",
-    ),
-    "auto-with-two-interfaces": (
-        "the new address is on another interface than the old one",
-        "move the new subnet to the interface of the old address",
-    ),
-}
 
 
 def check_host_networks(survey: NodeSurvey) -> Iterator[Problem]:
@@ -109,31 +88,33 @@ def _lacks_gateway(mapping: Mapping, node: Node) -> bool:
 
 
 def _check_auto_mode(survey: NodeSurvey) -> Iterator[Problem]:
-    hosts_by_code: dict[str, list[str]] = {}
+    by_code: dict[str, list[tuple[str, Obstacle]]] = {}
     for node, about in survey.hosts:
-        if node.moves and about.interface_of(node.old) and (code := _find_obstacle(node, about)):
-            hosts_by_code.setdefault(code, []).append(node.name)
-    for code, names in hosts_by_code.items():
-        reason, remedy = OBSTACLES[code]
-        fact = f"`host_network: auto` cannot change the network of {format_list(names)}: {reason}"
-        hint = f"{MANUAL_NETWORK_HINT}. Or first {remedy}, and collect the facts again"
+        if node.moves and about.interface_of(node.old) and (obstacle := find_network_obstacle(node, about)):
+            by_code.setdefault(obstacle.code, []).append((node.name, obstacle))
+    for code, found in by_code.items():
+        first, obstacle = found[0]
+        names = format_list(name for name, _ in found)
+        fact = f"`host_network: auto` cannot change the network of {names}: {obstacle.reason}"
+        if obstacle.detail:
+            fact += f". On {first}, {obstacle.detail}"
+        hint = f"{MANUAL_NETWORK_HINT}. Or first {obstacle.remedy}, and collect the facts again"
         yield Problem(fact, *location_of(survey.mapping, "host_network"), hint, code=code)
+    yield from _check_read_only_files(survey)
 
 
-def _find_obstacle(node: Node, about: HostFacts) -> str:
-    """Return the first key of OBSTACLES that applies to this host, or an empty string."""
-    if about.is_leased(node.old):
-        return "auto-with-dhcp"
-    if about.cloud_init_network:
-        return "auto-with-cloud-init"
-    if about.manager_of(node.old) not in NETWORK_KINDS:
-        return "auto-without-manager"
-    lines = "\n".join(line for file in node.files_of(*NETWORK_KINDS) for line in file.lines)
-    if {node.old, node.old_gateway or node.old} - {address for address, _ in addresses_in(lines)}:
-        return "auto-without-file"
-    if node.old_link and node.new_link and node.old_link.interface != node.new_link.interface:
-        return "auto-with-two-interfaces"
-    return ""
+def _check_read_only_files(survey: NodeSurvey) -> Iterator[Problem]:
+    if found := [
+        (node.name, file.path)
+        for node, about in survey.hosts
+        for file in node.files
+        if file.path in about.read_only_files
+    ]:
+        first = found[0][0]
+        files = format_list(f"{path} on {name}" for name, path in found)
+        fact = f"a name server changes in files that are not writable: {files}"
+        hint = "if they are immutable, run `chattr -i FILE`. Otherwise `preflight` refuses the change"
+        yield Problem(fact, host_facts_path(survey.mapping, first), first, hint, "warning", code="file-not-writable")
 
 
 def _check_manual_mode(survey: NodeSurvey) -> Iterator[Problem]:
