@@ -178,38 +178,8 @@ print_manager_files() {
       continue
     fi
     print_file "$kind" "$file"
-    if cloud_init_writes "$file"; then
-      print_fact cloud-init network "${file//[^[:print:]]/?}"
-    fi
+    print_provisioner "$file"
   done
-}
-
-# cloud_init_writes NETWORK_FILE
-cloud_init_writes() {
-  local file=$1
-  # The comments that cloud-init puts into its files. Example: # Created by cloud-init on instance
-  local header_pattern='^#.*(by cloud-init|provided by the datasource)'
-  # Example: network: {config: disabled}
-  local disabled_pattern="^[^#]*config[\"']?: *[\"']?disabled"
-
-  if [[ ${file##*/} != *cloud-init* ]] && ! grep -qE "$header_pattern" "$file"; then
-    return 1
-  fi
-  cloud_init_is_enabled &&
-    ! grep -qsE "$disabled_pattern" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg
-}
-
-cloud_init_is_enabled() {
-  [[ -f /etc/cloud/cloud.cfg && ! -e /etc/cloud/cloud-init.disabled ]] &&
-    command -v cloud-init >/dev/null &&
-    ! grep -qsw cloud-init=disabled /proc/cmdline
-}
-
-# cloud-init's template for /etc/hosts has a comment that names the setting.
-print_cloud_init_hosts() {
-  if grep -qs '^#.*manage_etc_hosts' /etc/hosts && cloud_init_is_enabled; then
-    print_fact cloud-init hosts /etc/hosts
-  fi
 }
 
 # --- Name servers ---

@@ -76,6 +76,7 @@ SCRIPT_PARTS = (
     "host",
     "files",
     "network",
+    "provisioners",
     "endpoint",
     "processes",
     "etcd",

@@ -103,6 +103,7 @@ class HostFacts:
     enforced_profiles: tuple[tuple[str, bool], ...] = ()
     read_only_files: tuple[str, ...] = ()  # of the resolver
     cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
+    vagrant_files: tuple[str, ...] = ()  # those that `vagrant up` writes again
     cloud_init_hosts: bool = False  # cloud-init writes /etc/hosts at every boot
     # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: "service", "static-pod" or "in-container".
     programs: tuple[tuple[str, str], ...] = ()
@@ -213,6 +214,7 @@ def parse_host_facts(text: str) -> HostFacts:
         enforced_profiles=tuple((name, ipv6 == "foreign-ipv6") for name, ipv6 in lines.pairs("enforced-profile")),
         read_only_files=lines.values("read-only"),
         cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),
+        vagrant_files=lines.values("vagrant"),
         cloud_init_hosts=any(subject == "hosts" for subject, _ in lines.pairs("cloud-init")),
         programs=lines.pairs("program"),
         vips=tuple((address, path) for vip, path in vips if path in in_use and (address := address_or_none(vip))),

@@ -60,7 +60,7 @@ def find_network_obstacle(node: Node, about: HostFacts) -> Obstacle | None:
     configured = {address for file in about.files if file.kind == manager for address in _addresses_of(file)}
     if about.is_leased(node.old):
         return DHCP
-    if about.cloud_init_network:
+    if changing_files(node, about).intersection(about.cloud_init_network):
         return CLOUD_INIT
     if manager not in NETWORK_KINDS:
         return NO_MANAGER
@@ -71,6 +71,13 @@ def find_network_obstacle(node: Node, about: HostFacts) -> Obstacle | None:
     if detail := _why_not_editable(node, about, configured):
         return replace(NOT_EDITABLE, detail=detail)
     return ENFORCED_PROFILE if _would_be_reverted(node, about) else None
+
+
+def changing_files(node: Node, about: HostFacts) -> set[str]:
+    """Return the paths of the network's files that have to change, whether the runbook or the operator edits them."""
+    old = {node.old, node.old_gateway}
+    with_old = {file.path for file in about.files if file.kind in NETWORK_KINDS and old & _addresses_of(file)}
+    return with_old | {file.path for file in node.files_of(*NETWORK_KINDS)}
 
 
 def _addresses_of(file: HostFile) -> set[Address]:

@@ -72,3 +72,17 @@ def test_a_route_that_no_step_switches_is_reported(host: FakeHost, hop: str, is_
 def test_plan_refuses_what_the_editor_would_refuse(host: FakeHost, more: str) -> None:
     host.write(NETPLAN, STATIC + more)
     assert codes_of_plan(host) == ["network-not-editable"]
+
+
+def use_cloud_init(host: FakeHost, network: str = STATIC) -> None:
+    host.program("cloud-init", "true")
+    host.write("/etc/cloud/cloud.cfg", "cloud_final_modules: [scripts-per-boot]\n")
+    host.path(NETPLAN).unlink()
+    host.write("/etc/netplan/50-cloud-init.yaml", network)
+
+
+@pytest.mark.parametrize(("path", "mark"), [("/etc/netplan/50-vagrant.yaml", ""), (NETPLAN, "#VAGRANT-BEGIN\n")])
+def test_only_the_provisioner_of_the_moving_interface_counts(host: FakeHost, path: str, mark: str) -> None:
+    use_cloud_init(host, "network: {ethernets: {eth1: {dhcp4: true}}}\n")
+    host.write(path, mark + STATIC)
+    assert codes_of_plan(host) == ["network-from-vagrant"]

@@ -9,6 +9,7 @@ from etcd_renumber.model.network_obstacles import Obstacle, find_network_obstacl
 from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.validation.entries import format_list, host_facts_path, location_of
+from etcd_renumber.validation.whole_cluster.provisioners import check_provisioners
 from etcd_renumber.validation.whole_cluster.routing import check_routing
 from etcd_renumber.validation.whole_cluster.survey import NodeSurvey, subnets_after, subnets_before
 
@@ -20,6 +21,7 @@ def check_host_networks(survey: NodeSurvey) -> Iterator[Problem]:
     yield from _check_interfaces_and_prefixes(survey)
     yield from _check_default_routes(survey)
     yield from check_routing(survey)
+    yield from check_provisioners(survey)
     yield from _check_auto_mode(survey) if survey.mapping.host_network == "auto" else _check_manual_mode(survey)
 
 
