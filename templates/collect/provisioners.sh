@@ -38,6 +38,8 @@ cloud_init_writes() {
     return 1
   fi
   cloud_init_is_enabled &&
+    [[ ! -e /var/lib/cloud/data/upgraded-network ]] &&
+    ! grep -qsw network-config=disabled /proc/cmdline &&
     ! grep -qsE "$disabled_pattern" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg
 }
 

@@ -86,3 +86,12 @@ def test_only_the_provisioner_of_the_moving_interface_counts(host: FakeHost, pat
     use_cloud_init(host, "network: {ethernets: {eth1: {dhcp4: true}}}\n")
     host.write(path, mark + STATIC)
     assert codes_of_plan(host) == ["network-from-vagrant"]
+
+
+@pytest.mark.parametrize(
+    ("path", "text"), [("/proc/cmdline", "ro network-config=disabled\n"), ("/var/lib/cloud/data/upgraded-network", "")]
+)
+def test_cloud_init_can_be_disabled_outside_its_configuration(host: FakeHost, path: str, text: str) -> None:
+    use_cloud_init(host)
+    host.write(path, text)
+    assert codes_of_plan(host) == []
