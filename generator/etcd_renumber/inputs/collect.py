@@ -61,12 +61,15 @@ SSH_HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
 )
+REPLACED_KEY_HINT = "cloud-init replaces the keys of a new instance, such as after a change of the address in Proxmox"
 UNKNOWN_KEY_HINT = (
     "collect never accepts a host key. Connect to each of these hosts once with ssh, and accept the fingerprint only "
-    "if it matches the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console"
+    "if it matches the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console. "
+    f"{REPLACED_KEY_HINT}"
 )
 CHANGED_KEY_HINT = (
-    "find out whether another machine has this address. Only then remove the old key with `ssh-keygen -R`"
+    "find out whether another machine has this address. Only then remove the old key with `ssh-keygen -R`. "
+    f"{REPLACED_KEY_HINT}"
 )
 
 Files = dict[str, bytes]  # by path below facts/NAME

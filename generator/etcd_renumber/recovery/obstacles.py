@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from ipaddress import ip_network
 
-from etcd_renumber.model.addresses import Address, addresses_in
+from etcd_renumber.model.addresses import Address, addresses_in, url_of
 from etcd_renumber.model.nodes import NETWORK_KINDS
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.planning.host_layout import service_address_of
@@ -44,6 +44,7 @@ def find_recovery_obstacles(
     yield from _check_kubelet_networks(survey, diagnosis)
     yield from _check_dns_names(survey, diagnosis)
     yield from check_other_vips(survey, diagnosis.api_address)
+    yield from _check_unresolved_names(survey, _present_api_address(survey, diagnosis))
     yield from _check_network_configuration(diagnosis)
     yield from (replace(problem, severity="warning") for problem in _check_service_address(survey))
 
@@ -125,6 +126,33 @@ def _check_dns_names(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[P
             yield Problem(message, hint=hint, code="api-name-has-old-address")
 
 
+def _check_unresolved_names(survey: RecoverySurvey, address: Address | None = None) -> Iterator[Problem]:
+    """Yield an error for each name of the API that a host needs, and that resolves to nothing there."""
+    hosts_by_name: dict[str, list[SurveyedHost]] = {}
+    for host in survey.hosts:
+        in_use = ("/kubelet.conf", "/admin.conf") if host.roles.control_plane else ("/kubelet.conf",)
+        needed = {url_of(server).host.lower() for file, server in host.about.servers if file.endswith(in_use)}
+        for name, addresses in host.about.server_names:
+            if not addresses and name.lower() in needed:
+                hosts_by_name.setdefault(name, []).append(host)
+    for name, hosts in hosts_by_name.items():
+        message = f"the API's name {name} does not resolve on {format_list(host.name for host in hosts)}"
+        hint = f"repair DNS, or add the line `{address or 'API-ADDRESS'} {name}` to /etc/hosts there"
+        if any(host.about.cloud_init_hosts for host in hosts):
+            hint += (
+                ". cloud-init writes that file at every boot, so add the line to /etc/cloud/templates/hosts.*.tmpl too"
+            )
+        yield Problem(message, hosts[0].place, hint=f"{hint}. Then run this command again", code="api-name-unresolved")
+
+
+def _present_api_address(survey: RecoverySurvey, diagnosis: Diagnosis) -> Address | None:
+    if diagnosis.api_address:
+        return diagnosis.api_address.new
+    addresses = [node.address for node in diagnosis.nodes if node.host.roles.control_plane]
+    may_have_others = any(node.is_member or node.is_control_plane for node in survey.missing)
+    return addresses[0] if len(addresses) == 1 and not may_have_others else None
+
+
 def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
     """Yield why a cluster is not healthy although none of its hosts uses a former address."""
     if names := [host.name for host in survey.hosts if host.about.state.is_reconnected]:
@@ -132,6 +160,7 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
         hint = "run `sudo bash reconnect.sh off` there, then run this command again"
         yield Problem(message, hint=hint, code="reconnect-is-on")
     if survey.api.nodes is None:
+        yield from _check_unresolved_names(survey)
         failed_queries = (entry for host in survey.control_plane for entry in host.about.not_checked)
         reason = next(
             (error for query, error in failed_queries if query in ("api", "nodes")), "the Nodes cannot be read"
@@ -147,6 +176,7 @@ def find_other_faults(survey: RecoverySurvey) -> Iterator[Problem]:
     connected = (node.name for node in survey.api.nodes if survey.is_connected(node.name))
     expected = dict.fromkeys((*(host.about.node_name for host in survey.hosts if host.roles.node), *connected))
     if names := [name for name in expected if name not in ready]:
+        yield from _check_unresolved_names(survey)
         message = f"no changed address was found, but these Nodes are not Ready: {format_list(names)}"
         hint = "after a boot, wait a minute. Otherwise read kubelet's log there: `journalctl -u kubelet`"
         yield Problem(message, hint=hint, code="node-not-ready")

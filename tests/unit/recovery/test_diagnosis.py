@@ -182,6 +182,17 @@ def test_one_of_three_members_is_not_a_quorum(lost_members: list[str], codes: li
     assert [problem.code for problem in problems] == codes
 
 
+@pytest.mark.parametrize(("file", "is_needed"), [("kubelet.conf", True), ("admin.conf", True), ("other.conf", False)])
+def test_a_name_that_cloud_init_has_deleted_is_reported(file: str, is_needed: bool) -> None:
+    server = f"server | /etc/kubernetes/{file} | https://cluster-endpoint:6443"
+    lines = (server, "server-name | cluster-endpoint | ", "cloud-init | hosts | /etc/hosts")
+    cluster = MovedCluster(ONE_MEMBER, extra_facts={"master1": lines})
+    problems = list(obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), []))
+    assert [problem.code for problem in problems] == ["api-name-unresolved"] * is_needed
+    line = f"{cluster.diagnosis().nodes[0].address} cluster-endpoint"
+    assert all(line in problem.hint and "/etc/cloud/templates" in problem.hint for problem in problems)
+
+
 @pytest.mark.parametrize(("hosts_line", "codes"), [("", ["api-name-has-old-address"]), (f"{OLD} lb.local", [])])
 def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, codes: list[str]) -> None:
     lines = ("server | /etc/kubernetes/admin.conf | https://lb.local:6443", f"server-name | lb.local | {OLD}")

@@ -52,7 +52,10 @@ def check_cloud_init_hosts_file(survey: NodeSurvey) -> Iterator[Problem]:
         fact = (
             f"cloud-init writes /etc/hosts on {format_list(names)} at every boot, which can restore the old addresses"
         )
-        hint = "set `manage_etc_hosts: false` for cloud-init, or update its template in /etc/cloud/templates"
+        hint = (
+            "after the change, write the lines with the new addresses into /etc/cloud/templates/hosts.*.tmpl. "
+            "`manage_etc_hosts: false` in /etc/cloud has no effect if the user data sets that key, as Proxmox's does"
+        )
         place = host_facts_path(survey.mapping, names[0])
         yield Problem(fact, place, names[0], hint, "warning", code="hosts-file-from-cloud-init")
 
