@@ -10,7 +10,10 @@ print_provisioner() {
   if vagrant_writes "$file"; then
     print_fact vagrant "$path"
   fi
-  if cloud_init_writes "$file"; then
+  cloud_init_writes "$file" || return 0
+  if cloud_init_waits_for_new_instance; then
+    print_fact cloud-init new-instance "$path"
+  else
     print_fact cloud-init network "$path"
   fi
 }
@@ -41,6 +44,27 @@ cloud_init_writes() {
     [[ ! -e /var/lib/cloud/data/upgraded-network ]] &&
     ! grep -qsw network-config=disabled /proc/cmdline &&
     ! grep -qsE "$disabled_pattern" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg
+}
+
+# Succeeds if a boot with the same instance ID leaves the network's files alone.
+# Many other data sources ask for an update at each boot. And if cloud-init finds no data source
+# before the network is up, it writes a configuration too.
+cloud_init_waits_for_new_instance() {
+  local instance=/var/lib/cloud/instance
+  local file
+  # Example: DataSourceNoCloud: DataSourceNoCloud [seed=/dev/sr0]
+  local local_source='^DataSource(NoCloud|ConfigDrive):'
+  # Example for both: updates: {network: {when: [boot]}}
+  local updates_key="^([^#]*[^#[:alnum:]_-])?updates[\"']? *:"
+  local boot_event='^[^#]*[^#[:alnum:]_/-]boot(-legacy)?([^[:alnum:]_-]|$)'
+
+  grep -qsE "$local_source" "$instance/datasource" || return 1
+  # The files of the instance are the merged user data and vendor data.
+  for file in /etc/cloud/cloud.cfg{,.d/*.cfg} "$instance"/*cloud-config.txt /proc/cmdline; do
+    if grep -qsE "$updates_key" "$file" && grep -qE "$boot_event" "$file"; then
+      return 1
+    fi
+  done
 }
 
 cloud_init_is_enabled() {

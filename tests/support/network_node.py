@@ -16,7 +16,7 @@ from pathlib import Path
 from etcd_renumber.inputs.collect import collect_script_text
 from etcd_renumber.model.host_facts import HostFacts, Link, parse_host_facts
 from etcd_renumber.model.mapping import NameServer
-from etcd_renumber.model.nodes import Addons, ConfigFile, Node
+from etcd_renumber.model.nodes import Addons, ConfigFile, FileKind, Node
 from etcd_renumber.planning.command_values import is_allowed
 from etcd_renumber.rehearsal.kubeadm import lab
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
@@ -219,7 +219,11 @@ class BootedWorker:
         )
         _select_service(node, service)
         node.write_text(self.path, self.original, 0o600 if service == "NetworkManager" or kind == "netplan" else 0o644)
+        self.install_runbook(kind, tmp, resolver)
 
+    def install_runbook(self, kind: FileKind, tmp: Path, resolver: Resolver | None = None) -> None:
+        """Render a change in which `path`, with the text `original`, is the reviewed network file."""
+        node, addresses = self.node, self.addresses
         gateways = [ip_address(addresses.old_gateway), ip_address(addresses.new_gateway)]
         link = Link(addresses.prefix, "eth0")
         file = ConfigFile(kind, self.path, hashlib.sha256(self.original.encode()).hexdigest())
@@ -227,7 +231,7 @@ class BootedWorker:
         if gateways[0] != gateways[1]:
             worker = replace(worker, old_gateway=gateways[0], new_gateway=gateways[1])
         member = masters(1, moves=False)[0]
-        if not is_ipv4:
+        if addresses.version == 6:
             member = replace(member, old=ip_address("fd00:1::64"), new=ip_address("fd00:1::64"))
         worker, network = replace(worker, files=(file,)), NETWORK
         if resolver:

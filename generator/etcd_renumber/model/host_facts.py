@@ -102,7 +102,8 @@ class HostFacts:
     # (interface, whether other programs use IPv6 on it), if each router advertisement restores its profile
     enforced_profiles: tuple[tuple[str, bool], ...] = ()
     read_only_files: tuple[str, ...] = ()  # of the resolver
-    cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write again
+    cloud_init_network: tuple[str, ...] = ()  # the network configuration files that cloud-init may write at any boot
+    cloud_init_per_instance: tuple[str, ...] = ()  # those that it writes only if the instance ID changes
     vagrant_files: tuple[str, ...] = ()  # those that `vagrant up` writes again
     cloud_init_hosts: bool = False  # cloud-init writes /etc/hosts at every boot
     # (program, how it runs) for haproxy, nginx, keepalived and kube-vip: "service", "static-pod" or "in-container".
@@ -214,6 +215,7 @@ def parse_host_facts(text: str) -> HostFacts:
         enforced_profiles=tuple((name, ipv6 == "foreign-ipv6") for name, ipv6 in lines.pairs("enforced-profile")),
         read_only_files=lines.values("read-only"),
         cloud_init_network=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "network"),
+        cloud_init_per_instance=tuple(path for subject, path in lines.pairs("cloud-init") if subject == "new-instance"),
         vagrant_files=lines.values("vagrant"),
         cloud_init_hosts=any(subject == "hosts" for subject, _ in lines.pairs("cloud-init")),
         programs=lines.pairs("program"),

@@ -25,7 +25,7 @@ DHCP = Obstacle(
 )
 CLOUD_INIT = Obstacle(
     "auto-with-cloud-init",
-    "cloud-init may write the network configuration again",
+    "cloud-init may write the network configuration again at the next boot",
     "write `network: {config: disabled}` into a file in /etc/cloud/cloud.cfg.d",
 )
 NO_MANAGER = Obstacle(

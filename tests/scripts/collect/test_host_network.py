@@ -95,3 +95,26 @@ def test_cloud_init_can_be_disabled_outside_its_configuration(host: FakeHost, pa
     use_cloud_init(host)
     host.write(path, text)
     assert codes_of_plan(host) == []
+
+
+@pytest.mark.parametrize(
+    ("source", "user_data", "code"),
+    [
+        ("NoCloud", "bootcmd: []\nupdates: {network: {when: [boot-new-instance]}}", "network-from-cloud-init"),
+        ("ConfigDrive", "# updates: {network: {when: [boot]}}", "network-from-cloud-init"),
+        ("NoCloud", "updates:\n    network:\n        when:\n        - boot\n", "auto-with-cloud-init"),
+        ("NoCloudNet", "", "auto-with-cloud-init"),
+    ],
+)
+def test_cloud_init_is_automated_if_a_boot_keeps_the_file(
+    host: FakeHost, source: str, user_data: str, code: str
+) -> None:
+    use_cloud_init(host)
+    host.write("/var/lib/cloud/instance/datasource", f"DataSource{source}: DataSource{source}\n")
+    host.write("/var/lib/cloud/instance/cloud-config.txt", user_data)
+    assert codes_of_plan(host) == [code]
+
+
+def test_cloud_init_is_reported_in_manual_mode_too(host: FakeHost) -> None:
+    use_cloud_init(host)
+    assert "network-from-cloud-init" in codes_of_plan(host, host_network="manual")
