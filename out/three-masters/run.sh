@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=878fff10ca66
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=447e33a5ab82
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 9e7a5fcb5cff9733b7f02b763777002b47ccb96efb482508d45affe76dd4c3d8 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 8961a4c96a4283fb7f41c1efdaf4423c36a84e168924ca9929cd493231e6e243 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 497b086a70f412e6c0b37caf8d52822f813f4a9958c7b4b95fbc18594a68d3f4 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 18cc57c4b35317ffb2801f6b2613ffefcd8acbf8a8d1edc872a97f72c1b81325 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 0a077336c3a178e4c69ca36ae0411f725086ea0f6d1f3214a12eab9a5ad3e346 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 1f778001aab1542a299e9ad90ada1ace23d746e9ba87f30420b12189e930da50 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -89,8 +89,10 @@ readonly -a TIMED_STEPS=(
 # NUMBER INSTRUCTION
 readonly -a UNDO_STEPS=(
 )
-# The steps that run once per cluster.
-readonly FIRST_MEMBER_STEPS=10
+# NUMBER HOST...: a step that runs once per cluster, and the hosts that can run it.
+readonly -a SINGLE_STEPS=(
+  '10 master1 master2 master3'
+)
 readonly -a MANUAL_PHASES=(
   check-balancers
   check-cleanup
@@ -136,7 +138,7 @@ main() {
   load_hosts
   load_steps
   parse_options "$@"
-  reassign_first_member_steps
+  reassign_single_steps
 
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null
@@ -339,6 +341,9 @@ CONFIRMING_STEP=() ARMING_STEP=()
 # The numbers of the selected steps that are not done.
 open_steps=' '
 
+# The numbers of the steps whose planned host is left out, with a space before and after each.
+reassigned_steps=' '
+
 load_steps() {
   local row step batch host kind name instruction confirming
 
@@ -357,17 +362,19 @@ load_steps() {
   done
 }
 
-# A step that runs once per cluster goes to the first member that --without has not left out.
-reassign_first_member_steps() {
-  local host step
+# A step that runs once per cluster goes to the first of its hosts that --without has not left out.
+reassign_single_steps() {
+  local row step candidates host
 
-  for host in "${HOST_NAMES[@]}"; do
-    if is_member "$host" && ! is_left_out "$host"; then
-      for step in $FIRST_MEMBER_STEPS; do
+  for row in ${SINGLE_STEPS[@]+"${SINGLE_STEPS[@]}"}; do
+    read -r step candidates <<<"$row"
+    for host in $candidates; do
+      if ! is_left_out "$host"; then
         STEP_HOST[step]=$host
-      done
-      return 0
-    fi
+        break
+      fi
+      reassigned_steps+="$step "
+    done
   done
 }
 
@@ -1299,10 +1306,9 @@ has_started() {
   esac
 }
 
-# If the first member is lost, so is the journal that shows whether its step has run.
+# If the planned host is lost, so is the journal that shows whether its step has run.
 was_taken_over() {
-  [[ " $FIRST_MEMBER_STEPS " == *" $1 "* ]] && is_left_out "${HOST_NAMES[0]}" &&
-    ! is_reversed_manual_step "$1"
+  [[ $reassigned_steps == *" $1 "* ]] && ! is_reversed_manual_step "$1"
 }
 
 # The host cannot know that the operator has reversed a manual step. Only the evidence shows it.

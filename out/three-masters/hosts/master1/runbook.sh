@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=935411cc4c57c5ee9411794d9ff3431959a6a4a3f092e5a93abf6a5cd9dc49a9
+readonly LIBRARY_SHA256=7dc66dc89f4944d836ee41eef14135cc047f557f53b60fcb04becb49f558bc34
 if [[ $(sha256sum lib/*.sh lib/*/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 878fff10ca66
+this_change three-masters CHG-1042 447e33a5ab82
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

@@ -8,7 +8,7 @@
 #   methods/recovery.sh  how a cluster is repaired after its addresses have changed
 #
 # Each folder is a layer, which calls only itself and the layers after it in this list:
-#   methods, inspect, references, plugins, endpoint, kubernetes, etcd, network, host, core
+#   methods, inspect, plugins, references, endpoint, kubernetes, etcd, network, host, core
 #
 # Function names follow a pattern:
 #   require_*     Stops the phase with exit status 3 or 4 if a precondition does not hold.

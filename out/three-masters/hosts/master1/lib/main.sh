@@ -57,6 +57,7 @@ run_check() {
 show_status() {
   case $ROLE in
     member) show_member_status ;;
+    control-plane) show_control_plane_status ;;
     worker) describe_worker ;;
     apiserver) note "The manifest of kube-apiserver is the $(api_manifest_version) version." ;;
   esac
@@ -136,6 +137,11 @@ set_active_members() {
     fi
   done
 
+  if ((${#CONTROL_PLANE[@]} > 0)) && [[ -z $(active_control_plane) ]]; then
+    problem no-control-plane-node "--without $*: no control plane node is left"
+    hint "The control plane nodes are: ${CONTROL_PLANE[*]}"
+    fail 2
+  fi
   # A restore creates a new cluster, so it needs no majority of the old one. Nor does a worker.
   if [[ $ROLE == worker ]] || has_own_phase restore; then
     return 0

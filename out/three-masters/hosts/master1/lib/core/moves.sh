@@ -46,13 +46,13 @@ address_pairs() {
 }
 
 # api_pairs DIRECTION
-# Prints the pairs of the addresses at which clients reach the API.
+# Prints the pairs of the addresses at which clients reach the API or etcd.
 api_pairs() {
-  address_pairs "$1" "${MEMBERS[@]}" "$API_ROW"
+  address_pairs "$1" "${SERVERS[@]}" "$API_ROW"
 }
 
 # unnamed_pairs DIRECTION
-# Prints the pairs for text that does not name its node. There, an address that a member or the API
+# Prints the pairs for text that does not name its node. There, an address that a server or the API
 # has or had is taken for theirs. If an address appears twice, the later line counts.
 unnamed_pairs() {
   local direction=$1
@@ -60,7 +60,7 @@ unnamed_pairs() {
 
   address_pairs "$direction"
   if [[ $direction == new ]]; then
-    for name in "${MEMBERS[@]}"; do
+    for name in "${SERVERS[@]}"; do
       printf '%s %s\n' "${NEW_ADDRESS[$name]}" "${NEW_ADDRESS[$name]}"
     done
     printf '%s %s\n' "$NEW_API_ADDRESS" "$NEW_API_ADDRESS"

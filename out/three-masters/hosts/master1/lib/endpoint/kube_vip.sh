@@ -5,16 +5,16 @@
 # ports of its own. That pod stays for good: kubelet would restart it if its manifest got another
 # name, and the new VIP would be gone meanwhile.
 
-# Reads the variables of the container into variable[], and the line of each value into line_of[].
-# shellcheck disable=SC2016 # This is awk.
-readonly AWK_READ_KUBE_VIP='
-  { line[NR] = $0; gsub(/["\047\r]/, "") }
-  $1 == "value:" && name != "" { variable[name] = $2; line_of[name] = NR }
-  { name = ($1 == "-" && $2 == "name:") ? $3 : "" }
-  $1 == "image:" || $2 == "image:" { image = $NF }
-  $1 == "name:" && !line_of["pod"] { variable["pod"] = $2; line_of["pod"] = NR }
-  function is_on(name) { return variable[name] ~ /^(1|[tT]|[tT]rue|TRUE)$/ }
-  function address_variable() { return variable["address"] != "" ? "address" : "vip_address" }
+# Gives the VIP the prefix length in the variable "prefix". A VIP without a subnet keeps its own.
+readonly AWK_KUBE_VIP_PREFIX='
+  function set_prefix(  name) {
+    for (name in variable) {
+      if (prefix == "-" || name !~ /^vip_(cidr|subnet)$/ || variable[name] !~ /[0-9]/) continue
+      if (variable[name] !~ (new_vip ~ /:/ ? "128" : "32")) {
+        sub(/[0-9]+/, prefix, line[line_of[name]])
+      }
+    }
+  }
 '
 
 # kube_vip_install STAGE FILE NUMBER PREFIX OLD_INTERFACE NEW_INTERFACE
@@ -75,7 +75,7 @@ remove_manifest() {
 # Prints the manifest of the "second" pod, or that of a first pod which keeps only its "services".
 kube_vip_manifest() {
   awk -v role="$1" -v number="$2" -v prefix="$3" -v old_interface="$4" -v new_interface="$5" \
-    -v new_vip="$NEW_API_ADDRESS" "$AWK_READ_KUBE_VIP"'
+    -v new_vip="$NEW_API_ADDRESS" "$AWK_READ_KUBE_VIP$AWK_KUBE_VIP_PREFIX"'
     function set(name, value,  first) {
       if (line_of[name]) {
         sub(/:.*/, ": \"" value "\"", line[line_of[name]])
@@ -93,35 +93,36 @@ kube_vip_manifest() {
     }
     function next_port(address) {
       match(address, /[0-9]+$/)
-      return substr(address, 1, RSTART - 1) (substr(address, RSTART) + 1)
-    }
-    function set_prefix(name,  value) {
-      value = variable[name]
-      if (prefix == "-" || value ~ (new_vip ~ /:/ ? "128" : "32")) return
-      if (sub(/[0-9]+/, prefix, value)) set(name, value)
+      return substr(address, 1, RSTART - 1) (substr(address, RSTART) + port_step)
     }
     # Two pods on the host network cannot declare the same port. A probe must reach its own pod.
-    function set_next_port(name, address,  port, n) {
-      set(name, next_port(address))
-      port = address
-      sub(/.*:/, "", port)
-      for (n = 1; n <= NR; n++) {
-        if (line[n] ~ "[Pp]ort: " port "$") line[n] = next_port(line[n])
+    function with_next_ports(text, own_ports,  done, setting) {
+      # Examples: "containerPort: 2112" and "{port: 2112, path: /metrics}"
+      while (match(text, /(containerPort|hostPort|port): +[0-9]+/)) {
+        done = done substr(text, 1, RSTART - 1)
+        setting = substr(text, RSTART, RLENGTH)
+        text = substr(text, RSTART + RLENGTH)
+        done = done (setting ~ ("Port| (" own_ports ")$") ? next_port(setting) : setting)
       }
+      return done text
+    }
+    function set_next_ports(  metrics, metrics_port, health_port, n) {
+      metrics = variable["prometheus_server"] != "" ? variable["prometheus_server"] : ":2112"
+      metrics_port = substr(metrics, match(metrics, /[0-9]+$/)) + 0
+      health_port = variable["health_check_port"] + 0
+      port_step = health_port == metrics_port + 1 || health_port == metrics_port - 1 ? 2 : 1
+      set("prometheus_server", next_port(metrics))
+      if (health_port) set("health_check_port", next_port(health_port))
+      for (n = 1; n <= NR; n++) line[n] = with_next_ports(line[n], metrics_port "|" health_port)
     }
     function make_second_pod() {
       set(address_variable(), new_vip)
       set("pod", numbered("pod"))
       set("vip_leasename", numbered("vip_leasename", "plndr-cp-lock"))
-      metrics = variable["prometheus_server"]
-      set_next_port("prometheus_server", metrics != "" ? metrics : ":2112")
-      if (variable["health_check_port"] + 0) {
-        set_next_port("health_check_port", variable["health_check_port"])
-      }
+      set_next_ports()
       if (is_on("svc_enable")) set("svc_enable", "false")
       if (variable["vip_interface"] == old_interface) set("vip_interface", new_interface)
-      set_prefix("vip_cidr")
-      set_prefix("vip_subnet")
+      set_prefix()
     }
     END {
       if (role == "second") {
@@ -142,27 +143,14 @@ kube_vip_manifest() {
   ' "$6"
 }
 
-# kube_vip_obstacles FILE
-kube_vip_obstacles() {
-  awk_with_moves "$AWK_READ_KUBE_VIP"'
-    END {
-      if (tolower(variable[address_variable()]) != old_vip) {
-        print "the variable \"address\" is not exactly " old_vip
-      }
-      if (is_on("bgp_enable")) print "two pods cannot share one BGP session"
-      if (image ~ /:v?0[.]([0-5][.]|6[.]0)/) print "kube-vip before 0.6.1 cannot use a second lease"
-      for (n = 1; n <= NR; n++) {
-        if (n != line_of[address_variable()] && moves(line[n])) {
-          print "line " n " has a further address that moves"
-        }
-      }
-    }
-  ' "$1"
-}
-
 # kube_vip_repair VIP_PREFIX FILE
 kube_vip_repair() {
-  without_former_addresses "$2"
+  awk_with_repairs -v prefix="$1" "$AWK_READ_KUBE_VIP$AWK_KUBE_VIP_PREFIX"'
+    END {
+      set_prefix()
+      for (n = 1; n <= NR; n++) print renumber(line[n])
+    }
+  ' "$2"
 }
 
 # ------------------------------------------------------------------------------------ the processes

@@ -85,7 +85,7 @@ is_reviewed_file() {
 
 # A clone of the cluster can have the same names and addresses, but not the same CA.
 has_reviewed_ca() {
-  local ca=${PEER_TLS[2]}
+  local ca=${PEER_TLS[2]-}
   local fingerprint
 
   if [[ -z $CA_FINGERPRINT ]]; then

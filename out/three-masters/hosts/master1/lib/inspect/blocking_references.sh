@@ -27,6 +27,16 @@ require_no_blocking_reference() {
   refuse_blocking_references 'Point each of them to the new address.'
 }
 
+# A file that no step rewrites would otherwise stop the change only after etcd has moved.
+require_no_other_balancer_file() {
+  local advice='No step rewrites such a file. Add the new backends beside the old ones.'
+
+  # shellcheck disable=SC2046 # One address per word.
+  in_balancer_files $(departing_addresses)
+  require_successful_queries
+  refuse_blocking_references "$advice If no program reads it, add .bak to its name."
+}
+
 # require_no_listener_on_departing ADDRESS
 require_no_listener_on_departing() {
   # shellcheck disable=SC2046 # One address per word.
@@ -69,7 +79,7 @@ in_hosts_file() {
 in_connections() {
   local process servers address
 
-  for process in kubelet kube-proxy kube-controller kube-scheduler; do
+  for process in kubelet kube-proxy kube-controller kube-scheduler $(run_hooks api_clients); do
     if ! servers=$(api_connections_of "$process"); then
       blocking_reference connections 'ss has failed, so the connections were not checked'
       return 0
@@ -80,11 +90,23 @@ in_connections() {
   done
 }
 
-# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
 in_load_balancers() {
-  local file text former new
+  in_balancer_files "$@"
+  in_backend_names "$@"
+}
 
+# A load balancer skips a backend that is gone, so only a missing new backend is a fault.
+in_balancer_files() {
+  local file text former new
+  local -a servers
+
+  mapfile -t servers < <(active_control_plane)
   while IFS= read -r file; do
+    # At that time, the runbook has yet to rewrite its own files.
+    if [[ $PHASE == preflight ]] && { has_config "$(readlink -f "$file")" ||
+      is_reviewed_file "$file"; }; then
+      continue
+    fi
     text=$(without_comments "$file")
     while read -r former new; do
       if contains_word "$former" "$@" && mentions_server "$text" "$former" "$API_PORT" &&
@@ -92,7 +114,7 @@ in_load_balancers() {
         blocking_reference "balancer:$file" "$file lacks the backend $new"
         break
       fi
-    done <<<"$(address_pairs new "${active_members[@]}")"
+    done <<<"$(address_pairs new "${servers[@]}")"
   done < <(balancer_files)
 }
 

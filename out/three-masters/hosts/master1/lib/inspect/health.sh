@@ -81,11 +81,11 @@ wait_for_working_cluster() {
   warn_about_unavailable_workloads
 }
 
-# The verdict while all old addresses still work. One member is enough.
+# The verdict while all old addresses still work. One host is enough.
 require_cluster_as_before() {
   local failed_before=$failed_checks
 
-  if ! is_first_active_of "${MEMBERS[@]}"; then
+  if [[ $HOST != "$(first_control_plane_node)" ]]; then
     return 0
   fi
   heading 'Compare the cluster with its baseline, and allow it 60 s to recover'
@@ -235,6 +235,7 @@ cluster_faults() {
   node_object_faults || return
   kubelet_faults || return
   pod_network_faults || return
+  run_hooks object_faults
   service_faults || return
   application_faults || return
   if [[ $RECOVERS == yes ]]; then

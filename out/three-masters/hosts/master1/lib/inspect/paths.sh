@@ -46,7 +46,7 @@ test_path_to() {
 require_api_servers_on_new_addresses() {
   local name address
 
-  for name in "${active_members[@]}"; do
+  for name in $(active_control_plane); do
     address=${NEW_ADDRESS[$name]}
     require_within 20 api_answers_at "$address" "$address" "$API_PORT"
   done

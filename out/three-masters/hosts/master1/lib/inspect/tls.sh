@@ -3,8 +3,10 @@
 
 # A server that is down or hangs passes this check, because a restore must be possible then.
 require_tls_to_own_servers() {
-  require 3 own_server_accepts etcd "$PEER_PORT" probe_etcd
-  if [[ -n $API_PORT ]]; then
+  if [[ $ROLE == member ]]; then
+    require 3 own_server_accepts etcd "$PEER_PORT" probe_etcd
+  fi
+  if runs_api_server; then
     require 3 own_server_accepts kube-apiserver "$API_PORT" probe_api
   fi
 }
@@ -73,18 +75,19 @@ presents_none_of() {
   local address
 
   for address in "$@"; do
-    if [[ -n $(members_at "$NEW" "$address") ]] || api_presents_ip "$address"; then
+    if [[ $ROLE == member && -n $(members_at "$NEW" "$address") ]] ||
+      api_presents_ip "$address"; then
       problem certificate-not-served "etcd or kube-apiserver still presents $address"
       return 1
     fi
   done
   # The queries above also fail if a server is down, which would prove nothing.
-  if [[ -n $API_PORT ]]; then
+  if runs_api_server; then
     api_is_ready "$NEW" || return 1
   fi
-  members_are_healthy all
+  [[ $ROLE != member ]] || members_are_healthy all
 }
 
 api_presents_ip() {
-  [[ -n $API_PORT && -n $(api_get "$NEW" /readyz "$1") ]]
+  runs_api_server && [[ -n $(api_get "$NEW" /readyz "$1") ]]
 }

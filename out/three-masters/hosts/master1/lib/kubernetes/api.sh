@@ -20,7 +20,7 @@ node_api() {
 }
 
 # admin_api METHOD PATH [JSON]
-# Only members have the administrator's certificate.
+# Only control plane nodes have the administrator's certificate.
 admin_api() {
   any_api_server admin_credential "$@"
 }
@@ -31,7 +31,7 @@ api_get() {
   local address=$1 path=$2 expected_ip=${3:-$1}
   local credential=admin_credential
 
-  if [[ $ROLE == worker ]]; then
+  if ! runs_api_server; then
     credential=kubelet_credential
   fi
   api_request "$credential" "$expected_ip" "$address" "$API_PORT" GET "$path"
@@ -76,7 +76,7 @@ api_server_addresses() {
   local name
   local -a on_old=() on_new=()
 
-  for name in "${active_members[@]}"; do
+  for name in $(active_control_plane); do
     on_old+=("${OLD_ADDRESS[$name]}")
     on_new+=("${NEW_ADDRESS[$name]}")
   done

@@ -12,34 +12,47 @@ readonly KUBERNETES_ENDPOINTS=/apis/discovery.k8s.io/v1/namespaces/default/endpo
 withdraw_from_kubernetes_service() {
   local address=$1
   local key=/registry/masterleases/$address
-  local others
+  local others member
+  local -a read_revision delete
 
-  if ! is_changing || ! is_running kube-apiserver || ! wait_for_renewal_of "$key"; then
+  if ! is_changing || ! is_running kube-apiserver; then
     return 0
   fi
+  if [[ $ROLE == member ]]; then
+    read_revision=(revision_of_key)
+    delete=(try_etcdctl 3 "$(local_endpoint)" del)
+  elif member=$(gateway_with_key "$key"); then
+    read_revision=(revision_through_gateway "$member")
+    delete=(run_and_ignore_failure etcd_gateway "$member" deleterange)
+  else
+    note "NOTE: $address stays in the Service kubernetes until its API server stops, because" \
+      "etcd's JSON gateway does not return $key."
+    return 0
+  fi
+  wait_for_new_revision "${read_revision[@]}" "$key" || return 0
   others=$(other_kubernetes_endpoints "$address") || return 0
   if [[ -z $others ]]; then
     return 0
   fi
 
   heading "Take $address out of the Service kubernetes"
-  try_etcdctl 3 "$(local_endpoint)" del "$key"
+  "${delete[@]}" "$key"
   run_and_ignore_failure admin_api PATCH "$KUBERNETES_ENDPOINTS/kubernetes" \
     "{\"endpoints\":[$others]}"
   # kube-proxy needs up to a second to update its rules.
   sleep 2
 }
 
-# wait_for_renewal_of KEY
-wait_for_renewal_of() {
-  local key=$1
+# wait_for_new_revision COMMAND...
+# The command prints the revision of a key.
+wait_for_new_revision() {
   local deadline=$(($(uptime_seconds) + 12))
   local first latest
 
-  first=$(revision_of_key "$key") || return 1
+  first=$("$@") || return 1
   while [[ -n $first ]] && (($(uptime_seconds) < deadline)); do
     sleep 0.4
-    if latest=$(revision_of_key "$key") && [[ $latest != "$first" ]]; then
+    if latest=$("$@") && [[ $latest != "$first" ]]; then
       return 0
     fi
   done

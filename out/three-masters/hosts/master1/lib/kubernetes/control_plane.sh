@@ -7,14 +7,24 @@ require_other_api_servers_ready() {
 }
 
 other_api_servers_are_ready() {
-  local address
+  local name address
 
-  # External etcd has no API servers beside it. Without quorum, they wait for this host's etcd.
-  if [[ -z $API_PORT ]] || ! quorum_is_possible; then
+  if ! runs_api_server; then
     return 0
   fi
-  for address in $healthy_peers; do
-    api_is_ready "$address" || return 1
+  # Without quorum, they wait for this host's etcd.
+  if [[ $ROLE == member ]] && ! quorum_is_possible; then
+    return 0
+  fi
+  for name in $(active_control_plane); do
+    address=$(registered_address "$name")
+    if [[ $name == "$HOST" ]]; then
+      continue
+    elif [[ -n $address ]]; then
+      api_is_ready "$address" || return 1
+    else
+      api_is_ready "${OLD_ADDRESS[$name]}" || api_is_ready "${NEW_ADDRESS[$name]}" || return 1
+    fi
   done
 }
 
@@ -34,9 +44,12 @@ require_endpoint_ready() {
 # wait_for_kubernetes ADDRESS FORMER_ADDRESS [SECONDS]
 wait_for_kubernetes() {
   local address=$1 former=$2 seconds=${3-90}
+  local description="Kubernetes works on $address"
 
-  wait_for_stable "$seconds" "all members are healthy, and Kubernetes works on $address" \
-    kubernetes_works "$address" "$former"
+  if [[ $ROLE == member ]]; then
+    description="all members are healthy, and $description"
+  fi
+  wait_for_stable "$seconds" "$description" kubernetes_works "$address" "$former"
 }
 
 # kubernetes_works ADDRESS FORMER_ADDRESS
@@ -45,8 +58,10 @@ wait_for_kubernetes() {
 kubernetes_works() {
   local address=$1 former=$2
 
-  members_are_healthy all &&
-    kubelet_is_listening &&
+  if [[ $ROLE == member ]]; then
+    members_are_healthy all || return 1
+  fi
+  kubelet_is_listening &&
     api_is_ready "$address" &&
     kubernetes_service_has "$address" "$former" &&
     leases_are_renewed "$address" &&

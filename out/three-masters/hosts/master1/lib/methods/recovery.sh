@@ -51,7 +51,7 @@ restart_is_due() {
   if [[ $state == yes || $VERB == undo ]]; then
     return 1
   fi
-  is_reconnected || ! client_has_switched kubelet new
+  is_reconnected || { is_kubernetes_node && ! client_has_switched kubelet new; }
 }
 
 begin_restart() {
@@ -114,7 +114,7 @@ wait_for_api_servers() {
 api_is_back() {
   local name
 
-  for name in "${active_members[@]}"; do
+  for name in $(active_control_plane); do
     api_is_ready "${NEW_ADDRESS[$name]}" || return 1
   done
   if ! endpoint_answers; then

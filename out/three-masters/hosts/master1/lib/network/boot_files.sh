@@ -56,22 +56,19 @@ with_addresses_of_version() {
     gateway=$OLD_GATEWAY
     source=$OLD
   fi
-  if ((adds_new)) && has_network_setting new-address; then
+  if ((adds_new)) && originals_have_new_address; then
     adds_new=0
   fi
   edit_network_file "$kind" "$original" -v adds_new="$adds_new" -v drops_old="$drops_old" \
     -v gateway="$gateway" -v source="$source"
 }
 
-# has_network_setting address|new-address|gateway
-# Succeeds if a reviewed file sets the old address, the new address or the old gateway.
-has_network_setting() {
-  local setting=$1
+originals_have_new_address() {
   local kind file
 
   while read -r kind file; do
     # shellcheck disable=SC2046 # One setting per word.
-    if contains_word "$setting" \
+    if contains_word new-address \
       $(edit_network_file "$kind" "$(original_of "$file")" -v summarize=1); then
       return 0
     fi
@@ -194,26 +191,20 @@ require_network_versions() {
   done
 }
 
-# The messages have the number of a line but not its text, which could contain a secret.
 network_files_are_understood() {
-  local kind file place
+  local kind file obstacle
+  local -a originals=()
 
   while read -r kind file; do
-    if ! place=$(edit_network_file "$kind" "$(original_of "$file")" -v summarize=1); then
-      problem network-not-editable \
-        "$file, $place, uses an address or the gateway in a way that cannot be edited safely"
-      return 1
-    fi
+    originals+=("$kind" "$(original_of "$file")")
   done < <(network_files)
+  obstacle=$(find_edit_obstacle ${originals[@]+"${originals[@]}"})
 
-  if [[ $OLD_INTERFACE != "$NEW_INTERFACE" ]]; then
+  if [[ -n $obstacle ]]; then
+    problem network-not-editable "$obstacle"
+    return 1
+  elif [[ $OLD_INTERFACE != "$NEW_INTERFACE" ]]; then
     problem network-not-editable "$OLD is on $OLD_INTERFACE, but $NEW is for $NEW_INTERFACE"
-    return 1
-  elif ! has_network_setting address; then
-    problem network-not-editable "no reviewed network file sets $OLD as a static address"
-    return 1
-  elif [[ $NEW_GATEWAY != - ]] && ! has_network_setting gateway; then
-    problem network-not-editable "no reviewed network file sets $OLD_GATEWAY as a gateway"
     return 1
   fi
 }

@@ -43,13 +43,10 @@ generate_from_netplan() {
 
 # ---------------------------------------------------------------------------------- NetworkManager
 
-# NetworkManager also lists devices that another program has configured.
-is_managed_by_network_manager() {
-  local state
+readonly NETWORK_MANAGER=org.freedesktop.NetworkManager
 
-  unit_is_active NetworkManager || return 1
-  state=$(query nmcli -g GENERAL.STATE device show "$NEW_INTERFACE") || return 1
-  [[ $state == '100 (connected)' ]]
+is_managed_by_network_manager() {
+  unit_is_active NetworkManager && [[ -n $(query network_manager_version "$NEW_INTERFACE") ]]
 }
 
 # This changes nothing on the link. It decides what the next activation of the profile does.
@@ -59,29 +56,49 @@ reload_connection_profiles() {
   fi
 }
 
-# The flag 1 keeps the addresses and routes of other programs. Versions before 1.42 reject it.
 reapply_connection_profile() {
-  local service=org.freedesktop.NetworkManager
-  local device
-
   if [[ $VERB == verify ]]; then
     warn_that_reload_is_due NetworkManager 'the profile has not been applied again'
     return 0
   fi
   generate_from_netplan
   run nmcli connection reload
-  # In version 1.42, the flag does not protect IPv6, even if only IPv4 settings have changed.
-  if [[ -n $(query ip -o address show dev "$NEW_INTERFACE" scope global to ::/0) ]]; then
+  if reapply_would_break_ipv6; then
     warn_that_reload_is_due NetworkManager 'a reload would remove IPv6 VIPs and routes'
     return 0
   fi
-  device=$(nmcli -g GENERAL.DBUS-PATH device show "$NEW_INTERFACE" 2>/dev/null) || true
-  if execute /dev/stdout busctl call "$service" "$device" "$service.Device" \
-    Reapply 'a{sa{sv}}tu' 0 0 1; then
+  # shellcheck disable=SC2046 # One argument per word.
+  if execute /dev/stdout $(reapply_command); then
     remember network-manager current
   else
     warn_that_reload_is_due NetworkManager "$problem_text"
   fi
+}
+
+# Prints the command that applies the saved profile.
+# The flag 1 keeps the addresses and routes of other programs. Versions before 1.42 reject it.
+reapply_command() {
+  echo "busctl call $NETWORK_MANAGER $(device_object) $NETWORK_MANAGER.Device" \
+    'Reapply a{sa{sv}}tu 0 0 1'
+}
+
+device_object() {
+  nmcli -g GENERAL.DBUS-PATH device show "$NEW_INTERFACE" 2>/dev/null
+}
+
+# NetworkManager switches IPv6 off and on, even if only IPv4 settings have changed. Its own
+# addresses and routes return, but that gap is accepted only if the change would not last otherwise.
+reapply_would_break_ipv6() {
+  if [[ $FAMILY == 4 ]] && is_profile_enforced; then
+    [[ -n $(query foreign_ipv6_settings "$NEW_INTERFACE") ]]
+  else
+    [[ -n $(query ip -o address show dev "$NEW_INTERFACE" scope global to ::/0) ]]
+  fi
+}
+
+is_profile_enforced() {
+  unit_is_active NetworkManager &&
+    version_enforces_profile "$(query network_manager_version "$NEW_INTERFACE")"
 }
 
 # -------------------------------------------------------------------------------- systemd-networkd

@@ -7,7 +7,8 @@ readonly MANIFESTS=/etc/kubernetes/manifests
 # The change, and the directories in which it keeps its files on this host.
 CLUSTER='' CHANGE='' DIGEST='' STATE='' BACKUP=''
 
-# This host. ROLE is "member", "worker" or "apiserver". OLD equals NEW if a member does not move.
+# This host. OLD equals NEW if it does not move. ROLE is the key of the mapping that lists it:
+# "member", "control-plane", "worker" or "apiserver". A member can have further roles: see roles.sh.
 ROLE='' HOST='' OLD='' NEW=''
 HAS_KUBELET=yes
 UPDATES_HOSTS_FILE=no
@@ -18,6 +19,9 @@ STANDBY_PHASES=()
 MEMBERS=()
 declare -A OLD_ADDRESS=() NEW_ADDRESS=()
 FAMILY=4
+
+# The hosts that run etcd, kube-apiserver or both.
+SERVERS=()
 
 # etcd on this host. Each *_TLS array has a certificate, its key and the CA certificate.
 CLIENT_PORT='' PEER_PORT='' DATA_DIR='' WAL_DIR='' CA_FINGERPRINT=''
@@ -30,7 +34,7 @@ CLIENT_TLS=()
 CERTIFICATES=()
 declare -A KEY_OF=() CA_OF=() CA_KEY_OF=()
 
-# kube-apiserver. API_PORT stays empty if etcd is external.
+# kube-apiserver. API_PORT stays empty on a host that is no Kubernetes node.
 API_PORT='' API_CA=''
 
 # this_change CLUSTER CHANGE DIGEST
@@ -47,6 +51,7 @@ etcd_member() {
   local name=$1 old=$2 new=$3
 
   MEMBERS+=("$name")
+  SERVERS+=("$name")
   NODES+=("$name")
   OLD_ADDRESS[$name]=$old
   NEW_ADDRESS[$name]=$new
@@ -70,7 +75,7 @@ host_steps() {
 }
 
 # standby_phases PHASE...
-# Phases that run once per cluster. This host takes them over if --without skips earlier members.
+# Phases that run once per cluster. This host takes them over if --without skips earlier hosts.
 standby_phases() {
   STANDBY_PHASES=("$@")
 }

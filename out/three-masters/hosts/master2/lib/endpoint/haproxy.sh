@@ -1,10 +1,6 @@
 # shellcheck shell=bash
 # The driver for HAProxy. drivers.sh describes the hooks.
 
-haproxy_process_names() {
-  echo haproxy
-}
-
 haproxy_open_rules() {
   # shellcheck disable=SC2016 # This is awk.
   printf '%s\n' '
@@ -31,15 +27,6 @@ haproxy_open_rules() {
   '
 }
 
-# haproxy_obstacles FILE
-haproxy_obstacles() {
-  # shellcheck disable=SC2016 # This is awk.
-  awk_with_moves -v bare_ports=1 '
-    { sub(/#.*/, "") }
-    moves($0) && $1 ~ /^(pre)?setenv$/ { print "line " NR " puts an address into a variable" }
-  ' "$1"
-}
-
 # haproxy_repair VIP_PREFIX FILE
 haproxy_repair() {
   without_former_addresses -v bare_ports=1 "$2"
@@ -51,16 +38,19 @@ haproxy_check_options() {
   options_with_values '-f|-C' "${@:2}"
 }
 
+haproxy_can_check() {
+  return 0
+}
+
 haproxy_runs_despite() {
   return 1
 }
 
 # haproxy_require_reloadable PID
-# A HAProxy without workers cannot load its configuration again.
 haproxy_require_reloadable() {
   local pid=$1
 
-  if [[ -z $(service_of "$pid") && -z $(pgrep -P "$pid") ]]; then
+  if ! haproxy_can_reload "$pid"; then
     problem cannot-reload "haproxy (process $pid) is no systemd service and has no master process"
     hint 'Start it with the option -W, then run the same command again.'
     refuse 3

@@ -48,7 +48,7 @@ require_api_servers() {
   local direction=$1
   local name address expected
 
-  for name in "${active_members[@]}"; do
+  for name in $(active_control_plane); do
     if [[ $direction == new ]]; then
       address=${NEW_ADDRESS[$name]}
       expected=${NEW_API_ADDRESS:-$address}

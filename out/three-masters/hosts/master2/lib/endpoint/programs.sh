@@ -98,7 +98,11 @@ require_valid_staged_files() {
   fi
   for pid in $pids; do
     endpoint_hook "$kind" require_reloadable "$pid"
-    if is_changing; then
+    if ! endpoint_hook "$kind" can_check "$pid"; then
+      problem not-checked "this version of $kind cannot check a file before it loads it"
+      hint 'Add --confirm to install the new files without a check.'
+      refuse_unless_confirmed
+    elif is_changing; then
       require_accepted_by "$kind" "$pid"
     fi
   done
@@ -163,7 +167,11 @@ check_configuration() {
   if is_in_container "$pid"; then
     check_in_container "$pid" "${replacements[@]}" -- "${checker[@]}"
   else
-    check_on_host "${replacements[@]}" -- "${checker[@]}"
+    (
+      # The command line can have relative paths.
+      cd "$(readlink "/proc/$pid/cwd")" || true
+      check_on_host "${replacements[@]}" -- "${checker[@]}"
+    )
   fi 9>&-
 }
 
@@ -234,7 +242,16 @@ reload_program() {
 
   for pid in $(main_processes_of "$kind"); do
     heading "Reload $kind"
+    refresh_hosts_file_of "$kind" "$pid"
     endpoint_hook "$kind" reload "$pid"
+  done
+}
+
+reload_programs_with_moving_names() {
+  local kind
+
+  for kind in $(kinds_with_moving_names); do
+    reload_program "$kind"
   done
 }
 

@@ -30,9 +30,9 @@ restart_kubelet() {
 }
 
 # Only kubelet can start the static pods again, so a kubelet that cannot start must be found while
-# etcd still runs. If etcd is already down, there is nothing left to protect.
+# they still run. If they are already down, there is nothing left to protect.
 test_kubelet_restart() {
-  if is_running etcd; then
+  if is_running etcd || { [[ $ROLE == control-plane ]] && is_running kube-apiserver; }; then
     restart_kubelet 'to prove that it can start' 30 'kubelet is running' kubelet_is_listening
   fi
 }

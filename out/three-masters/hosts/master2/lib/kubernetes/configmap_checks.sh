@@ -16,7 +16,7 @@ require_kube_proxy_configmap_updated() {
     return 0
   fi
   if [[ $problem_code == configmap-not-updated ]]; then
-    hint "Complete the earlier step on ${active_members[0]} that updates kubeadm's ConfigMaps."
+    hint "Complete the earlier step on $(first_control_plane_node) that updates the ConfigMaps."
   fi
   refuse 3
 }

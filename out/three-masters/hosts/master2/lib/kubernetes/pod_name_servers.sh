@@ -46,8 +46,6 @@ show_other_stale_pods() {
 require_new_name_servers() {
   local pods role name servers
 
-  # shellcheck disable=SC2046 # One address per word.
-  find_old_name_servers 'this host' $(active_name_servers)
   if ! pods=$(with_retries pods_with_resolv_conf); then
     api_has_failed 'the pods of this node'
     refuse 3
@@ -58,6 +56,13 @@ require_new_name_servers() {
       find_old_name_servers "the pod $name" $servers
     fi
   done <<<"$pods"
+  require_new_name_servers_on_host
+}
+
+# This is all that applies to a host that is no Kubernetes node.
+require_new_name_servers_on_host() {
+  # shellcheck disable=SC2046 # One address per word.
+  find_old_name_servers 'this host' $(active_name_servers)
   refuse_blocking_references 'Replace it as "Name servers" in RUNBOOK.md describes.'
 }
 

@@ -239,7 +239,8 @@ require_not_moved() {
     fi
   done < <(reviewed_files)
 
-  if [[ $OLD != "$NEW" ]] && read_member_list && is_registered "$HOST" "$NEW"; then
+  if [[ $ROLE == member && $OLD != "$NEW" ]] && read_member_list &&
+    is_registered "$HOST" "$NEW"; then
     evidence="$HOST is registered on $NEW"
   elif [[ $HAS_KUBELET == yes ]] && ! kubelet_is_active; then
     evidence='kubelet is stopped'
@@ -264,7 +265,7 @@ close_connections_from() {
   if [[ -z $found ]]; then
     return 0
   fi
-  if [[ $ROLE == member && -n $API_PORT ]]; then
+  if runs_api_server; then
     note_all_leases "$NEW"
   fi
   heading "Close the connections that still use $address"

@@ -35,7 +35,13 @@ repair_config_files() {
   local kind file
 
   if [[ $(remembered config-files reviewed) == repaired ]]; then
+    # A load balancer may have started with the original of /etc/hosts again.
+    if has_config /etc/hosts && ! hosts_file_is_repaired; then
+      remember reloads "$(kinds_with_moving_names)"
+    fi
     repair_hosts_file
+    pending_reloads=$(remembered reloads '')
+    reload_if_changed "${RELOADING_KINDS[@]}"
     return 0
   fi
   finish_interrupted_overwrite
@@ -97,6 +103,7 @@ install_and_load_config_files() {
       pending_reloads+=" $kind "
     fi
   done
+  pending_reloads+=$(kinds_with_moving_names)
   remember reloads "$pending_reloads"
   install_staged_configs
   for kind in "${RELOADING_KINDS[@]}"; do
@@ -109,15 +116,18 @@ install_and_load_config_files() {
 # A program that was to listen on a former address has not started at the boot.
 start_failed_service() {
   local kind=$1
+  local name
 
   if [[ $VERB == undo || $pending_reloads != *" $kind "* || -n $(main_processes_of "$kind") ]]; then
     return 0
   fi
   pending_reloads=${pending_reloads//" $kind "/}
-  if systemctl is-enabled -q "$kind" 2>/dev/null; then
-    run_and_ignore_failure systemctl reset-failed "$kind.service"
-    run systemctl restart "$kind.service"
-  fi
+  for name in $(process_names_of "$kind"); do
+    if systemctl is-enabled -q "$name" 2>/dev/null; then
+      run_and_ignore_failure systemctl reset-failed "$name.service"
+      run systemctl restart "$name.service"
+    fi
+  done
   remember reloads "$pending_reloads"
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# "host_network: auto": the addresses and the gateway of the running host. Only `ip` changes them.
+# "host_network: auto": the addresses and the gateway of the running host.
 
 # Finds in preflight what would stop a later phase.
 require_editable_network() {
@@ -9,6 +9,7 @@ require_editable_network() {
   require_programs systemd-run xargs
   require_network_versions both new-gateway new-only
   require_writable_resolver_files
+  require_lasting_changes
   if [[ $(address_lines "$OLD") == *' dynamic '* ]]; then
     problem network-not-editable "$OLD comes from DHCP or from a router advertisement"
     hint 'Set "host_network: manual" in the mapping, and render again.'
@@ -83,6 +84,7 @@ remove_address_under_timer() {
       "$add_again"$'\n'"$(static_routes_using - "$OLD" | sed 's/^/route replace /')"
   fi
   delete_live_address "$cidr" "$interface" "$NEW"
+  apply_unsaved_profile new-only
 }
 
 # lacks_address ADDRESS
@@ -119,6 +121,7 @@ switch_gateway_under_timer() {
     arm_rollback_timer gateway "$(static_routes_using "$from" "$OLD" | sed 's/^/route replace /')"
   fi
   switch_routes "$from" "$to" "$OLD" "$NEW"
+  apply_unsaved_profile new-gateway
 }
 
 require_known_default_route() {

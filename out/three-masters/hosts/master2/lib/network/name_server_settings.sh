@@ -11,13 +11,14 @@ readonly NAME_SERVER_EDITOR='
       "((Fallback)?DNS[0-9]*|dns|name_servers(_append)?)[ \t]*=)"
   }
 
-  # In netplan, a name server is an entry of "addresses" that has no prefix length.
+  # In netplan, a name server is an entry of "addresses" that has no prefix length, or the
+  # value of a key such as "ipv4.dns" that is passed through to NetworkManager.
   function edit_netplan(rest,    done, word) {
     while (match(rest, /[^][{}, \t\r]+/)) {
       done = done substr(rest, 1, RSTART - 1)
       word = substr(rest, RSTART, RLENGTH)
       rest = substr(rest, RSTART + RLENGTH)
-      if (word ~ /[^:]:$/) in_addresses = word ~ /^["\047]?addresses["\047]?:$/
+      if (word ~ /[^:]:$/) in_addresses = word ~ /^["\047]?(addresses|ipv[46][.]dns)["\047]?:$/
       else if (in_addresses && word !~ /\//) word = renumber(word)
       done = done word
     }

@@ -129,7 +129,7 @@ leaves_link() {
 find_stranded_routes() {
   # Matches the gateway in "10.0.0.0/8 via 192.0.2.254 dev eth0".
   local through_gateway=' via ([0-9a-f.:]+) '
-  local route router
+  local route router rule
 
   while IFS= read -r route; do
     [[ $route =~ $through_gateway ]] || continue
@@ -143,9 +143,32 @@ find_stranded_routes() {
     fi
   done < <(all_routes)
 
-  if mentions "$(query ip "-$FAMILY" rule show)" "$OLD"; then
-    blocking_reference routing-rule "a rule in 'ip rule' contains $OLD"
-  fi
+  while IFS= read -r rule; do
+    blocking_reference routing-rule "the routing rule '$rule' applies to $OLD, but not to $NEW"
+  done < <(stranded_rules)
+}
+
+# Prints each rule that selects the old address, unless an equal rule selects the new one.
+stranded_rules() {
+  # shellcheck disable=SC2016 # This is awk.
+  query ip "-$FAMILY" rule show | query awk -v old="$OLD" -v new="$NEW" "$AWK_SPANS"'
+    function is_selected(address) {
+      return span_first <= address_bits(address) && address_bits(address) <= span_last
+    }
+    # Example: 32765: from 192.0.2.0/24 lookup 102 proto static
+    {
+      sub(/^[0-9]+:[ \t]*/, "")
+      sub(/ proto [^ ]+/, "")
+      rule = $0
+      for (n = 2; n <= NF; n++) {
+        if ($(n - 1) !~ /^(from|to)$/ || !parse_span($n, 1)) continue
+        $n = "*"
+        if (is_selected(old)) for_old[$0] = rule
+        if (is_selected(new)) for_new[$0] = 1
+        $0 = rule
+      }
+    }
+    END { for (shape in for_old) if (!(shape in for_new)) print for_old[shape] }'
 }
 
 # The kernel deletes a route together with its source address.

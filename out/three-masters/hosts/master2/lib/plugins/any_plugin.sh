@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Restarts the network plugin of one node, and checks which address it uses.
 
-# What network_plugin_is_off has found on the Node. It stays empty for an unknown plugin.
+# What network_plugin_is_off has found. It stays empty for an unknown plugin.
 plugin_addresses=''
 
 restart_network_plugin() {
@@ -30,7 +30,7 @@ wait_for_network_plugin() {
 }
 
 # network_plugin_is_off ADDRESS...
-# Some plugins publish their address on the Node. Others are judged by their tunnel devices.
+# Some plugins publish their address on the Node. Others are judged by their files or tunnels.
 network_plugin_is_off() {
   local published address
   local -a names
@@ -40,7 +40,7 @@ network_plugin_is_off() {
     api_has_failed "the Node $(node_name)"
     return 1
   fi
-  read -r plugin_addresses <<<"${published//-/}"
+  read -r plugin_addresses <<<"${published//-/} $(run_hooks local_addresses | paste -sd ' ')"
   if address=$(first_mentioned "$plugin_addresses $(tunnel_sources)" "$@"); then
     problem plugin-not-restarted "the network plugin still uses $address"
     hint "See the log of its pod on this node. The pod has the label $PLUGIN_SELECTOR."

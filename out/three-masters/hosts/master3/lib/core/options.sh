@@ -32,10 +32,3 @@ is_first_active_of() {
   done
   return 1
 }
-
-takes_over_phase() {
-  local phase=$1
-
-  contains_word "$phase" ${STANDBY_PHASES[@]+"${STANDBY_PHASES[@]}"} &&
-    is_first_active_of "${MEMBERS[@]}"
-}

@@ -8,40 +8,6 @@
 # An instance whose VIP stays needs three steps if it uses unicast, because it receives only on its
 # source address: send to both addresses of each peer, change the source, drop the old addresses.
 
-# Reads the file. For line n, block[n] is the first line of its top-level block, section[n] is its
-# keyword in that block, and code[n] is the line without strings and comments.
-# shellcheck disable=SC2016 # This is awk.
-readonly AWK_READ_KEEPALIVED='
-  { line[NR] = $0 }
-  NR == 1 && /^#!/ { is_script = 1 }
-  is_script { next }
-  {
-    gsub(/"[^"]*"/, "")
-    sub(/[#!\r].*/, "")
-    # "@master1 priority 100" applies only to that host.
-    sub(/^[ \t]*@[^ \t]*/, "")
-    code[NR] = $0; key[NR] = $1; value[NR] = $2
-    if (depth == 0 && NF > 0 && $1 != "{") { start = NR; inner = "" }
-    if (depth == 1 && NF > 0 && $1 != "{") inner = $1
-    block[NR] = start; section[NR] = inner
-    if (NF > 0) last[start] = NR
-    if (inner ~ /^(unicast|mcast)_src_ip$/) has_source[start] = 1
-    if (inner == "unicast_peer") is_unicast[start] = 1
-    if (inner == "interface") interface_of[start] = $2
-    for (i = 1; i <= NF; i++) {
-      if ($i ~ /[{]$/) depth++
-      if ($i == "}") depth--
-      address = tolower($i)
-      sub(/\/.*/, "", address)
-      if (inner ~ /^virtual_ipaddress/ && address ~ /^[0-9.]+$|^[0-9a-f]*:/ && $(i - 1) != "brd") {
-        if (address == old_vip) has_vip[start] = 1
-        else has_other_vip[start] = 1
-      }
-    }
-    if ($1 == "virtual_server" && tolower($2) == old_vip) has_vip[start] = 1
-  }
-'
-
 # keepalived_stage STAGE FILE ROUTER_ID PREFIX OLD_INTERFACE NEW_INTERFACE
 # ROUTER_ID and PREFIX are those of the new VIP. The prefix "-" keeps the old one.
 keepalived_stage() {
@@ -84,10 +50,10 @@ keepalived_config() {
       }
       if (section[n] ~ /^virtual_ipaddress/) {
         if (prefix != "-" && text !~ (new ~ /:/ ? "/128" : "/32")) sub(/\/[0-9]+/, "/" prefix, text)
-        sub(/[ \t]+brd[ \t]+[0-9.]+/, "", text)
+        sub(/[ \t]+(brd|broadcast)[ \t]+[0-9.]+/, "", text)
       }
       if (key[n] == "vrrp_instance" && stage != "closed") {
-        text = with_value(text, key[n], value[n] "_new")
+        sub(/vrrp_instance[ \t]+("[^"]+|[^ \t\r{"]+)/, "&_new", text)
       }
       print text
       print_missing_source(n)
@@ -116,34 +82,6 @@ keepalived_config() {
   ' "$6"
 }
 
-# keepalived_obstacles FILE
-keepalived_obstacles() {
-  awk_with_moves "$AWK_READ_KEEPALIVED"'
-    END {
-      for (n = 1; n <= NR && !is_script; n++) {
-        b = block[n]
-        reason = ""
-        if (n == b && has_vip[b] && has_other_vip[b]) {
-          reason = "begins an instance that has other VIPs too, which need their own instance"
-        } else if (has_vip[b] && key[n] ~ /^virtual_(routes|rules)$/) {
-          reason = "has routes or rules, which two instances cannot share"
-        } else if (has_vip[b] && key[n] ~ /^use_(vmac|ipvlan)$/ && value[n] != "") {
-          reason = "names a device, which two instances cannot share"
-        } else if (!moves(code[n])) {
-          continue
-        } else if (key[n] ~ /^[$]/) {
-          reason = "puts an address into a variable"
-        } else if (moves(key[b]) || key[b] ~ /^(virtual_ipaddress|unicast_|mcast_src_ip)/) {
-          reason = "is part of an instance that begins in another file"
-        } else if (section[n] == "unicast_peer" && code[n] ~ /[{}]/) {
-          reason = "has a peer that is not alone on its line"
-        }
-        if (reason != "") print "line " n " " reason
-      }
-    }
-  ' "$1"
-}
-
 # keepalived_repair VIP_PREFIX FILE
 keepalived_repair() {
   # shellcheck disable=SC2016 # This is awk.
@@ -153,6 +91,8 @@ keepalived_repair() {
       # A VIP without a subnet keeps its prefix length.
       has_subnet = text ~ (new_vip "/[0-9]") && text !~ (new_vip (new_vip ~ /:/ ? "/128" : "/32"))
       if (prefix != "-" && has_subnet) sub(new_vip "/[0-9]+", new_vip "/" prefix, text)
+      # As in a move, the broadcast address of the old network is dropped.
+      if (moves($0)) sub(/[ \t]+(brd|broadcast)[ \t]+[0-9.]+/, "", text)
       print text
     }
   ' "$2"
@@ -211,10 +151,6 @@ keepalived_test_paths() {
 }
 
 # -------------------------------------------------------------------------------------- the process
-
-keepalived_process_names() {
-  echo keepalived
-}
 
 # keepalived_check_options PID WORD...
 keepalived_check_options() {

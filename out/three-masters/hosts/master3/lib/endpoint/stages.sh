@@ -79,7 +79,7 @@ require_endpoint_files() {
   require_known_configs
   for kind in "${ENDPOINT_KINDS[@]}"; do
     while IFS= read -r file; do
-      reasons=$(endpoint_hook "$kind" obstacles "$(original_of "$file")" | paste -sd ';')
+      reasons=$(obstacles_in "$kind" "$(original_of "$file")" | paste -sd ';')
       if [[ -n $reasons ]]; then
         problem unsupported-endpoint-file "$file cannot be rewritten: ${reasons//;/; }"
         hint 'Change that, and reload the program. Then collect, render and review again.'
@@ -102,8 +102,12 @@ install_endpoint_files() {
       pending_reloads+=" $kind "
     fi
   done
-  begin_endpoint_stage "$stage"
+  # After these two stages, addresses are removed.
+  if contains_word "$stage" closed reviewed && [[ $(endpoint_stage) != "$stage" ]]; then
+    pending_reloads+=$(kinds_with_moving_names)
+  fi
   remember reloads "$pending_reloads"
+  begin_endpoint_stage "$stage"
   install_staged_configs
 }
 
@@ -160,7 +164,7 @@ close_backend_connections() {
   local direction=$1
   local names backends backend left
 
-  names=$(printf '"%s"\n' "${BALANCER_KINDS[@]}" | paste -sd '|')
+  names=$(process_names_of "${BALANCER_KINDS[@]}" | sed 's/.*/"&"/' | paste -sd '|')
   left=" $(addresses_left "$direction" | paste -sd ' ') "
   # The third field is this host's end. A client's connection has a listening port there.
   backends=$(

@@ -7,6 +7,7 @@ stage_backup_scripts() {
   local file
 
   while IFS= read -r file; do
+    require_known_configs
     if [[ $direction == new ]]; then
       stage_config "$file" without_former_addresses
     else

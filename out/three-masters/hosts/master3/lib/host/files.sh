@@ -54,11 +54,15 @@ install_staged_files() {
 # Also removes those of a run that was killed. A staged kubeconfig contains a private key.
 discard_staged_files() {
   local file
+  local -a places=(/etc /var/lib/kubelet)
 
+  for file in ${staged_files[@]+"${staged_files[@]}"}; do
+    places+=("$(staged_path "$file")")
+  done
   staged_files=()
   while read -r file; do
     run rm "$file"
-  done < <(find /etc /var/lib/kubelet -maxdepth 4 -name '.*.etcd-renumber' 2>/dev/null)
+  done < <(find "${places[@]}" -maxdepth 4 -name '.*.etcd-renumber' 2>/dev/null | sort -u)
 }
 
 # checksum_of FILE
@@ -73,11 +77,14 @@ without_comments() {
 
 # kubelet runs a backup inside its own directory, so that is no harmless copy.
 is_backup_file() {
+  # Examples: haproxy.cfg_bak, haproxy.cfg.20250314 and 10-node.yaml.original
+  local copy='[.](cfg|conf|ya?ml|network)[-._]?(ba?c?k(up)?|old|orig(inal)?|copy|[0-9])[-._:0-9]*$'
+
   case $1 in
     "$MANIFESTS"/*) return 1 ;;
     *.bak | *.bak[-.0-9]* | *.backup | *.old | *.orig | *.save | *~) return 0 ;;
     *.dpkg-* | *.ucf-* | *.rpmsave | *.rpmnew | *.etcd-renumber) return 0 ;;
     /etc/kubernetes/tmp/* | /etc/kubernetes?*/* | *backup*/*) return 0 ;;
-    *) return 1 ;;
+    *) [[ $1 =~ $copy ]] ;;
   esac
 }

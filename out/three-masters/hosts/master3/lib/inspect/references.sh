@@ -59,11 +59,11 @@ list_findings() {
     fi
   done <<<"$found_references"
 
-  if has_api_access && ! searches_objects "$@"; then
+  if runs_api_server && ! searches_objects "$@"; then
     finding later 'Policies, webhooks and other API objects' \
       "these are listed on $(object_searcher)"
   fi
-  if [[ $ROLE == member && $OLD != "$NEW" ]]; then
+  if [[ ($ROLE == member || $ROLE == control-plane) && $OLD != "$NEW" ]]; then
     # With "host_network: auto", the runbook moves the routes itself.
     if ! has_own_phase remove-address; then
       search_routes
@@ -138,22 +138,21 @@ search_everything() {
   mapfile -t -O "${#roots[@]}" roots < <(
     sed -nE "s#$file_flag#\\2#p" "$MANIFESTS/kube-apiserver.yaml" 2>/dev/null
   )
+  if [[ -f $HERE/config-files.txt ]]; then
+    mapfile -t -O "${#roots[@]}" roots < <(config_files "${BALANCER_KINDS[@]}" | grep -v '^/etc/')
+  fi
   search_files "$rules" "$own_folder" /etc
-  # Only a file in /etc can stop a move, so a failure elsewhere must not stop it either.
+  # Few files outside /etc can stop a move, so a failed search there must not stop it.
   search_files "$rules" "$own_folder" "${roots[@]}" |
     sed $'s/^unsearched\tfile/unsearched\tother-files/'
   search_mounts "$rules" /proc/mounts
   # A move of the whole cluster has its own checks for these ConfigMaps.
-  if has_api_access && [[ $MOVES_CLUSTER == no ]]; then
+  if runs_api_server && [[ $MOVES_CLUSTER == no ]]; then
     search_configmaps "$rules"
   fi
-  if has_api_access && searches_objects "${@:2}"; then
+  if runs_api_server && searches_objects "${@:2}"; then
     search_objects "$rules" 600
   fi
-}
-
-has_api_access() {
-  [[ $ROLE != worker && -n $API_PORT ]]
 }
 
 # searches_objects [ADDRESS]
@@ -166,7 +165,7 @@ object_searcher() {
   if [[ $ROLE == apiserver ]]; then
     printf '%s\n' "${API_SERVERS[0]}"
   else
-    printf '%s\n' "${active_members[0]}"
+    first_control_plane_node
   fi
 }
 
@@ -275,7 +274,7 @@ is_rewritten_by_move() {
 
   case $ROLE:$MOVES_CLUSTER in
     worker:no) [[ $file == "$KUBERNETES/kubelet.conf" ]] ;;
-    member:* | worker:yes)
+    member:* | control-plane:* | worker:yes)
       # shellcheck disable=SC2046 # One file per word.
       contains_word "$file" "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler}.conf \
         "$KUBERNETES/kubelet.conf" /var/lib/kubelet/{kubeadm-flags.env,config.yaml} \

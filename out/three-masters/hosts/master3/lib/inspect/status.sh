@@ -17,6 +17,17 @@ show_member_status() {
   ) 9>&-
 }
 
+# A control plane node without a member cannot query the peer port of etcd.
+show_control_plane_status() {
+  require_right_host
+  show_references
+  print_line ''
+  print_line 'This host:'
+  note "files: $(describe_file_versions)"
+  show_blocking_problems
+  note "For the state of etcd, run check.sh on one of: ${MEMBERS[*]}"
+}
+
 require_right_host() {
   # Matches "- --name=master1" in a manifest, and "ETCD_NAME=master1" in an environment file.
   local name_setting="^[^#;]*(ETCD_NAME=| --name[= ])[\"']?([A-Za-z0-9._-]+).*"
@@ -278,6 +289,7 @@ show_firewalld_warning() {
 
 show_new_addresses() {
   local name port
+  local -a ports
 
   if ((${#active_members[@]} == 1)); then
     return
@@ -285,7 +297,12 @@ show_new_addresses() {
   print_line ''
   print_line 'New addresses of the other members:'
   for name in "${active_members[@]}"; do
-    for port in "$PEER_PORT" "$CLIENT_PORT" $API_PORT; do
+    ports=("$PEER_PORT" "$CLIENT_PORT")
+    # shellcheck disable=SC2046 # One name per word.
+    if is_kubernetes_node && contains_word "$name" $(active_control_plane); then
+      ports+=("$API_PORT")
+    fi
+    for port in "${ports[@]}"; do
       if [[ $name != "$HOST" ]]; then
         note "$name ${NEW_ADDRESS[$name]} port $port: $(describe_port "$name" "$port")" &
       fi
@@ -313,7 +330,7 @@ show_ticket() {
   if [[ -n $STOPPED_MANIFESTS ]] || keeps_old_addresses_in_v3_store; then
     print_line 'Before you upgrade to etcd 3.6, upgrade every member to 3.5.26 or later.'
   fi
-  if ! print_member_list | sed 's/^/after:  /'; then
+  if [[ $ROLE == member ]] && ! print_member_list | sed 's/^/after:  /'; then
     print_line 'The current member list could not be read.'
   fi
   print_line '----- end -----'

@@ -21,18 +21,21 @@ wait_for_api_clients() {
   wait_for_stable 180 "every kube-apiserver is connected to $1" api_clients_are_connected "$1"
 }
 
+# etcd_clients_on ADDRESS
+# Prints the address of each client that is connected to this host's etcd on this address.
+etcd_clients_on() {
+  connections "sport = :$CLIENT_PORT" |
+    awk -v here="$(url_host "$1"):$CLIENT_PORT" '$3 == here { print $4 }' | without_ports
+}
+
 api_clients_are_connected() {
   local address=$1
-  local found clients name
+  local clients name
 
-  if ! found=$(connections "sport = :$CLIENT_PORT"); then
+  if ! clients=$(etcd_clients_on "$address"); then
     ss_has_failed
     return 1
   fi
-  clients=$(
-    awk -v here="$(url_host "$address"):$CLIENT_PORT" '$3 == here { print $4 }' <<<"$found" |
-      without_ports
-  )
   for name in "${API_SERVERS[@]}"; do
     if ! grep -qFx "${API_ADDRESSES[$name]// /$'\n'}" <<<"$clients"; then
       problem api-not-connected "kube-apiserver on $name is not connected to etcd on $address"
@@ -53,6 +56,7 @@ identify_api_server() {
       HOST=$name
       OLD=${API_ADDRESSES[$name]}
       NEW=$OLD
+      CLIENT_TLS=("${API_CERTIFICATE[$name]}" "${API_KEY[$name]}" "${API_ETCD_CA[$name]}")
       return 0
     fi
   done
@@ -151,8 +155,7 @@ member_is_reachable() {
 
 # etcd_answers_api_server ADDRESS [EXPECTED_IP]
 etcd_answers_api_server() {
-  https_get "$1" "$CLIENT_PORT" /version \
-    "${API_CERTIFICATE[$HOST]}" "${API_KEY[$HOST]}" "${API_ETCD_CA[$HOST]}" "${2-}" >/dev/null
+  https_get "$1" "$CLIENT_PORT" /version "${CLIENT_TLS[@]}" "${2-}" >/dev/null
 }
 
 # install_api_manifest VERSION FILE

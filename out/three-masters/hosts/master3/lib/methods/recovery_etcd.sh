@@ -53,7 +53,7 @@ require_planned_majority() {
   if ((2 * ${#active_members[@]} <= size)); then
     problem no-majority "this recovery has ${#active_members[@]} of etcd's $size members:" \
       "$(cut -d ' ' -f 3 <<<"$member_list" | paste -sd ' ')"
-    hint 'Run etcd-renumber recover again, with --host for each control plane node.'
+    hint 'Run etcd-renumber recover again, with --host for each member.'
     refuse 5
   fi
 }
@@ -202,7 +202,7 @@ update_peer_url() {
 
 delete_former_api_server_leases() {
   # shellcheck disable=SC2046 # One address per word.
-  delete_api_server_leases $(former_addresses "${MEMBERS[@]}")
+  delete_api_server_leases $(former_addresses "${SERVERS[@]}")
 }
 
 # The restarted controllers would wait 15 s for the Leases of their predecessors to expire. This is

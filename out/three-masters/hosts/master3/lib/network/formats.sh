@@ -1,10 +1,12 @@
 # shellcheck shell=bash
 # The file formats of netplan, systemd-networkd, NetworkManager and ifupdown.
+# collect.sh contains this file too, so that `plan` knows what the runbook would refuse.
 #
 # Each format has an awk function "edit". It finds the lines of the file in code[1] to code[NR],
 # without comments, and with the marks <OLD>, <NEW> and <GATEWAY> in place of the old address, the
 # new address and the old gateway. It replaces the marks whose meaning it knows. If <OLD> or
-# <GATEWAY> remains, the file is not understood and is never changed.
+# <GATEWAY> remains, the file is not understood and is never changed. "device" names the
+# interface that the current line configures. It is empty for a setting of the whole host.
 #
 # These variables describe the version to write:
 #   adds_new     Add new_cidr beside the old address.
@@ -14,15 +16,20 @@
 
 # shellcheck disable=SC2016 # These are awk programs.
 readonly NETWORK_EDITOR='
+  function note_setting(name) {
+    found[name] = 1
+    if (device != "") found[name "@" device] = 1
+  }
+
   function edit_address(text) {
-    found["address"] = 1
+    note_setting("address")
     if (drops_old) sub(/<OLD>(\/[0-9]+)?/, new_cidr, text)
     else sub(/<OLD>/, old, text)
     return text
   }
 
   function edit_gateway(text) {
-    if (gsub(/<GATEWAY>/, gateway, text)) found["gateway"] = 1
+    if (gsub(/<GATEWAY>/, gateway, text)) note_setting("gateway")
     return text
   }
 
@@ -81,7 +88,7 @@ readonly NETWORK_EDITOR='
 readonly NETPLAN_FORMAT='
   function edit(    i, rest, done, word, before) {
     # Matches a key such as "via: ", or a value such as "<OLD>/24". Both can be in quotes.
-    key_or_value = "[A-Za-z0-9_-]+[\"\047]?:([ \t]|$)|[\"\047]?<(OLD|GATEWAY)>(/[0-9]+)?[\"\047]?"
+    key_or_value = "[A-Za-z0-9_.-]+[\"\047]?:([ \t]|$)|[\"\047]?<(OLD|GATEWAY)>(/[0-9]+)?[\"\047]?"
     for (i = 1; i <= NR; i++) {
       done = ""
       rest = code[i]
@@ -89,21 +96,51 @@ readonly NETPLAN_FORMAT='
         before = substr(rest, 1, RSTART - 1)
         word = substr(rest, RSTART, RLENGTH)
         rest = substr(rest, RSTART + RLENGTH)
-        if (word ~ /</) word = edit_value(i, word, done before, rest)
-        else note_key(word)
+        count_braces(before)
+        if (word ~ /</) {
+          word = edit_value(i, word, done before, rest)
+        } else {
+          note_key(i, word)
+          note_device(done before)
+        }
         done = done before word
       }
+      count_braces(rest)
       code[i] = done rest
     }
   }
 
-  function note_key(word) {
+  function count_braces(text) {
+    depth += gsub(/[{]/, "", text) - gsub(/[}]/, "", text)
+  }
+
+  # The devices are the keys at the level of the first one in a section such as "ethernets".
+  function note_device(before,    level) {
+    if (key ~ /^(ethernets|bonds|bridges|vlans|wifis|tunnels|vrfs|[a-z]+-(devices|ethernets))$/) {
+      depth = 0
+      expects_device = 1
+      return
+    }
+    if (expects_device) is_flow_style = depth > 0
+    sub(/["\047]$/, "", before)
+    level = is_flow_style ? "depth " depth : "after " before
+    if (expects_device) device_level = level
+    expects_device = 0
+    if (level == device_level) device = key
+  }
+
+  function note_key(i, word) {
     key = word
     sub(/["\047]?:.*/, "", key)
     if (key == "routes" || key == "routing-policy") list = key
+    # Such a key would overwrite the new address, which is inserted right after the old one.
+    if (key ~ "^ipv" (old ~ /:/ ? 6 : 4) "[.]address(es)?[2-9]" && code[i] !~ /<OLD>/) {
+      if (("address@" device) in found) refused[i] = 1
+    }
   }
 
   function edit_value(i, word, before, rest,    sibling) {
+    if (key ~ /^ipv[46][.]/) return edit_passthrough(word, before)
     if (key ~ /^(via|gateway4|gateway6)$/) return edit_gateway(word)
     if (key == "from" && list == "routes") return edit_source(word)
     if (key == "addresses" && word !~ /\//) return edit_name_servers(word)
@@ -115,6 +152,18 @@ readonly NETPLAN_FORMAT='
     if (adds_new && before ~ /^ *- +$/) add_line_after(i, before sibling)
     else if (adds_new) return edit_address(word) ", " sibling
     return edit_address(word)
+  }
+
+  # The settings of a keyfile that netplan has no key for. They override what netplan generates.
+  # Example: ipv4.address1: "192.0.2.10/24,192.0.2.1"
+  function edit_passthrough(word, before) {
+    if (key ~ /[.]dns$/) return edit_name_servers(word)
+    if (key ~ /[.]gateway$/) return edit_gateway(word)
+    if (key ~ /[.](address(es)?|routes?)[0-9]*$/ && before ~ /,$/) return edit_gateway(word)
+    if (key ~ /[.]routes?[0-9]*_options$/ && before ~ /src=$/) return edit_source(word)
+    # The new address can only be added to the list "addresses", so that must have the old one too.
+    if (key ~ /[.]address(es)?[0-9]*$/ && "address" in found) return edit_address(word)
+    return word
   }
 '
 
@@ -185,7 +234,7 @@ readonly IFCFG_FORMAT='
   }
 
   function edit_ipv4(own,    i, suffix, prefix, highest) {
-    found["address"] = 1
+    note_setting("address")
     suffix = substr(code[own], 7, index(code[own], "=") - 7)
     prefix = substr(new_cidr, index(new_cidr, "/") + 1)
     sub(/<OLD>/, drops_old ? new : old, code[own])
@@ -229,6 +278,7 @@ readonly IFUPDOWN_FORMAT='
       stanza[i] = start
     }
     for (i = 1; i <= NR; i++) {
+      device = device_of(i)
       # ifup fails if it has to add the same address twice.
       if (code[i] ~ /<NEW>/) refused[i] = 1
       if (code[i] ~ /^[ \t]*address[ \t]+<OLD>(\/[0-9]+)?$/) edit_stanza(i)
@@ -238,9 +288,17 @@ readonly IFUPDOWN_FORMAT='
     }
   }
 
+  # A command can name another interface than its stanza. eth0:1 is an alias of eth0.
+  function device_of(i,    words) {
+    if (match(code[i], /[ \t]dev[ \t]+[A-Za-z]/)) split(substr(code[i], RSTART), words, " ")
+    else split(code[stanza[i]], words, " ")
+    sub(/[:;].*/, "", words[2])
+    return words[2]
+  }
+
   function edit_stanza(own,    i, indent, second) {
     if (code[stanza[own]] !~ /^[ \t]*iface[ \t].*[ \t]inet6?[ \t]+static$/) return
-    found["address"] = 1
+    note_setting("address")
     indent = substr(code[own], 1, index(code[own], "address") - 1)
     if (source == new) {
       second = old_cidr
@@ -273,5 +331,50 @@ edit_network_file() {
   printf -v marks '%s\n' "$OLD_GATEWAY <GATEWAY>" "$NEW <NEW>" "$OLD <OLD>"
   awk_with_addresses "$marks" -v zones=1 -v old="$OLD" -v old_cidr="$OLD_CIDR" \
     -v new="$NEW" -v new_cidr="$NEW_CIDR" -v old_gateway="$OLD_GATEWAY" \
-    "${@:3}" "$NETWORK_EDITOR$format" "$file"
+    -v device="$(device_of_file "$file")" "${@:3}" "$NETWORK_EDITOR$format" "$file"
+}
+
+# device_of_file FILE
+# Prints one word that is the same for all files of an interface.
+device_of_file() {
+  local name=${1##*/}
+
+  case $1 in
+    */sysconfig/network) name='' ;;
+    */sysconfig/*) name=${name#*-} ;;
+    *.network.d/*) name=${1%.d/*} ;;
+  esac
+  name=${name##*/}
+  printf '%s\n' "${name//[^[:alnum:].-]/_}"
+}
+
+# find_edit_obstacle [KIND FILE]...
+# Prints why OLD and OLD_GATEWAY cannot be replaced in these files, or nothing. The reason has the
+# number of a line but not its text, which could contain a secret.
+find_edit_obstacle() {
+  local summary setting
+  local settings=' '
+
+  while (($# > 0)); do
+    if ! summary=$(edit_network_file "$1" "$2" -v summarize=1); then
+      echo "$2, $summary, uses an address or the gateway in a way that cannot be edited safely"
+      return 0
+    fi
+    settings+="${summary//$'\n'/ } "
+    shift 2
+  done
+
+  if [[ $settings != *' address '* ]]; then
+    echo "no network file sets $OLD as a static address"
+  elif [[ $OLD_GATEWAY != - && $settings != *' gateway '* ]]; then
+    echo "no network file sets $OLD_GATEWAY as a gateway"
+  else
+    # Only the interface that moves gets an address from which it can reach the new gateway.
+    for setting in $settings; do
+      if [[ $setting == gateway@* && $settings != *" address@${setting#*@} "* ]]; then
+        echo "the gateway $OLD_GATEWAY is also set for ${setting#*@}, which does not have $OLD"
+        return 0
+      fi
+    done
+  fi
 }

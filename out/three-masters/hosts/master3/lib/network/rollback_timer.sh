@@ -17,7 +17,7 @@ rollback_name() {
 # arm_rollback_timer PHASE COMMANDS
 arm_rollback_timer() {
   local phase=$1 commands=$2
-  local name armed script
+  local name armed script reapply
 
   if [[ $VERB == verify ]]; then
     return 0
@@ -34,6 +34,8 @@ arm_rollback_timer() {
   if ! unit_is_active "$name.timer"; then
     # The lock keeps the timer from acting in the middle of a phase, unless that phase hangs.
     script="flock -w 60 9; mv $armed $armed.fired && xargs -rL 1 ip -$FAMILY <$armed.fired"
+    reapply=$(unsaved_profile_rollback)
+    script+=${reapply:+"; test -e $armed.fired && $reapply"}
     run systemd-run --quiet --unit="$name" --on-active="$ROLLBACK_SECONDS" \
       --timer-property=AccuracySec=1s /bin/sh -c "exec 9>>$STATE/lock; $script; exit 0"
   fi
