@@ -127,7 +127,7 @@ def _check_dns_names(survey: RecoverySurvey, diagnosis: Diagnosis) -> Iterator[P
 
 
 def _check_unresolved_names(survey: RecoverySurvey, address: Address | None = None) -> Iterator[Problem]:
-    """Yield an error for each name of the API that a host needs, and that resolves to nothing there."""
+    """Yield a problem for each name of the API that a host needs, and that resolves to nothing there."""
     hosts_by_name: dict[str, list[SurveyedHost]] = {}
     for host in survey.hosts:
         in_use = ("/kubelet.conf", "/admin.conf") if host.roles.control_plane else ("/kubelet.conf",)
@@ -142,7 +142,14 @@ def _check_unresolved_names(survey: RecoverySurvey, address: Address | None = No
             hint += (
                 ". cloud-init writes that file at every boot, so add the line to /etc/cloud/templates/hosts.*.tmpl too"
             )
-        yield Problem(message, hosts[0].place, hint=f"{hint}. Then run this command again", code="api-name-unresolved")
+        yield Problem(
+            message,
+            hosts[0].place,
+            hint=f"{hint}. Then run this command again",
+            # A worker must not keep the control plane down.
+            severity="error" if any(host.roles.control_plane for host in hosts) else "warning",
+            code="api-name-unresolved",
+        )
 
 
 def _present_api_address(survey: RecoverySurvey, diagnosis: Diagnosis) -> Address | None:

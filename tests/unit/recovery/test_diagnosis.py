@@ -193,6 +193,14 @@ def test_a_name_that_cloud_init_has_deleted_is_reported(file: str, is_needed: bo
     assert all(line in problem.hint and "/etc/cloud/templates" in problem.hint for problem in problems)
 
 
+@pytest.mark.parametrize(("host", "severity"), [("master1", "error"), ("worker1", "warning")])
+def test_only_the_control_plane_must_resolve_the_name_before_the_repair(host: str, severity: str) -> None:
+    lines = ("server | /etc/kubernetes/kubelet.conf | https://api:6443", "server-name | api | ")
+    cluster = MovedCluster(ONE_MEMBER, extra_facts={host: lines})
+    problems = obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), [])
+    assert [(problem.code, problem.severity) for problem in problems] == [("api-name-unresolved", severity)]
+
+
 @pytest.mark.parametrize(("hosts_line", "codes"), [("", ["api-name-has-old-address"]), (f"{OLD} lb.local", [])])
 def test_a_name_with_the_old_address_must_be_in_the_hosts_file(hosts_line: str, codes: list[str]) -> None:
     lines = ("server | /etc/kubernetes/admin.conf | https://lb.local:6443", f"server-name | lb.local | {OLD}")
