@@ -103,5 +103,6 @@ def test_every_copy_is_followed_by_a_sync_in_its_function() -> None:
                 is_synced[command.function] = False
             elif command.words[:2] == ("run", "sync"):
                 is_synced[command.function] = True
-    # The timer's file is in /run, and must not outlive a reboot.
-    assert [function for function, synced in is_synced.items() if not synced] == ["arm_rollback_timer"]
+    # The timer's file is in /run, and must not outlive a reboot. A container gets a new hosts file at each start.
+    not_synced = {function for function, synced in is_synced.items() if not synced}
+    assert not_synced == {"arm_rollback_timer", "refresh_hosts_file_of"}

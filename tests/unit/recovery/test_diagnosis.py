@@ -196,7 +196,7 @@ def test_a_name_that_cloud_init_has_deleted_is_reported(file: str, is_needed: bo
 @pytest.mark.parametrize(("host", "severity"), [("master1", "error"), ("worker1", "warning")])
 def test_only_the_control_plane_must_resolve_the_name_before_the_repair(host: str, severity: str) -> None:
     lines = ("server | /etc/kubernetes/kubelet.conf | https://api:6443", "server-name | api | ")
-    cluster = MovedCluster(ONE_MEMBER, extra_facts={host: lines})
+    cluster = MovedCluster((*ONE_MEMBER, "worker1"), extra_facts={host: lines})
     problems = obstacles.find_recovery_obstacles(cluster.survey(), cluster.diagnosis(), [])
     assert [(problem.code, problem.severity) for problem in problems] == [("api-name-unresolved", severity)]
 
