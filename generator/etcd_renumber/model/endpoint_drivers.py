@@ -103,7 +103,8 @@ KUBE_VIP = EndpointDriver(
     impact=(
         "In `move`, a node that has a VIP first hands it to another node, and restarts kubelet once more for that. "
         "All connections through that VIP are reset. With kube-vip 1.2 and ARP on a test cluster, the longest gap "
-        "between API writes was 0.45 s. Addresses that kube-vip announces for Services may fail for up to 20 s in "
+        "between API writes was 0.45 s with the static pod, and 0.59 s with the DaemonSet. "
+        "Addresses that kube-vip announces for Services may fail for up to 20 s in "
         "each `move`, and when the old VIP is removed; that was not measured."
     ),
     file_change=(

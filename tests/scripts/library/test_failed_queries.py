@@ -176,4 +176,7 @@ def test_verify_counts_a_failed_query(tmp_path: Path) -> None:
 def test_every_listing_of_the_hosts_state_goes_through_query() -> None:
     commands = [command for file in BASH for command in calls(file)]
     direct = {one.function for one in commands if one.name in ("ip", "bridge", "systemctl") and "show" in one.words}
-    assert direct == {"reload_changed_services", "unit_files_of"}
+    # collect.sh contains these two, so their callers add `query`.
+    shared = {"advertised_routes", "foreign_ipv6_settings"}
+    assert direct == {"reload_changed_services", "unit_files_of", *shared}
+    assert [one.place for one in commands if one.name in shared] == []

@@ -13,7 +13,7 @@ from tests.support.bash_tree import BASH, Call, calls, functions, parse
 CHANGES = re.compile(
     r"^(timeout \S+ |nice )?(rm|mv|cp|install|mkdir|mktemp|chmod|chown|ln|touch|tee|sync|kill|pkill|truncate|dd|tar)\b"
     r"|^systemctl (?!show |is-active |is-enabled )"
-    r"|^ip (?!(\"-\$FAMILY\" )?(-[do] )*(address show|route (show|get)|(neigh|link|rule) show)\b)"
+    r"|^ip (?!(\"-\$FAMILY\" )?(-[do6] )*(address show|route (show|get)|(neigh|link|rule) show)\b)"
     r"|^sysctl (?!-n )|^ss -\w*K|^openssl .*-out |^sed .*(-i|--in-place)\b|^find .*-(delete|exec)"
     r"|^(?!run |run_etcdctl |try_etcdctl ).* member (update|add|remove)"
 )

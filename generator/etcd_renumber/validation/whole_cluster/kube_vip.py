@@ -15,7 +15,7 @@ TESTED_IMAGE = re.compile(r"kube-vip[a-z-]*:v?1\.2\.")
 
 
 def check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
-    """Warn if the VIP moves under a version or a form of kube-vip that has not been tested."""
+    """Warn if the VIP moves under an untested version. The facts do not have that of a DaemonSet."""
     names = [node.name for node, _ in survey.hosts if node.files_of(KUBE_VIP.kind)]
     texts = [text for facts in survey.cluster.facts.values() for text in facts.manifests.values()]
     if names and not any(TESTED_IMAGE.search(text) for text in texts):
@@ -23,6 +23,6 @@ def check_kube_vip(survey: NodeSurvey) -> Iterator[Problem]:
         hint = "try the change on a test cluster first"
         yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")
     if name := survey.addons.vip_daemon_set:
-        fact = f"the DaemonSet {name} announces the VIP, and its move has not been tested on a cluster"
-        hint = "try the change on a test cluster first"
+        fact = f"the DaemonSet {name} announces the VIP, and only kube-vip 1.2 has been tested on a cluster"
+        hint = "with another version, try the change on a test cluster first"
         yield Problem(fact, *location_of(survey.mapping, "api_address"), hint, "warning", code="kube-vip-untested")

@@ -52,18 +52,8 @@ require_backend_names_reverted() {
   refuse_blocking_references 'Point each name to its old address again.'
 }
 
-# The operator may change such a name after `switch` has restarted the clients.
-has_manually_changed_name() {
-  local kind name address
-
-  for kind in "${RELOADING_KINDS[@]}"; do
-    while read -r name address; do
-      if [[ $address != unknown ]] && ! hosts_file_is_rewritten_for "$name"; then
-        return 0
-      fi
-    done < <(moving_names_of "$kind")
-  done
-  return 1
+has_moving_names() {
+  [[ -n $(kinds_with_moving_names) ]]
 }
 
 # refresh_hosts_file_of KIND PID
