@@ -39,7 +39,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=c8211cabddda
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=4c3889a1f1c4
 readonly MOVES_CLUSTER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
@@ -47,9 +47,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 cb86207c0573aee3e63b1ba3edd858f987863bda99557307429ee1f11c560f58 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 99882d5afc57aa33e6e026e7319bf1d8a5721ba9e923c24591fafb99b00d1a5b /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 3be8de70a33b025c55009fa17e243af369e4069f07e0714af67f1b88ae7e9fdc /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 22841823a6e6de57810dbea988d956fb1c93c31769bf0985c743521dcc629bf1 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 1c7246b28394271c0e672458624a6e71a2b55c7ded78c3bb964ca2ae52c963ea /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 fa1cdaba98ccfcb1a6b8e986eeeea22b2378257de39b11136ed73aba47b5f832 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=1713b377e0112a2d137b7853632351d68f985f913e06dfe457d2bce03509666a
+readonly LIBRARY_SHA256=005bc6dc75075a6777fbeb8cf398f8570a784d16f8896c21dd859d6114d84cbc
 if [[ $(sha256sum lib/*.sh lib/*/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 c8211cabddda
+this_change three-masters CHG-1042 4c3889a1f1c4
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

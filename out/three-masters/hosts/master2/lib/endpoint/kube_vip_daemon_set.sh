@@ -15,9 +15,11 @@ require_movable_vip_daemon_set() {
     return 0
   fi
   require 3 read_vip_daemon_set "$daemon_set"
-  reasons=$(kube_vip_obstacles <(print_vip_daemon_set) | paste -sd ';')
+  reasons=$(obstacles_in kube-vip <(print_vip_daemon_set) | paste -sd ';')
   if [[ -z $vip_daemon_set_yaml ]]; then
     reasons='it does not exist'
+  elif ! mentions "$vip_daemon_set_yaml" "$OLD_API_ADDRESS"; then
+    reasons="it does not have $OLD_API_ADDRESS"
   fi
   if [[ -n $reasons ]]; then
     problem unsupported-vip-daemonset "the DaemonSet $daemon_set cannot move: ${reasons//;/; }"
