@@ -149,6 +149,14 @@ def test_node_ports_are_widened_after_a_kill_and_restored(api, cluster):
     assert contents(api) == before
 
 
+@pytest.mark.slow
+def test_another_node_restores_the_node_ports_if_the_first_one_is_lost(api, cluster):
+    before = reset(api, objects_with(OLD))
+    reset(api, objects_with(OLD, **{"nodeport-addresses": "0.0.0.0/0,::/0"}))
+    run(cluster, "takes_over_phase() { :; }; cilium_narrow")
+    assert contents(api) == before
+
+
 @pytest.mark.parametrize("settings", [{"nodeport-addresses": "0.0.0.0/0,::/0"}, {"kube-proxy-replacement": "false"}])
 def test_other_settings_for_node_ports_stay(api, cluster, settings):
     reset(api, objects_with(OLD, **settings))
