@@ -7,11 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import (
+    NEW_SUBNET,
     SINGLE,
     accept_without_old_subnet,
+    assert_cluster_is_on,
     collect,
     without_disruption,
 )
@@ -43,6 +46,20 @@ def test_a_cluster_is_recovered(mode: str, tmp_path: Path) -> None:
         assert_reports_pass(cluster, tmp_path)
         assert_cilium_is_on(cluster, "new")
         assert_recovered(cluster)
+
+
+def test_a_move_is_rolled_back_after_the_objects_have_switched(tmp_path: Path) -> None:
+    with lab_cluster(spec_of("without-kube-proxy")) as cluster:
+        settings = settings_of(cluster)
+        move = collect(cluster, tmp_path)
+        with without_disruption(cluster):
+            move.run_sh("apply", "--to", move.steps_of("switch-objects")[0].line)
+            move.run_sh("undo")
+        assert settings_of(cluster) == settings
+        assert_cilium_is_on(cluster, "old")
+        assert_cluster_is_on(cluster, "old")
+        cluster.retire_subnet(NEW_SUBNET)
+        acceptance.accept(cluster)
 
 
 def spec_of(mode: str) -> ClusterSpec:
