@@ -29,8 +29,9 @@ cilium_widen() {
   switch_cilium_node_ports '' "$CILIUM_ALL_ADDRESSES"
 }
 
+# If the first control plane node is lost, so are its notes.
 cilium_narrow() {
-  if is_remembered cilium-node-ports; then
+  if is_remembered cilium-node-ports || takes_over_phase "$PHASE"; then
     require 3 read_cilium_node_ports
     switch_cilium_node_ports "$CILIUM_ALL_ADDRESSES" ''
     forget cilium-node-ports

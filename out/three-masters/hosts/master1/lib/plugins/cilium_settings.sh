@@ -112,7 +112,7 @@ load_cilium_configmaps() {
   remember cilium-loaded "$cilium_checksum"
 }
 
-# One pod is enough. On a single node, the chart's second one is never scheduled.
+# One available pod is enough. Each needs a node of its own, so too many replicas stop a rollout.
 cilium_operator_is_rolled_out() {
   local fields='{.metadata.generation},{.status.observedGeneration},{.status.replicas},'
   fields+='{.status.updatedReplicas},{.status.availableReplicas}'
