@@ -10,8 +10,6 @@ from tempfile import TemporaryDirectory
 from etcd_renumber.rehearsal.kubeadm import cache
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 
-MIRROR = os.environ.get("ETCD_RENUMBER_DEBIAN_MIRROR", "http://deb.debian.org/debian")
-
 
 def unpack_package(node: Machine, suite: str, package: str, directory: str) -> None:
     """Copy the files of a package, and of the dependencies that the image lacks, to a running node."""
@@ -36,13 +34,18 @@ def use_network_manager_of_debian_13(node: Machine) -> None:
         node.write_text(program, f"#!/bin/sh\n{command}\n", 0o755)
 
 
+def _mirror_of(image: Path) -> str:
+    """Return the configured mirror, or else the one in the image's line "deb URL SUITE main"."""
+    return os.environ.get("ETCD_RENUMBER_DEBIAN_MIRROR") or (image / "etc/apt/sources.list").read_text().split()[1]
+
+
 def _download(suite: str, package: str, image: Path, target: Path) -> None:
     """Write one tar archive for each package. This machine's own package lists are not touched."""
     with TemporaryDirectory() as name:
         work = Path(name)
         for directory in ("lists", "archives"):
             (work / directory / "partial").mkdir(parents=True)
-        (work / "sources.list").write_text(f"deb {MIRROR} {suite} main\n")
+        (work / "sources.list").write_text(f"deb {_mirror_of(image)} {suite} main\n")
         (work / "status").write_bytes((image / "var/lib/dpkg/status").read_bytes())
         settings = {
             "Etc::SourceList": work / "sources.list",
