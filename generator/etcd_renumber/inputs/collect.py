@@ -31,6 +31,7 @@ from etcd_renumber.manifests.systemd_service import unit_of
 from etcd_renumber.model.addresses import ssh_targets
 from etcd_renumber.model.checksums import fingerprint
 from etcd_renumber.model.endpoint_drivers import ENDPOINT_READERS
+from etcd_renumber.model.fact_lines import printable
 from etcd_renumber.model.host_facts import HostFacts, parse_host_facts
 from etcd_renumber.model.mapping_types import SSH_TARGET
 from etcd_renumber.model.problem import Problem, Refused
@@ -294,7 +295,7 @@ def _archive(result: subprocess.CompletedProcess[bytes], name: str, target: str)
         error_lines = result.stderr.decode("utf-8", "replace").strip().splitlines() or [
             f"exit status {result.returncode}"
         ]
-        reason = re.sub(r"[^ -~]", "?", error_lines[-1])[:300]
+        reason = printable(error_lines[-1])
         fact = f"could not collect the facts of {name}: {reason}"
         # collect.sh puts its name before its own errors. In that case SSH and sudo have worked.
         if reason.startswith(SCRIPT) or target == THIS_MACHINE:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.check_url import Url, parse_url
-from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.mapping import Mapping
 
 
 @dataclass(frozen=True)
@@ -41,5 +41,4 @@ def _before_and_after(url: Url, mapping: Mapping) -> tuple[Url | None, Url]:
 
 def kept_addresses(mapping: Mapping) -> set[Address]:
     """Return the old addresses that nodes still have after the change."""
-    nodes: list[Member | Worker] = [*mapping.servers, *mapping.workers]
-    return {node.old for node in nodes if node.old and (node.stays or node.old_stays)}
+    return {node.old for node in mapping.nodes if node.old and (node.stays or node.old_stays)}

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcd_renumber.model.addresses import Address, addresses_in
-from etcd_renumber.model.fact_lines import FactLines
+from etcd_renumber.model.fact_lines import FactLines, printable
 
 
 @dataclass(frozen=True)
@@ -56,15 +55,15 @@ def parse_endpoint_facts(lines: FactLines) -> EndpointFacts:
     """Read these facts from host.txt."""
     return EndpointFacts(
         obstacles=tuple(
-            Obstacle(path, condition, _printable(reason), _addresses(text))
+            Obstacle(path, condition, printable(reason), _addresses(text))
             for path, condition, reason, text in lines.rows("obstacle", 4)
         ),
         names=tuple(
-            EndpointName(role, _printable(name), _printable(path), _addresses(text))
+            EndpointName(role, printable(name), printable(path), _addresses(text))
             for role, name, path, text in lines.rows("endpoint-name", 4)
         ),
         other_files=frozenset(
-            (_printable(path), address)
+            (printable(path), address)
             for path, text in lines.pairs("other-balancer-file")
             for address in _addresses(text)
         ),
@@ -75,16 +74,12 @@ def parse_endpoint_facts(lines: FactLines) -> EndpointFacts:
 
 def _unknown_programs(lines: FactLines) -> Iterator[UnknownProgram]:
     for kind, place, state, text in lines.rows("unknown-endpoint", 4):
-        yield UnknownProgram(_printable(kind), _printable(place), state == "read", _addresses(text))
+        yield UnknownProgram(printable(kind), printable(place), state == "read", _addresses(text))
     # Older releases report only this about a container whose files they have not found.
     for kind, how in lines.pairs("program"):
         if how == "container":
-            yield UnknownProgram(_printable(kind), "in a container")
+            yield UnknownProgram(printable(kind), "in a container")
 
 
 def _addresses(text: str) -> frozenset[Address]:
     return frozenset(address for address, _ in addresses_in(text))
-
-
-def _printable(text: str) -> str:
-    return re.sub(r"[^ -~]", "?", text[:300])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from datetime import datetime, timezone
 from functools import lru_cache
@@ -62,3 +63,8 @@ def time_or_none(text: str) -> datetime | None:
 def addresses_of(text: str) -> tuple[Address, ...]:
     """Return the addresses in a list that is separated by spaces or commas. Other words are skipped."""
     return tuple(address for word in text.replace(",", " ").split() if (address := address_or_none(word)))
+
+
+def printable(text: str) -> str:
+    """Return the first 300 characters of a host's text, with "?" for each one that is not printable ASCII."""
+    return re.sub(r"[^ -~]", "?", text[:300])

@@ -13,7 +13,7 @@ from itertools import pairwise
 from etcd_renumber.model.addresses import Address, addresses_in
 from etcd_renumber.model.cluster_facts import OBJECT_NAME, ClusterFacts, parse_cluster_facts
 from etcd_renumber.model.endpoint_facts import EndpointFacts, parse_endpoint_facts
-from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, time_or_none
+from etcd_renumber.model.fact_lines import FactLines, address_or_none, addresses_of, printable, time_or_none
 from etcd_renumber.model.node_state import NodeState, parse_node_state
 from etcd_renumber.model.references import ReferenceFacts, parse_reference_facts
 
@@ -209,7 +209,7 @@ def parse_host_facts(text: str) -> HostFacts:
         name_servers=tuple(dict.fromkeys(server for server in name_servers if not server.is_loopback)),
         managers=lines.pairs("manager"),
         edit_obstacles=tuple(
-            (address_or_none(address), address_or_none(gateway), re.sub(r"[^ -~]", "?", reason[:300]))
+            (address_or_none(address), address_or_none(gateway), printable(reason))
             for address, gateway, reason in lines.rows("not-editable", 3)
         ),
         enforced_profiles=tuple((name, ipv6 == "foreign-ipv6") for name, ipv6 in lines.pairs("enforced-profile")),

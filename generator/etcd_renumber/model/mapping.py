@@ -207,6 +207,11 @@ class Mapping(Section):
         return (*self.members, *self.control_plane)
 
     @property
+    def nodes(self) -> tuple[Member | Worker, ...]:
+        """The servers, then the workers."""
+        return (*self.servers, *self.workers)
+
+    @property
     def moving_members(self) -> tuple[Member, ...]:
         """The members that get a new address, in the order in which they move."""
         return tuple(member for member in self.members if not member.stays)

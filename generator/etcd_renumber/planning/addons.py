@@ -10,7 +10,7 @@ from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.cluster_facts import ClusterFacts, DaemonSet
 from etcd_renumber.model.fact_lines import address_or_none
 from etcd_renumber.model.host_facts import HostFacts
-from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.nodes import Addons, PluginSetup
 from etcd_renumber.planning.host_layout import api_flags, service_address_of
 from etcd_renumber.planning.node_files import virtual_addresses_of
@@ -87,8 +87,7 @@ def _limits_node_ports(api: ClusterFacts, mode: ProxyMode) -> bool:
 
 
 def _other_node_addresses(mapping: Mapping, api: ClusterFacts) -> tuple[Address, ...]:
-    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
-    known = {address for host in hosts for address in (host.old, host.new)}
+    known = {address for host in mapping.nodes for address in (host.old, host.new)}
     return tuple(address for node in api.nodes or () for address in node.addresses if address not in known)
 
 

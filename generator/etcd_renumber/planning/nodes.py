@@ -9,7 +9,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.cluster_facts import ClusterFacts, merge_cluster_facts
 from etcd_renumber.model.host_facts import HostFacts, Link
-from etcd_renumber.model.mapping import Member, Network, Worker
+from etcd_renumber.model.mapping import Network
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.planning.addons import addons_from
 from etcd_renumber.planning.host_network import link_for
@@ -34,8 +34,7 @@ def nodes_of(cluster: Cluster) -> dict[str, Node]:
     facts = host_facts_of(cluster)
     selector = FileSelector(mapping)
     nodes = {}
-    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
-    for host in hosts:
+    for host in mapping.nodes:
         if host.old and host.new:
             about = facts.get(host.name, NO_FACTS)
             node = Node(host.name, about.node_name or host.name, host.old, host.new, old_stays=host.old_stays)

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
-from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.reference_rules import FILE, KUBEADM_CONFIGMAP, MOUNT
 from etcd_renumber.model.reference_scope import Scope
 from etcd_renumber.model.references import Edit, Reference, ReferenceFacts, References
@@ -47,9 +47,8 @@ def best_api_search(searches: Iterable[ReferenceFacts]) -> ReferenceFacts:
 def scope_of(cluster: Cluster, edits: Iterable[Edit]) -> Scope:
     """Return what the cluster leaves in this change."""
     mapping = cluster.mapping
-    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
-    kept = frozenset(host.old for host in hosts if host.old and host.old_stays)
-    present = {host.new for host in hosts if host.new}
+    kept = frozenset(host.old for host in mapping.nodes if host.old and host.old_stays)
+    present = {host.new for host in mapping.nodes if host.new}
     if mapping.api_address:
         present.add(mapping.api_address.new)
     moves = {ip_address(edit.old): ip_address(edit.new) for edit in edits if edit.action == "assign"}

@@ -19,7 +19,7 @@ from etcd_renumber.inputs.scaffold import write_new_files
 from etcd_renumber.methods.recover import RECOVER
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.checksums import digest_of
-from etcd_renumber.model.mapping import Mapping, Member, Worker, from_json_data
+from etcd_renumber.model.mapping import Mapping, from_json_data
 from etcd_renumber.model.problem import refuse_os_errors
 from etcd_renumber.model.references import References
 from etcd_renumber.phases import webhooks
@@ -58,14 +58,12 @@ class Recovery:
     @property
     def targets(self) -> dict[str, str]:
         """The SSH target of each node."""
-        nodes: tuple[Member | Worker, ...] = (*self.mapping.servers, *self.mapping.workers)
-        return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in nodes}
+        return {node.name: node.ssh[0] if node.ssh else str(node.new) for node in self.mapping.nodes}
 
     @property
     def new_addresses(self) -> dict[str, Address]:
         """The address of each node after the recovery."""
-        nodes: tuple[Member | Worker, ...] = (*self.mapping.servers, *self.mapping.workers)
-        return {node.name: node.new for node in nodes if node.new}
+        return {node.name: node.new for node in self.mapping.nodes if node.new}
 
     @property
     def api_moves(self) -> dict[Address, Address]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 
 from etcd_renumber.model.addresses import Address
-from etcd_renumber.model.mapping import Mapping, Member, Network, Worker
+from etcd_renumber.model.mapping import Mapping, Network
 from etcd_renumber.model.node_state import API, Move
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.addresses import possible_former_addresses
@@ -127,8 +127,7 @@ def _recorded_moves(
 
 
 def _moves_in(mapping: Mapping) -> Iterator[Move]:
-    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
-    for host in hosts:
+    for host in mapping.nodes:
         yield from (Move(host.name, old, host.new) for old in (host.old, *host.earlier) if old and host.new)
     if mapping.api_address:
         yield Move(API, mapping.api_address.old, mapping.api_address.new)

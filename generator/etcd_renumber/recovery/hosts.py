@@ -61,7 +61,7 @@ class SurveyedHost:
 
     @property
     def identity(self) -> str:
-        """What only this host may be in its cluster. Hosts that are no Nodes can share a host name."""
+        """A name that is unique in the cluster. Hosts that are not Nodes can share a host name."""
         return f"the Node {self.about.node_name}" if self.roles.node else f"the member {self.name}"
 
     def belongs_to(self, control_plane_node: SurveyedHost) -> bool:

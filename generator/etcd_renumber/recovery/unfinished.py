@@ -14,7 +14,7 @@ from pathlib import Path
 from etcd_renumber.inputs import collect
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.checksums import fingerprint
-from etcd_renumber.model.mapping import Mapping, Member, Worker
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.recovery.endpoint import find_api_address_move
 from etcd_renumber.recovery.folders import PREFIX, Recovery, RunEvent, read_events, read_recovery
@@ -165,6 +165,5 @@ def _leads_to_api_address(mapping: Mapping, survey: RecoverySurvey, api_address:
     """Return whether the mapping moves the API to this address, or the API already has it."""
     if mapping.api_address:
         return mapping.api_address.new == api_address
-    nodes: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
-    node_addresses = {address for node in nodes for address in (node.old, node.new, *node.earlier) if address}
+    node_addresses = {address for node in mapping.nodes for address in (node.old, node.new, *node.earlier) if address}
     return find_api_address_move(survey, node_addresses, api_address) is None

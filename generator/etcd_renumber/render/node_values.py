@@ -16,7 +16,6 @@ from etcd_renumber.model.endpoint_drivers import (
     Hook,
 )
 from etcd_renumber.model.host_facts import Link
-from etcd_renumber.model.mapping import Member, Worker
 from etcd_renumber.model.nodes import Node
 from etcd_renumber.plugins.registry import PLUGINS_BY_LABEL, PLUGINS_BY_NAME, functions_of_all_plugins
 from etcd_renumber.render.bash import Code
@@ -67,7 +66,6 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
     mapping = change.cluster.mapping
     addons = change.cluster.addons
     hooks = PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup)
-    hosts: tuple[Member | Worker, ...] = (*mapping.servers, *mapping.workers)
     return {
         "moves": any(node.moves for node in nodes),
         "gains_address": any(node.gains_address for node in nodes),
@@ -86,7 +84,7 @@ def _shared_values(change: Change, nodes: Sequence[Node]) -> dict[str, object]:
         "worker_rows": [(worker.name, *_network_of(worker)) for worker in workers_of(change)],
         "application_checks": application_checks(change.cluster.mapping),
         "keep_old_address": [node.name for node in change.cluster.nodes.values() if node.old_stays],
-        "earlier_rows": [(host.name, *host.earlier) for host in hosts if host.earlier],
+        "earlier_rows": [(host.name, *host.earlier) for host in mapping.nodes if host.earlier],
         "hooks": hooks if any(node.is_kubernetes_node for node in nodes) else {},
         # A recovery is rendered while the API is down, so it must work with every plugin.
         "hooks_of_all_plugins": functions_of_all_plugins,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.host_facts import HostFacts
 from etcd_renumber.model.mapping import Mapping
@@ -17,7 +18,7 @@ from etcd_renumber.validation.hosts import hosts_entries
 # Each message follows the name of the program.
 LIMITS = {
     "cannot-reload": Problem(
-        "cannot be reloaded, because it is no systemd service and has no master process",
+        "cannot be reloaded, because it is not a systemd service and has no master process",
         hint="start it with the option -W, then collect the facts again",
         code="cannot-reload",
     ),
@@ -44,9 +45,10 @@ def check_endpoint_programs(cluster: Cluster) -> Iterator[Problem]:
     """Yield each problem once, with all hosts that have it."""
     mapping = cluster.mapping
     nodes = nodes_of(cluster) if mapping.moves_cluster else {}
+    moving = frozenset(mapping.all_moves())
     hosts: dict[Problem, list[str]] = {}
     for name, about in host_facts_of(cluster).items():
-        for problem in _check_host(mapping, nodes.get(name), about):
+        for problem in _check_host(mapping, moving, nodes.get(name), about):
             hosts.setdefault(problem, []).append(name)
     # A cluster that is down must not wait, and a move of the members alone leaves these programs to the user.
     can_refuse = mapping.moves_cluster and not mapping.recovers
@@ -61,9 +63,9 @@ def check_endpoint_programs(cluster: Cluster) -> Iterator[Problem]:
         )
 
 
-def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterator[Problem]:
-    yield from _check_unknown_programs(mapping, about)
-    yield from _check_names(mapping, about)
+def _check_host(mapping: Mapping, moving: frozenset[Address], node: Node | None, about: HostFacts) -> Iterator[Problem]:
+    yield from _check_unknown_programs(mapping, moving, about)
+    yield from _check_names(mapping, moving, about)
     if node is None:
         return
     for kind, limit in about.endpoint.limits:
@@ -71,17 +73,17 @@ def _check_host(mapping: Mapping, node: Node | None, about: HostFacts) -> Iterat
             yield replace(LIMITS[limit], fact=f"{kind} {LIMITS[limit].fact}")
     # A recovery only replaces addresses, which works in every file.
     if not mapping.recovers:
-        yield from _check_obstacles(mapping, node, about)
+        yield from _check_obstacles(mapping, moving, node, about)
         yield from _check_other_files(mapping, about)
 
 
-def _check_unknown_programs(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
+def _check_unknown_programs(mapping: Mapping, moving: frozenset[Address], about: HostFacts) -> Iterator[Problem]:
     for program in about.endpoint.unknown:
         name = f"{program.kind} ({program.place})"
         accepting_id = f"balancer:{program.kind}"
         hint = "replace the old addresses in it yourself, and restart it"
-        if moving := sorted(map(str, program.addresses.intersection(mapping.all_moves()))):
-            fact = f"{name} uses {format_list(moving)}, and the runbook cannot edit its configuration"
+        if used := sorted(map(str, program.addresses & moving)):
+            fact = f"{name} uses {format_list(used)}, and the runbook cannot edit its configuration"
             if mapping.moves_cluster and not mapping.recovers:
                 hint = (
                     "run it on the host's network with a file of the host, then collect the facts again. To update "
@@ -95,7 +97,7 @@ def _check_unknown_programs(mapping: Mapping, about: HostFacts) -> Iterator[Prob
             yield Problem(fact, hint=hint, severity="warning", code="endpoint-not-understood")
 
 
-def _check_names(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
+def _check_names(mapping: Mapping, moving: frozenset[Address], about: HostFacts) -> Iterator[Problem]:
     if not about.endpoint.names:
         return
     if unresolved := [f"{entry.name} in {entry.path}" for entry in about.endpoint.names if not entry.addresses]:
@@ -105,15 +107,14 @@ def _check_names(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
         )
         yield Problem(fact, hint=hint, severity="warning", code="endpoint-not-understood")
 
-    moves = mapping.all_moves()
-    moving = [entry for entry in about.endpoint.names if any(address in moves for address in entry.addresses)]
+    affected = [entry for entry in about.endpoint.names if entry.addresses & moving]
     rewritten: set[str] = set()
     if mapping.moves_cluster and mapping.hosts_file:
         rewritten.update(*hosts_entries(about).values())
-    if manual := [entry.name for entry in moving if entry.name.lower() not in rewritten]:
+    if manual := [entry.name for entry in affected if entry.name.lower() not in rewritten]:
         fact = f"a load balancer uses names that lead to old addresses, and no step changes them: {format_list(manual)}"
         yield Problem(fact, hint=_hint_for_names(mapping), severity="warning", code="backend-name-not-updated")
-    for entry in moving:
+    for entry in affected:
         if entry.role == "listener" and mapping.moves_cluster and not mapping.recovers:
             yield _unsupported_file(
                 entry.path, f"it listens on the name {entry.name}, which cannot have both addresses"
@@ -141,12 +142,12 @@ def _check_other_files(mapping: Mapping, about: HostFacts) -> Iterator[Problem]:
             yield Problem(fact, hint=hint, severity="warning", code="balancer-file-not-rewritten")
 
 
-def _check_obstacles(mapping: Mapping, node: Node, about: HostFacts) -> Iterator[Problem]:
+def _check_obstacles(mapping: Mapping, moving: frozenset[Address], node: Node, about: HostFacts) -> Iterator[Problem]:
     edited = {file.path for file in node.files}
     for obstacle in about.endpoint.obstacles:
         applies = {
             "always": True,
-            "moves": not obstacle.addresses.isdisjoint(mapping.all_moves()),
+            "moves": not obstacle.addresses.isdisjoint(moving),
             "vip": mapping.api_address is not None and mapping.api_address.old in obstacle.addresses,
         }
         if obstacle.path in edited and applies.get(obstacle.condition):

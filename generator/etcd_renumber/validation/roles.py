@@ -19,7 +19,7 @@ def check_roles(cluster: Cluster) -> Iterator[Problem]:
     """Yield the problems of the control plane as a whole, and of each entry of `control_plane`."""
     mapping = cluster.mapping
     yield from _check_api_servers_are_found(cluster)
-    names = [host.name.lower() for host in mapping.servers] + [host.name.lower() for host in mapping.workers]
+    names = [host.name.lower() for host in mapping.nodes]
     for number, node in enumerate(mapping.control_plane):
         facts = cluster.facts[node.name]
         where = location_of(mapping, f"control_plane.{number}.name")

@@ -50,7 +50,7 @@ def check_etcd_hosts(survey: NodeSurvey) -> Iterator[Problem]:
     """Report load balancers and VIPs on hosts that are no Kubernetes nodes. Their phases need a client of the API."""
     for node in survey.nodes:
         if not node.is_kubernetes_node and (files := node.files_of(*ENDPOINT_KINDS)):
-            fact = f"{node.name} is no Kubernetes node, but runs a load balancer or a VIP manager: {files[0].path}"
+            fact = f"{node.name} is not a Kubernetes node, but runs a load balancer or a VIP manager: {files[0].path}"
             hint = (
                 "the runbook cannot test the API from this host, so it does not edit that file. Move the program to "
                 "a node or to a machine outside the cluster, then collect the facts again"
