@@ -23,6 +23,7 @@ TABLES = {
     "whole-cluster": whole_cluster.kubeadm_table,
     "workers": whole_cluster.workers_table,
     "recover": recover.table,
+    "cutover": recover.cutover_table,
     "references": references.table,
     "change": change.table,
     "pod-network": pod_network.table,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from ipaddress import ip_address
@@ -78,11 +78,16 @@ class Move:
         on_workstation(self.cluster, self.folder, "etcd-renumber", "report", ".")
 
 
-def collect(cluster: LabCluster, directory: Path, edit: Callable[[dict[str, Any]], None] | None = None) -> Move:
+def collect(
+    cluster: LabCluster,
+    directory: Path,
+    edit: Callable[[dict[str, Any]], None] | None = None,
+    options: Sequence[str] = (),
+) -> Move:
     """Run `collect` and `render`. `edit` changes the mapping in between, for a move of less than everything."""
     host = f"--host=admin@{cluster.spec.nodes[0].old}"
     target = (f"--to={NEW_SUBNET}", f"--gateway={NEW_GATEWAY}", "--change=CHG-1042")
-    print(on_workstation(cluster, directory, "etcd-renumber", "collect", "prod", host, *target))
+    print(on_workstation(cluster, directory, "etcd-renumber", "collect", "prod", host, *target, *options))
     if edit:
         path = directory / "prod/mapping.yaml"
         mapping = yaml.safe_load(path.read_text())

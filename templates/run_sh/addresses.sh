@@ -6,10 +6,13 @@ change_address() {
   local host=${STEP_HOST[step]} action=${STEP_NAME[step]} instruction=${STEP_INSTRUCTION[step]}
 
   if ! refresh "$host" || ! address_step_is_done "$host" "$action"; then
-    case $action in
-      remove) require_old_address_unused "$host" ;;
-      replace) require_etcd_stopped "$host" ;;
-    esac
+    if [[ $CUTS_OVER == yes ]]; then
+      require_ready_for_shutdown "$step"
+    elif [[ $action == remove ]]; then
+      require_old_address_unused "$host"
+    elif [[ $action == replace ]]; then
+      require_etcd_stopped "$host"
+    fi
     if [[ -n $ADDRESS_COMMAND ]]; then
       run_address_command "$host" "$action"
     else
@@ -21,8 +24,12 @@ change_address() {
 
 # print_address_change HOST INSTRUCTION
 print_address_change() {
-  print_for "$1" "NOW: $2, also in the host's network configuration." \
-    "Waiting for up to $operator_seconds s."
+  local host=$1 instruction=$2
+
+  if [[ $CUTS_OVER == no ]]; then
+    instruction+=", also in the host's network configuration"
+  fi
+  print_for "$host" "NOW: $instruction. Waiting for up to $operator_seconds s."
 }
 
 # wait_for_address_change HOST INSTRUCTION CHECK...

@@ -148,6 +148,9 @@ apply() {
 begin_run() {
   require_reviewed_folder
   require_signatures
+  if [[ $CUTS_OVER == yes ]]; then
+    wait_for_absent_hosts
+  fi
   for_each_host show_target || fail_for_hosts
   trap end_run EXIT
 }

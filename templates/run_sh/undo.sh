@@ -25,6 +25,7 @@ undo() {
   done
 
   if ((${#steps[@]} > 0)); then
+    mapfile -t steps < <(in_rollback_order "${steps[@]}")
     run_in_batches "${steps[@]}"
   fi
   printf '\nAll selected steps are rolled back.\n'
@@ -48,7 +49,7 @@ has_started() {
 
   case ${STEP_KIND[step]}:$name in
     address:add) [[ ${has_new_address[$host]} == yes ]] ;;
-    address:remove) [[ ${has_old_address[$host]} == no ]] ;;
+    address:remove | address:replace) [[ ${has_old_address[$host]} == no ]] ;;
     phase:*) [[ ${started_on[$host]} == *" $name "* ]] ;;
     manual:*)
       # The operator may have begun the work even if its check has never passed.

@@ -11,9 +11,10 @@ import pytest
 from etcd_renumber.rehearsal.driver import KILL_SCRIPT, KILL_SCRIPT_ON_HOST
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.applications import webhook, workloads
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
+from harness.lab_applications import ALLOW_MANUAL, MANUAL_IDS, follow_procedures, ids_in, rewritable_objects
 from harness.lab_move import (
     NEW_SUBNET,
     SINGLE_WITH_APPLICATIONS,
@@ -37,8 +38,6 @@ ON_BOTH_TOPOLOGIES = pytest.mark.parametrize(
 # A LoadBalancer Service has no address for a moment. Single lookups are lost if kube-proxy is short of processor time
 # while CoreDNS is replaced; see docs/reference/name-servers.md. Every other path must lose nothing.
 ALLOWED_LOSS = {"loadbalancer": 0.01, "dns": 0.001, "upstream-dns": 0.001}
-MANUAL_IDS = {"object:persistentvolumes/uploads", "object:deployments.apps/apps/reports"}
-ALLOW_MANUAL = [word for reference in sorted(MANUAL_IDS) for word in ("--allow-reference", reference)]
 CONSENT = ("--confirm", "relax-webhooks")
 REPLACED_PODS = ("apps/reports", "kube-system/coredns")
 ON_THE_PAGE = (
@@ -52,32 +51,6 @@ ON_THE_PAGE = (
     "Deployment apps/reports",
     "### Name servers",
 )
-
-
-def ids_in(text: str) -> set[str]:
-    return set(re.findall(r"object:[\w./-]*\w", text))
-
-
-def follow_procedures(cluster: LabCluster, folder: Path) -> None:
-    """Run the commands that RUNBOOK.md gives for the user's references. sed takes the place of the editor."""
-    section = (folder / "RUNBOOK.md").read_text().partition("#### References that you must change")[2]
-    editor = "sed -i s/192.168.100.51/192.168.110.51/"
-    for commands in re.findall(r"(?m)(?:^    .*\n)+", section.partition("\n#")[0]):
-        environment = ["env", "--chdir=/tmp", f"KUBECONFIG={ADMIN_CONF}", f"KUBE_EDITOR={editor}"]
-        print(cluster["master1"].run_or_fail([*environment, "bash", "-ec", commands], timeout=180))
-
-
-def rewritable_objects(cluster: LabCluster) -> list[dict]:
-    """Return the objects without the fields that every write changes."""
-    items = [
-        *cluster.get("services,networkpolicies,ipaddresspools", "--all-namespaces")["items"],
-        cluster.get("endpoints", "database", "--namespace=apps"),
-        cluster.get("configmap", "coredns", "--namespace=kube-system"),
-    ]
-    for item in items:
-        for field in ("resourceVersion", "generation"):
-            item["metadata"].pop(field, None)
-    return items
 
 
 def forward_dns_to_gateway(cluster: LabCluster) -> None:

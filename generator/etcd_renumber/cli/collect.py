@@ -51,6 +51,12 @@ def collect_command(
     change: Annotated[
         str | None, typer.Option("--change", metavar="ID", help="The ID of the change ticket, for the new mapping.")
     ] = None,
+    cutover: Annotated[
+        bool,
+        typer.Option(
+            "--cutover", help="With --to: the nodes cannot be in both networks at once, so plan to shut them down."
+        ),
+    ] = False,
     print_script: Annotated[
         bool, typer.Option("--script", help="Print the script that runs on each host, for sites without ssh.")
     ] = False,
@@ -60,7 +66,7 @@ def collect_command(
     Reads manifests, a public certificate, addresses and versions. Of other configuration files it reads only checksums
     and addresses. Does not copy keys, tokens or kubeconfig files, and changes nothing on the hosts.
     """
-    destination = _parse_destination(to, gateway)
+    destination = _parse_destination(to, gateway, cutover)
     if not hosts and (to, change) != (None, None):
         raise typer.BadParameter("--to and --change are for a new mapping, so they need --host")
     if change is not None and not NAME.fullmatch(change):
@@ -78,11 +84,11 @@ def collect_command(
         raise typer.BadParameter("give a MAPPING, or a host of the cluster with --host")
 
 
-def _parse_destination(to: str | None, gateway: str | None) -> Destination | None:
-    """Return the values of --to and --gateway, or None without --to."""
+def _parse_destination(to: str | None, gateway: str | None, cutover: bool) -> Destination | None:
+    """Return the values of --to, --gateway and --cutover, or None without --to."""
     if to is None:
-        if gateway is not None:
-            raise typer.BadParameter("this option needs --to", param_hint="--gateway")
+        if gateway is not None or cutover:
+            raise typer.BadParameter("this option needs --to", param_hint="--cutover" if cutover else "--gateway")
         return None
     try:
         subnet = ip_network(to)
@@ -92,14 +98,14 @@ def _parse_destination(to: str | None, gateway: str | None) -> Destination | Non
         hint = "write its first address and its prefix length, such as 192.168.110.0/24"
         raise typer.BadParameter(f"{to!r} is not a subnet; {hint}", param_hint="--to")
     if gateway is None:
-        return Destination(subnet)
+        return Destination(subnet, cutover=cutover)
     try:
         address = ip_address(gateway)
     except ValueError:
         raise typer.BadParameter(f"{gateway!r} is not an IP address", param_hint="--gateway") from None
     if not is_host_address(address, subnet):
         raise typer.BadParameter(f"{address} is not the address of a host in {subnet}", param_hint="--gateway")
-    return Destination(subnet, address)
+    return Destination(subnet, address, cutover)
 
 
 def _refresh_facts(mapping: Path) -> None:

@@ -244,6 +244,8 @@ def _format_availability(change: Change) -> str:
     The time without writes depends on the election timeout of this cluster.
     """
     mapping = change.cluster.mapping
+    if mapping.cuts_over:
+        return change.method.describe_availability(len(mapping.members))
     if not mapping.moving_members:
         return "No member moves, so etcd does not restart."
     if change.topology.one_address_at_a_time:

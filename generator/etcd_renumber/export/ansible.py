@@ -69,6 +69,7 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     for folder in folders:
         try:
             change = _read_verified_change(folder, [*RESERVED_NAMES, *clusters])
+            _refuse_cutover(change, folder)
             name = change["mapping"]["cluster"]
             with refuse_os_errors(folder):
                 archives[name] = pack_folder(folder, name, without=("evidence",))
@@ -94,6 +95,12 @@ def export_fleet(folders: Sequence[Path], fleet: Path) -> list[Problem]:
     for name, archive in archives.items():
         write_file(fleet / "changes" / f"{name}.tar.gz", archive)
     return _warnings(changes, dropped)
+
+
+def _refuse_cutover(change: dict[str, Any], folder: Path) -> None:
+    if change.get("nodes") and any(step["action"] == "replace" for step in change["order"]):
+        fact = "this is a cut-over, and the playbooks cannot wait for a cluster that is shut down"
+        raise Refused(Problem(fact, str(folder), hint="run it with its run.sh", code="cutover-not-exported"))
 
 
 def _check_no_other_plan_started(fleet: Path, name: str, digest: str) -> list[Problem]:

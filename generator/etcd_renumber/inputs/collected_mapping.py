@@ -25,10 +25,11 @@ OPTIONAL = (
 
 @dataclass(frozen=True)
 class Destination:
-    """The values of --to and --gateway."""
+    """The values of --to, --gateway and --cutover."""
 
     subnet: Subnet
     gateway: Address | None = None
+    cutover: bool = False
 
 
 def open_draft(cluster: str, change: str, discovered: FoundCluster) -> Draft:
@@ -76,7 +77,12 @@ def complete_draft(cluster: str, change: str, discovered: FoundCluster, to: Dest
         workers=tuple(_moved_host(host, moves.get(host.address, host.address)) for host in discovered.workers),
         networks=(replace(network, name_servers=_proposed_name_servers(moving, network, moves)),),
         api_address=DraftAddress(api, moves[api]) if api else None,
-        settings={"objects": "all", "hosts_file": True, "host_network": "manual" if reason else "auto"},
+        settings={
+            "addresses": "replace" if to.cutover else "both",
+            "objects": "all",
+            "hosts_file": True,
+            "host_network": "manual" if reason else "auto",
+        },
         comments={"host_network": reason} if reason else {},
     )
 

@@ -50,6 +50,11 @@ class DaemonSet:
     arguments: tuple[str, ...] = ()  # such as "--iface=eth0" and "--ip-masq"
     variables: tuple[tuple[str, str], ...] = ()  # such as ("IP_AUTODETECTION_METHOD", "first-found")
 
+    @property
+    def settings(self) -> list[str]:
+        """The arguments, and each variable as NAME=VALUE."""
+        return [*self.arguments, *(f"{name}={value}" for name, value in self.variables)]
+
 
 @dataclass(frozen=True)
 class KubeProxy:

@@ -139,7 +139,7 @@ class Mapping(Section):
     )
     addresses: Literal["both", "replace"] = key(
         "both: each host has its old and its new address during the change.\n"
-        "replace: a host never has both addresses at the same time.",
+        "replace: a host never has both addresses at the same time. For the whole cluster, this is a cut-over.",
         "both",
         stored=True,
     )
@@ -235,6 +235,16 @@ class Mapping(Section):
         """Whether the change covers the whole cluster, with its workers, the API's address and the pod network."""
         has_addresses = self.control_plane or any(worker.old for worker in self.workers)
         return bool(self.networks or self.api_address or has_addresses or self.host_network == "auto" or self.recovers)
+
+    @property
+    def cuts_over(self) -> bool:
+        """Whether the nodes are shut down, and boot with their new addresses."""
+        return self.addresses == "replace" and self.moves_cluster and not self.recovers
+
+    @property
+    def repairs(self) -> bool:
+        """Whether the cluster's files change only after the old addresses are gone."""
+        return self.recovers or self.cuts_over
 
     def all_moves(self) -> dict[Address, Address]:
         """Return the new address for each old one: of servers, of workers and of the API."""

@@ -32,6 +32,7 @@ class Topology:
     narrows_certificates: bool = False  # `certificates: narrow`
     moves_cluster: bool = False  # workers, the API's address and the pod network move too
     recovers: bool = False  # the nodes already have their new addresses
+    cuts_over: bool = False  # the nodes are shut down, and boot with their new addresses
     moves_api: bool = True  # a server or the API's own address moves
     automates_network: bool = False  # `host_network: auto`
     phases_with_edits: frozenset[str] = frozenset()  # those of `objects: all` that have something to do

@@ -33,9 +33,10 @@ REPLACE_PODS = (
     Command(f"admin_api PATCH {POD} " + '{"metadata":{"labels":{"k8s-app":null}}}'),
 )
 LOAD_COREFILE = (_mark('"true"', "admin_api"), *REPLACE_PODS)
+WRITE_FILES = (*REFRESH_FILES, *stage_config("with_switched_name_servers resolver"))
+
 CHANGE_HOST = (
-    *REFRESH_FILES,
-    *stage_config("with_switched_name_servers resolver"),
+    *WRITE_FILES,
     *RELOAD_MANAGER,
     *stage_and_install("with_name_servers resolver DIR/FILE NAME_SERVERS"),
     Command("resolvconf -u"),

@@ -77,7 +77,7 @@ def values_of(change: Change, host: Host) -> Values:
         "state": change.state_directory,
         **(_member_values(change, host) if isinstance(host, Member) else {}),
         **(_node_values(change, node) if node else {}),
-        **(_recovery_values(change, host) if change.method.recovers else {}),
+        **(_recovery_values(change, host) if change.cluster.mapping.repairs else {}),
     }
 
 

@@ -35,6 +35,7 @@ def topology_of(cluster: Cluster) -> Topology:
         narrows_certificates=mapping.certificates != "wide",
         moves_cluster=mapping.moves_cluster,
         recovers=mapping.recovers,
+        cuts_over=mapping.cuts_over,
         moves_api=api_moves,
         automates_network=mapping.host_network == "auto",
         phases_with_edits=frozenset(edit.phase for edit in cluster.references.edits),
@@ -42,13 +43,13 @@ def topology_of(cluster: Cluster) -> Topology:
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         vip_managers=addons.vip_managers,
         edits_vip_files=any(node.files_of(*VIP_KINDS) for node in cluster.nodes.values()),
-        moves_vip_daemon_set=bool(addons.vip_daemon_set) and not mapping.recovers,
+        moves_vip_daemon_set=bool(addons.vip_daemon_set) and not mapping.repairs,
         single_api_server=len(control_plane_of(cluster)) == 1,
         single_member=len(mapping.members) == 1,
         external_endpoint=addons.external_endpoint and api_moves,
         plugin=addons.plugin,
         plugin_hooks=frozenset(PLUGINS_BY_NAME[addons.plugin].functions(addons.plugin_setup) if nodes_move else ()),
-        limits_node_ports=nodes_move and addons.limits_node_ports,
+        limits_node_ports=nodes_move and addons.limits_node_ports and not mapping.cuts_over,
         server_tls_bootstrap=nodes_move and addons.server_tls_bootstrap,
     )
 

@@ -44,6 +44,9 @@ def open_for_rehearsal(folder: Path) -> Change:
     if change.method.recovers:
         hint = "read RUNBOOK.md, and run `etcd-renumber review`. A recovery keeps a copy of every file that it changes"
         raise Refused(Problem("a recovery cannot be rehearsed", str(folder), hint=hint, code="recovery-not-rehearsed"))
+    if change.topology.cuts_over:
+        hint = "read RUNBOOK.md, run `etcd-renumber review`, and try the cut-over on a test cluster of your own"
+        raise Refused(Problem("a cut-over cannot be rehearsed", str(folder), hint=hint, code="cutover-not-rehearsed"))
     if change.topology.moves_cluster and not change.topology.is_stacked:
         fact = "a move of the whole cluster can be rehearsed only if etcd runs on exactly the control plane nodes"
         hint = "read RUNBOOK.md, run `etcd-renumber review`, and try the move on a test cluster of your own"

@@ -18,11 +18,16 @@ from etcd_renumber.render.step_text import fill
 
 # The files of templates/run_sh/, in the order in which they appear in the script.
 PARTS = (
-    *("main", "plan", "batches", "phases", "timers", "manual_steps", "addresses", "restore", "undo"),
+    *("main", "plan", "batches", "phases", "timers", "manual_steps", "addresses", "cutover", "restore", "undo"),
     *("folder", "hosts", "jobs", "connections", "remote", "timing", "output"),
 )
 ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace": "replace {old} with {new}"}
-REVERSE_INSTRUCTIONS = {"add": "remove {new}", "remove": "add {old}"}
+REVERSE_INSTRUCTIONS = {
+    "add": "remove {new}",
+    "remove": "add {old}",
+    # run.sh reverses this action only in a cut-over.
+    "replace": "shut down, connect to the old network, and boot with {old}",
+}
 
 
 def render_run_sh(change: Change, files: dict[str, str]) -> str:
@@ -47,6 +52,7 @@ def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     mapping = change.cluster.mapping
     yield f"readonly CLUSTER={mapping.cluster} CHANGE={mapping.change} DIGEST={change.digest}"
     yield f"readonly MOVES_CLUSTER={'yes' if mapping.moves_cluster else 'no'}"
+    yield f"readonly CUTS_OVER={'yes' if mapping.cuts_over else 'no'}"
     yield f"readonly ADDRESS_COMMAND={shlex.quote(mapping.address_command or '')}"
     yield "# The phase whose verify must pass before an old address is removed."
     yield f"readonly VERIFY_BEFORE_REMOVE={shlex.quote(change.method.last_change)}"
@@ -99,7 +105,8 @@ def _host_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
 def _step_row(change: Change, line: PlanStep) -> str:
     start = f"{line.line} {line.batch or line.line} {line.host}"
     if line.kind == "address":
-        return f"{start} address {line.action} {fill(ADDRESS_INSTRUCTIONS[line.action], change, line.host)}"
+        instruction = line.text if change.topology.cuts_over else ADDRESS_INSTRUCTIONS[line.action]
+        return f"{start} address {line.action} {fill(instruction, change, line.host)}"
     if line.manual:
         return f"{start} manual {line.phase} {fill(change.step(line).description, change, line.host)}"
     return f"{start} phase {line.phase}"

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from ipaddress import ip_network
 
 from etcd_renumber.manifests.static_pod import process_of_pod
-from etcd_renumber.methods import METHODS
+from etcd_renumber.methods import method_of
 from etcd_renumber.methods.rolling import WRITE_PAUSE_DURATION
 from etcd_renumber.model.change import Cluster
 from etcd_renumber.model.mapping import Member
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
 from etcd_renumber.planning.host_network import host_network_of
-from etcd_renumber.validation.entries import RECOVER, location_of
+from etcd_renumber.validation.entries import location_of
 
 # The prefix length that is assumed if the facts do not show one.
 USUAL_PREFIX = {4: 24, 6: 64}
@@ -35,7 +35,7 @@ def check_availability(cluster: Cluster) -> Iterator[Problem]:
             "`workers`. To move a VIP or a load balancer, add `api_address: {old: ADDRESS, new: ADDRESS}`",
             code="nothing-to-change",
         )
-    if mapping.moving_members and METHODS[mapping.method].keeps_quorum:
+    if mapping.moving_members and method_of(mapping).keeps_quorum:
         yield from _check_fault_tolerance(cluster)
         yield from _check_routes_between_networks(cluster)
 
@@ -67,7 +67,7 @@ def _check_routes_between_networks(cluster: Cluster) -> Iterator[Problem]:
             "members that have not moved. No step can check this before the first member is down",
             *location_of(mapping, "addresses"),
             "test it from another host in the new network. If the networks cannot be connected, the cluster will be "
-            f"down for a while: change the addresses of all hosts at once, then use {RECOVER} or `method: bridge`",
+            "down for a while: plan a cut-over with `collect --to CIDR --cutover`",
             "warning",
             code="replace-needs-routes",
         )

@@ -71,9 +71,10 @@ def _check_host(mapping: Mapping, moving: frozenset[Address], node: Node | None,
     for kind, limit in about.endpoint.limits:
         if limit in LIMITS and node.files_of(kind):
             yield replace(LIMITS[limit], fact=f"{kind} {LIMITS[limit].fact}")
-    # A recovery only replaces addresses, which works in every file.
-    if not mapping.recovers:
+    # A repair only replaces addresses, which works in every file.
+    if not mapping.repairs:
         yield from _check_obstacles(mapping, moving, node, about)
+    if not mapping.recovers:
         yield from _check_other_files(mapping, about)
 
 
@@ -85,9 +86,10 @@ def _check_unknown_programs(mapping: Mapping, moving: frozenset[Address], about:
         if used := sorted(map(str, program.addresses & moving)):
             fact = f"{name} uses {format_list(used)}, and the runbook cannot edit its configuration"
             if mapping.moves_cluster and not mapping.recovers:
+                deadline = "cluster" if mapping.cuts_over else "test-paths"
                 hint = (
                     "run it on the host's network with a file of the host, then collect the facts again. To update "
-                    f"it yourself before `test-paths`, add {accepting_id} to `allow_references`"
+                    f"it yourself before `{deadline}`, add {accepting_id} to `allow_references`"
                 )
             severity: Severity = "warning" if accepting_id in mapping.allow_references else "error"
             yield Problem(fact, hint=hint, severity=severity, code="endpoint-not-editable")
@@ -115,7 +117,7 @@ def _check_names(mapping: Mapping, moving: frozenset[Address], about: HostFacts)
         fact = f"a load balancer uses names that lead to old addresses, and no step changes them: {format_list(manual)}"
         yield Problem(fact, hint=_hint_for_names(mapping), severity="warning", code="backend-name-not-updated")
     for entry in affected:
-        if entry.role == "listener" and mapping.moves_cluster and not mapping.recovers:
+        if entry.role == "listener" and mapping.moves_cluster and not mapping.repairs:
             yield _unsupported_file(
                 entry.path, f"it listens on the name {entry.name}, which cannot have both addresses"
             )
@@ -124,6 +126,8 @@ def _check_names(mapping: Mapping, moving: frozenset[Address], about: HostFacts)
 def _hint_for_names(mapping: Mapping) -> str:
     if mapping.recovers:
         return "change them in DNS now. If you do so after the repair, also reload the load balancer"
+    if mapping.cuts_over:
+        return "change them in DNS while the nodes are shut down"
     if mapping.moves_cluster:
         return "change them in DNS or /etc/hosts after `test-paths`. `check-references` does not pass before that"
     return "change them in DNS or /etc/hosts, and reload the load balancer, before the old addresses are removed"

@@ -314,7 +314,7 @@ def _check_systemd_service(cluster: Cluster, member: Member, etcd: Etcd, place: 
             hint,
             code="restore-needs-static-pod",
         )
-    if mapping.addresses == "replace":
+    if mapping.addresses == "replace" and not mapping.cuts_over:
         hint = "use `addresses: both`, and give each host its new address in addition to the old one"
         fact = (
             f"etcd on {member.name} is a systemd service ({unit.name}), but `addresses: replace` requires a static pod"

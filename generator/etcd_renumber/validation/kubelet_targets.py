@@ -99,7 +99,7 @@ def check_endpoint(cluster: Cluster) -> Iterator[Problem]:
         fact = f"the endpoint {first.name} keeps its address"
         yield Problem(fact, place, "endpoint", "remove `endpoint`: its clients need no change", code="endpoint-stays")
         return
-    if mapping.addresses == "replace":
+    if mapping.addresses == "replace" and not mapping.cuts_over:
         fact = (
             f"`endpoint` is not supported with `addresses: replace`: while {first.name} has no address, no kubelet "
             "can reach the API"

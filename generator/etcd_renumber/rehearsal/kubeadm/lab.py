@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 CGROUP_PREFIX = "etcd-renumber-"
 FREEZE_ATTEMPTS = 20
-# node.sh connects every node to this bridge.
+# node.sh connects a node to this bridge, unless `Machine.plug_into` has chosen another.
 BRIDGE = "wire"
 
 

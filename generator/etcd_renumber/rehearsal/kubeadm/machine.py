@@ -164,6 +164,10 @@ class Machine(LabHost):
 
     # -- addresses
 
+    def plug_into(self, bridge: str) -> None:
+        """Connect the node to this bridge from its next boot on."""
+        (self.directory / "bridge").write_text(bridge)
+
     def configured_addresses(self) -> list[str]:
         """Return the interfaces that the node has after a boot, such as "192.0.2.1/24"."""
         return netplan.addresses(self.read_text(netplan.FILE)) if self.path(netplan.FILE).exists() else []

@@ -84,6 +84,7 @@ isolate() {
 # File descriptor 8 is the lab's network namespace. The MAC address survives a reboot.
 connect_network() {
   local mac setting
+  local bridge=wire
   for setting in "${NETWORK_SETTINGS[@]}"; do
     echo "${setting#*=}" >"/proc/sys/${setting%=*}"
   done
@@ -91,9 +92,12 @@ connect_network() {
     echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
   fi
 
+  if [[ -f $NODE/bridge ]]; then
+    bridge=$(<"$NODE/bridge")
+  fi
   printf -v mac '02:00:00:00:%02x:%02x' $((NUMBER / 256)) $((NUMBER % 256))
   ip link add name eth0 address "$mac" type veth peer name "$PORT" netns /proc/self/fd/8
-  nsenter --net=/proc/self/fd/8 ip link set "$PORT" master wire up
+  nsenter --net=/proc/self/fd/8 ip link set "$PORT" master "$bridge" up
   exec 8<&-
 }
 

@@ -13,6 +13,7 @@ from etcd_renumber.validation.roles import check_roles
 from etcd_renumber.validation.whole_cluster.addons import check_addons
 from etcd_renumber.validation.whole_cluster.api_address import check_api_address
 from etcd_renumber.validation.whole_cluster.config_files import check_config_files
+from etcd_renumber.validation.whole_cluster.cutover import check_cutover
 from etcd_renumber.validation.whole_cluster.external_etcd import check_etcd_clients, check_etcd_hosts
 from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
 from etcd_renumber.validation.whole_cluster.name_servers import check_name_servers
@@ -55,7 +56,7 @@ def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
     survey = survey_of(cluster)
     for check in (
         check_nodes,
-        check_etcd_clients,
+        check_cutover if mapping.cuts_over else check_etcd_clients,
         check_etcd_hosts,
         check_host_networks,
         check_api_address,
@@ -88,14 +89,6 @@ def _check_unsupported_keys(mapping: Mapping) -> Iterator[Problem]:
             f"if the addresses have already changed, use {RECOVER}, which also repairs workers and the API's address. "
             "If the old addresses still work, use `method: rolling`. To move only the members, remove these keys",
             code="whole-cluster-with-other-method",
-        )
-    if mapping.addresses != "both":
-        yield Problem(
-            f"{keys} cannot be used with `addresses: {mapping.addresses}`",
-            *location_of(mapping, "addresses"),
-            "a move of the whole cluster needs both addresses on every node for a while, so use `addresses: both`. If "
-            f"a host cannot have both, the cluster will be down: change all hosts at once, then use {RECOVER}",
-            code="whole-cluster-with-replace",
         )
     if mapping.apiservers is not None:
         yield Problem(

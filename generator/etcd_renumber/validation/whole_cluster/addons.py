@@ -25,7 +25,7 @@ def check_addons(survey: NodeSurvey) -> Iterator[Problem]:
         yield from _check_network_plugin(survey)
 
 
-def _api_facts_path(survey: NodeSurvey) -> str:
+def api_facts_path(survey: NodeSurvey) -> str:
     """Return a file with the facts from the API."""
     return host_facts_path(survey.mapping, control_plane_of(survey.cluster)[0])
 
@@ -42,7 +42,7 @@ def _check_cloud_provider(survey: NodeSurvey, moving: set[str]) -> Iterator[Prob
     elif nodes := [node for node in survey.api.nodes or () if node.provider and node.name in moving]:
         fact = f"these Nodes have a providerID of {nodes[0].provider}: {format_list(node.name for node in nodes)}"
         hint = f"check that no controller sets their addresses or replaces them. If one does, {hint}"
-        yield Problem(fact, _api_facts_path(survey), "", hint, "warning", code="node-has-provider")
+        yield Problem(fact, api_facts_path(survey), "", hint, "warning", code="node-has-provider")
 
 
 def _pods_on(nodes: set[str], pods: Iterable[PodOnNode] | None) -> list[PodOnNode]:
@@ -51,7 +51,7 @@ def _pods_on(nodes: set[str], pods: Iterable[PodOnNode] | None) -> list[PodOnNod
 
 def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
     api = survey.api
-    place = _api_facts_path(survey)
+    place = api_facts_path(survey)
     if pods := _pods_on(moving, api.rook_on_host_network):
         fact = (
             f"Rook runs Ceph on the host network of {format_list(pod.node for pod in pods)}. A monitor's address "
@@ -76,7 +76,7 @@ def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
         )
         yield Problem(fact, place, "", hint, code="kube-ovn-central")
 
-    if names := survey.addons.pods_with_node_address:
+    if (names := survey.addons.pods_with_node_address) and not survey.mapping.cuts_over:
         fact = f"these pods took their node's address from the downward API, and keep the old one: {format_list(names)}"
         hint = "if they use it, delete them after their node's `switch` and before its old address is removed"
         yield Problem(fact, place, "", hint, "warning", code="pods-with-node-address")
@@ -84,7 +84,7 @@ def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
 
 def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
     addons = survey.addons
-    place = _api_facts_path(survey)
+    place = api_facts_path(survey)
     plugin, setup = PLUGINS_BY_NAME[addons.plugin], addons.plugin_setup
     for warning in plugin.warnings(setup):
         yield replace(warning, place=place)
@@ -104,18 +104,21 @@ def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
 def _check_daemon_sets(survey: NodeSurvey) -> Iterator[Problem]:
     """Report settings with an old address, such as KUBERNETES_SERVICE_HOST, unless a step rewrites them."""
     for daemon_set in survey.api.daemon_sets or ():
-        settings = [*daemon_set.arguments, *(f"{name}={value}" for name, value in daemon_set.variables)]
         stale = [
-            setting for setting in settings if any(address in survey.departing for address, _ in addresses_in(setting))
+            setting
+            for setting in daemon_set.settings
+            if any(address in survey.departing for address, _ in addresses_in(setting))
         ]
-        if stale and daemon_set.name != survey.addons.vip_daemon_set and not _is_rewritten(survey, daemon_set.name):
+        if stale and daemon_set.name != survey.addons.vip_daemon_set and not is_rewritten(survey, daemon_set.name):
             fact = f"the DaemonSet {daemon_set.name} has an old address in {format_list(stale)}"
+            earliest = "cluster" if survey.mapping.cuts_over else "test-paths"
             hint = (
-                "no step changes it. Update it, and any Helm values, after `test-paths` and before `check-references`"
+                f"no step changes it. Update it, and any Helm values, after `{earliest}` and before `check-references`"
             )
-            yield Problem(fact, _api_facts_path(survey), "", hint, "warning", code="daemonset-has-old-address")
+            yield Problem(fact, api_facts_path(survey), "", hint, "warning", code="daemonset-has-old-address")
 
 
-def _is_rewritten(survey: NodeSurvey, daemon_set: str) -> bool:
+def is_rewritten(survey: NodeSurvey, daemon_set: str) -> bool:
+    """Return whether a step edits this DaemonSet."""
     edits = references_of(survey.cluster).edits
     return any((edit.resource, edit.name) == ("daemonsets.apps", daemon_set) for edit in edits)

@@ -70,7 +70,7 @@ def _check_default_routes(survey: NodeSurvey) -> Iterator[Problem]:
                 "which is unreachable without the old address, and the mapping has no new gateway"
             )
             yield Problem(fact, *where, "add `gateway:` to the entry in `networks`", code="gateway-missing")
-    elif cut_off:
+    elif cut_off and not mapping.cuts_over:
         fact = f"the default route of {format_list(node.name for node, _ in cut_off)} depends on the old address"
         hint = (
             "with `host_network: manual`, no step changes it. Before `check-references`, run `ip route replace default "
@@ -126,7 +126,7 @@ def _check_manual_mode(survey: NodeSurvey) -> Iterator[Problem]:
         for node, about in survey.hosts
         if node.moves and node.name not in survey.cluster.facts and about.is_leased(node.old)
     ]
-    if leased:
+    if leased and not survey.mapping.cuts_over:
         fact = f"the old address of {format_list(leased)} is a DHCP lease"
         hint = (
             "add the new address statically, and stop DHCP when you remove the old one. Otherwise the old one returns"

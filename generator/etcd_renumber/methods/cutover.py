@@ -1,0 +1,54 @@
+"""A cut-over: `addresses: replace` for a whole cluster. It begins like a move, and ends like a recovery."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcd_renumber.methods.rolling import ROLLING
+from etcd_renumber.model.method import InBatches
+from etcd_renumber.phases import cutover, name_servers, nodes, objects, recovery, vip_daemon_set, webhooks
+from etcd_renumber.phases.narrow import NARROW
+
+
+def describe_availability(size: int) -> str:
+    """Describe what is available during the change."""
+    return "This is a cut-over. The nodes that move are down from their shutdown until their `switch` has run."
+
+
+CUTOVER = replace(
+    ROLLING,
+    order=(
+        # The cluster runs on its old addresses.
+        InBatches((cutover.PREFLIGHT,)),
+        nodes.PREPARE,
+        objects.WIDEN,
+        InBatches((cutover.CHECK_READY,)),
+        InBatches((cutover.NEXT_BOOT, cutover.CHECK_NEXT_BOOT)),
+        InBatches((cutover.REPLACE,)),
+        # The nodes have booted with their new addresses.
+        InBatches((cutover.REPAIR,)),
+        InBatches((recovery.REDIRECT,)),
+        recovery.REGISTER,
+        vip_daemon_set.LEND,
+        webhooks.RELAX,
+        recovery.CLUSTER,
+        InBatches((recovery.SWITCH,)),
+        vip_daemon_set.START,
+        recovery.APPROVE_CERTIFICATES,
+        webhooks.RESTORE,
+        objects.NARROW,
+        objects.SWITCH,
+        InBatches((name_servers.CHECK_IN_RECOVERY,)),
+        name_servers.RESTART_DNS_IN_RECOVERY,
+        InBatches((cutover.CHECK_REFERENCES,)),
+        InBatches((recovery.FINISH,)),
+        NARROW,
+        nodes.VERIFY_CLUSTER,
+    ),
+    describe_availability=describe_availability,
+    health_checked_phases=(),
+    keeps_quorum=False,
+    allows_both_addresses=False,
+    last_change="",
+    page="cutover",
+)
