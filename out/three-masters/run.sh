@@ -39,17 +39,18 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=9425af96b5e8
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=37cdb1baea42
 readonly MOVES_CLUSTER=no
+readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 22ef410c2c0fe0ee308cb3d2b0a00d4da997a8e8f50c7bd5c5168d4f49681042 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 5a68b49688191cd32888b5011f5eff453ac6e683728997151fa50ca60adf95a5 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 ab6a6c72d877b9e37bf53e16e6d890276ccf661e88c1b2c3def20b8f93a16573 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 d11c8c5064cb89d19df9350cc7e3629e6b1f8445012ae0cdd0261a009b492a13 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 c5dce20dcfcb68896f9b77b8cf102023ae68c687cab713a01776c3e3efbda247 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 684cb679b89362bb3eae3e82fe248bd5bcda0dbd6fcc1a7aae512facf816348e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -98,6 +99,7 @@ readonly -a MANUAL_PHASES=(
   check-cleanup
   check-configmaps
   check-network
+  check-next-boot
   check-nodes
   check-references
 )
@@ -480,6 +482,9 @@ apply() {
 begin_run() {
   require_reviewed_folder
   require_signatures
+  if [[ $CUTS_OVER == yes ]]; then
+    wait_for_absent_hosts
+  fi
   for_each_host show_target || fail_for_hosts
   trap end_run EXIT
 }
@@ -1055,10 +1060,13 @@ change_address() {
   local host=${STEP_HOST[step]} action=${STEP_NAME[step]} instruction=${STEP_INSTRUCTION[step]}
 
   if ! refresh "$host" || ! address_step_is_done "$host" "$action"; then
-    case $action in
-      remove) require_old_address_unused "$host" ;;
-      replace) require_etcd_stopped "$host" ;;
-    esac
+    if [[ $CUTS_OVER == yes ]]; then
+      require_ready_for_shutdown "$step"
+    elif [[ $action == remove ]]; then
+      require_old_address_unused "$host"
+    elif [[ $action == replace ]]; then
+      require_etcd_stopped "$host"
+    fi
     if [[ -n $ADDRESS_COMMAND ]]; then
       run_address_command "$host" "$action"
     else
@@ -1070,8 +1078,12 @@ change_address() {
 
 # print_address_change HOST INSTRUCTION
 print_address_change() {
-  print_for "$1" "NOW: $2, also in the host's network configuration." \
-    "Waiting for up to $operator_seconds s."
+  local host=$1 instruction=$2
+
+  if [[ $CUTS_OVER == no ]]; then
+    instruction+=", also in the host's network configuration"
+  fi
+  print_for "$host" "NOW: $instruction. Waiting for up to $operator_seconds s."
 }
 
 # wait_for_address_change HOST INSTRUCTION CHECK...
@@ -1143,6 +1155,75 @@ run_address_command() {
     problem address-command-failed "exit status $status from: ${command[*]}"
     fail_step 1
   fi
+}
+
+# ---------------------------------------------------------------------------------------- cut-over
+# In the step "replace" of a cut-over, the operator shuts the nodes down and boots them elsewhere.
+
+# A run can begin while the nodes are on their way.
+wait_for_absent_hosts() {
+  local deadline=$(($(uptime_seconds) + operator_seconds))
+  local reported=''
+
+  until for_each_host true >"$WORK/absent"; do
+    if [[ $failed_hosts_code != unreachable ]] || (($(uptime_seconds) >= deadline)); then
+      return 0
+    fi
+    if [[ $failed_hosts != "$reported" ]]; then
+      reported=$failed_hosts
+      cat "$WORK/absent"
+      print_line "Waiting for up to $((deadline - $(uptime_seconds))) s for:$failed_hosts." \
+        'To continue without a node, press Ctrl-C and add: --without NAME'
+    fi
+    sleep 2
+  done
+}
+
+configures_next_boot() {
+  contains_word "${STEP_NAME[$1]}" next-boot check-next-boot
+}
+
+# require_ready_for_shutdown STEP
+# --from could pass over the step without which the node would boot with its old address.
+require_ready_for_shutdown() {
+  local step=$1
+  local host=${STEP_HOST[step]} previous=$((step - 1))
+
+  until [[ ${STEP_HOST[previous]} == "$host" ]]; do
+    previous=$((previous - 1))
+  done
+  if ((previous < ${from_step:-1})) && [[ $open_steps == *" $previous "* ]] &&
+    ! is_confirmed "$previous"; then
+    problem phase-not-completed "step $previous, ${STEP_NAME[previous]}, has not been completed"
+    fail_step 3 'Run "bash run.sh apply" without --from. It continues at the first open step.'
+  fi
+}
+
+# in_rollback_order STEP...
+# Prints the steps. Every node needs its old configuration before the first one is shut down.
+in_rollback_order() {
+  local step
+  local has_shutdown=no
+
+  for step in "$@"; do
+    if [[ ${STEP_NAME[step]} == replace && $has_shutdown == no ]]; then
+      has_shutdown=yes
+      started_boot_steps
+    fi
+    if [[ $has_shutdown == no ]] || ! configures_next_boot "$step"; then
+      printf '%s\n' "$step"
+    fi
+  done
+}
+
+started_boot_steps() {
+  local step
+
+  for step in $(selected_steps | sort -rn); do
+    if configures_next_boot "$step" && has_started "$step"; then
+      printf '%s\n' "$step"
+    fi
+  done
 }
 
 # -------------------------------------------------------------------------- snapshot for a restore
@@ -1273,6 +1354,7 @@ undo() {
   done
 
   if ((${#steps[@]} > 0)); then
+    mapfile -t steps < <(in_rollback_order "${steps[@]}")
     run_in_batches "${steps[@]}"
   fi
   printf '\nAll selected steps are rolled back.\n'
@@ -1296,7 +1378,7 @@ has_started() {
 
   case ${STEP_KIND[step]}:$name in
     address:add) [[ ${has_new_address[$host]} == yes ]] ;;
-    address:remove) [[ ${has_old_address[$host]} == no ]] ;;
+    address:remove | address:replace) [[ ${has_old_address[$host]} == no ]] ;;
     phase:*) [[ ${started_on[$host]} == *" $name "* ]] ;;
     manual:*)
       # The operator may have begun the work even if its check has never passed.

@@ -117,7 +117,7 @@ def with_ipv6(tmp: Path) -> Change:
     return plan_move(tmp, [on_ipv6("master1", 0x10)], [on_ipv6("worker1", 0x51)], addons, networks=(network,))
 
 
-def with_applications(tmp: Path) -> Change:
+def with_applications(tmp: Path, **keys: object) -> Change:
     rows = [
         "endpoint Endpoints endpoints shop/database /subsets/0/addresses/0/ip 192.168.100.51 -",
         "coredns ConfigMap configmaps kube-system/coredns /data/Corefile 192.168.100.51 -",
@@ -131,7 +131,7 @@ def with_applications(tmp: Path) -> Change:
     ]
     facts = "searched objects\nsearched files\n" + "".join(f"reference {row}\n" for row in rows)
     change = plan_move(
-        tmp, masters(1, NETPLAN), workers(1, NETPLAN), objects="all", allow_references=("file:/etc/fstab",)
+        tmp, masters(1, NETPLAN), workers(1, NETPLAN), objects="all", allow_references=("file:/etc/fstab",), **keys
     )
     return with_references(change, facts.replace(" ", "\t"))
 
@@ -163,4 +163,6 @@ PLANS: dict[str, Callable[[Path], Change]] = {
     "only one member": only_one_member,
     "one member behind kube-vip": one_member_behind_kube_vip,
     "another interface": other_interface,
+    "cut-over with applications": lambda tmp: with_applications(tmp, addresses="replace"),
+    "cut-over by hand": lambda tmp: plan_complete_move(tmp, addresses="replace", host_network="manual"),
 }

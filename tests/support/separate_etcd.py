@@ -45,8 +45,8 @@ class SeparateCluster:
     def answer_ssh(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(collect, "_run_script", self._run_script)
 
-    def collect(self, folder: Path, host: str = "master1") -> Path:
-        output_of(0, "collect", folder, f"--host=admin@{ADDRESSES[host]}", *TO)
+    def collect(self, folder: Path, host: str = "master1", options: tuple[str, ...] = ()) -> Path:
+        output_of(0, "collect", folder, f"--host=admin@{ADDRESSES[host]}", *TO, *options)
         return folder
 
     def address_of(self, name: str) -> str:

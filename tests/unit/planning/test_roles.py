@@ -11,6 +11,7 @@ import yaml
 
 from etcd_renumber.inputs.mapping import load
 from etcd_renumber.manifests.apiserver import FILE, servers_of
+from etcd_renumber.methods.cutover import CUTOVER
 from etcd_renumber.methods.recover import RECOVER, RECOVER_OBJECTS
 from etcd_renumber.methods.whole_cluster import WHOLE_CLUSTER
 from etcd_renumber.model.change import Change
@@ -96,7 +97,7 @@ def test_etcd_can_stay_while_the_nodes_move(site: SeparateCluster, tmp_path: Pat
 
 
 def test_only_register_runs_once_on_a_host_that_may_lack_the_api() -> None:
-    steps = (step for method in (WHOLE_CLUSTER, RECOVER, RECOVER_OBJECTS) for step in method.all_steps())
+    steps = (step for method in (WHOLE_CLUSTER, CUTOVER, RECOVER, RECOVER_OBJECTS) for step in method.all_steps())
     assert [step.name for step in steps if step.hosts == "first member"] == ["register"]
 
 

@@ -74,6 +74,9 @@ def key(path: str, value: object = None) -> Edit:
     return edit
 
 
+CUTOVER = key("addresses", "replace")
+
+
 def stay(*names: str) -> Edit:
     def edit(cluster_input: Input) -> None:
         for entry in (*cluster_input.mapping["members"], *cluster_input.mapping.get("workers", ())):
@@ -192,7 +195,13 @@ WITHOUT_PROBLEMS: dict[str, tuple[Edit, ...]] = {
 ERRORS: dict[str, tuple[str, tuple[Edit, ...]]] = {
     "bridge": ("whole-cluster-with-other-method", (key("method", "bridge"),)),
     "restore": ("whole-cluster-with-other-method", (key("method", "restore"),)),
-    "replace": ("whole-cluster-with-replace", (key("addresses", "replace"),)),
+    "a cut-over of only the VIP": ("whole-cluster-with-replace",
+        (CUTOVER, key("networks"), key("api_address.new", "192.168.100.6"), stay(*NODES))),
+    "a cut-over without hosts_file": ("cutover-needs-key", (CUTOVER, key("hosts_file"))),
+    "a cut-over without objects": ("cutover-needs-key", (CUTOVER, key("objects"))),
+    "a cut-over out of nodePortAddresses": ("cutover-node-ports", (CUTOVER, fact("node-port-address|192.168.100.0/24"))),
+    "a cut-over out of the plugin's subnet": (
+        "cutover-plugin-setting", (CUTOVER, fact(f"argument|{FLANNEL}|--iface-can-reach=192.168.100.1"))),
     "a member without an API server": (
         "whole-cluster-with-external-etcd", (files(None, "master3/manifests/kube-apiserver.yaml"),)),
     "a worker without addresses": ("worker-without-address", (key("workers.1", {"name": "worker2"}),)),
@@ -392,6 +401,12 @@ def test_an_api_name_in_the_hosts_file_needs_hosts_file(tmp_path: Path) -> None:
     assert "api-name-in-hosts-file" in codes(members_only(tmp_path / "a", *KUBEKEY, key("hosts_file")), "warning")
     reported = codes(members_only(tmp_path / "b", *KUBEKEY), "warning", "note")
     assert reported & {"api-name-in-hosts-file", "kube-proxy-needs-restart"} == {"kube-proxy-needs-restart"}
+
+
+def test_a_cutover_accepts_settings_that_cover_both_networks(tmp_path: Path) -> None:
+    ranges = (fact(f"node-port-address|{entry}") for entry in ("primary", "192.168.0.0/16"))
+    method = fact(f"variable|{FLANNEL}|IP_AUTODETECTION_METHOD|cidr=192.168.100.0/24,192.168.110.0/24")
+    assert plan_with(tmp_path, CUTOVER, method, *ranges)[1] == []
 
 
 def test_a_cluster_without_workers_gets_no_warning_about_their_load_balancers(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ export LC_ALL=C
 
 # The functions are in lib/, which is the same in every change of this release.
 CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE[0]}")"
-readonly LIBRARY_SHA256=0e46c4b4f43950ce9a5e8cf840e6306fc77b10062c1db53ff0db55e91f089031
+readonly LIBRARY_SHA256=d93740704fece29f409e412111057473167c5dfea4d8dc9c9fb67c75c0f4dca6
 if [[ $(sha256sum lib/*.sh lib/*/*.sh | sha256sum) != "$LIBRARY_SHA256  -" ]]; then
   echo 'runbook.sh: a file in lib/ is missing or altered [library-changed]' >&2
   exit 4
@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 9425af96b5e8
+this_change three-masters CHG-1042 37cdb1baea42
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12

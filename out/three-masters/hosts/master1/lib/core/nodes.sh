@@ -24,6 +24,7 @@ FIRST_API_SERVER_PHASES=()
 declare -A API_ADDRESSES=() API_CERTIFICATE=() API_KEY=() API_ETCD_CA=()
 
 RECOVERS=no
+CUTS_OVER=no
 declare -A EARLIER_ADDRESSES=()
 
 whole_cluster() {
@@ -80,6 +81,11 @@ member_network() {
 # Follows whole_cluster.
 recovery() {
   RECOVERS=yes
+}
+
+# Follows whole_cluster.
+cutover() {
+  CUTS_OVER=yes
 }
 
 # earlier_addresses NODE ADDRESS...

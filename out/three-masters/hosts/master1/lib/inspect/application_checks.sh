@@ -24,7 +24,7 @@ due_application_checks() {
       continue
     fi
     # preflight takes the baseline, and its undo is the last step of a rollback.
-    if [[ $PHASE == preflight ]]; then
+    if is_before_any_move; then
       echo "$id $scheme $old $port_and_path"
     else
       echo "$id $scheme $new $port_and_path"

@@ -103,7 +103,7 @@ in_balancer_files() {
   mapfile -t servers < <(active_control_plane)
   while IFS= read -r file; do
     # At that time, the runbook has yet to rewrite its own files.
-    if [[ $PHASE == preflight ]] && { has_config "$(readlink -f "$file")" ||
+    if is_before_any_move && { has_config "$(readlink -f "$file")" ||
       is_reviewed_file "$file"; }; then
       continue
     fi

@@ -237,8 +237,11 @@ cluster_faults() {
   pod_network_faults || return
   run_hooks object_faults
   service_faults || return
-  application_faults || return
-  if [[ $RECOVERS == yes ]]; then
+  # In a cut-over, the applications' objects are rewritten only after this phase.
+  if [[ $PHASE != restore-webhooks ]]; then
+    application_faults || return
+  fi
+  if [[ $RECOVERS == yes || $PHASE == restore-webhooks ]]; then
     node_agent_faults
   elif [[ $VERB:$PHASE != apply:preflight ]]; then
     # Workloads are counted in the baseline, so that one missing pod does not excuse all others.

@@ -138,12 +138,17 @@ repaired_config() {
 
 # -------------------------------------------------------------------------------------------- undo
 
-# Stages the original of every file that this recovery has written.
+# Stages the original of every file that this recovery has written. In a cut-over, the files of
+# the host's network have their own undo.
 stage_originals() {
   local file
+  local -a of_network
 
+  mapfile -t of_network < <(config_files "${NETWORK_KINDS[@]}" resolver)
   while IFS= read -r file; do
-    stage_original "$file"
+    if ! contains_word "$file" ${of_network[@]+"${of_network[@]}"}; then
+      stage_original "$file"
+    fi
   done < <(cut -d ' ' -f 2- "$STATE/config-checksums" 2>/dev/null | awk '!seen[$0]++')
 }
 

@@ -62,6 +62,11 @@ require_undone() {
   done
 }
 
+# Succeeds in the phases that check the cluster while it has only its old addresses.
+is_before_any_move() {
+  contains_word "$PHASE" preflight check-ready
+}
+
 # A switch that was killed halfway is not complete, but it must be undone too.
 is_applied() {
   local phase=$1

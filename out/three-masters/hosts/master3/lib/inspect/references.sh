@@ -65,7 +65,7 @@ list_findings() {
   fi
   if [[ ($ROLE == member || $ROLE == control-plane) && $OLD != "$NEW" ]]; then
     # With "host_network: auto", the runbook moves the routes itself.
-    if ! has_own_phase remove-address; then
+    if ! has_own_phase remove-address && ! has_own_phase next-boot; then
       search_routes
     fi
     search_clients

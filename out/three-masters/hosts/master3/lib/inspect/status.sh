@@ -249,6 +249,9 @@ show_address_warnings() {
       "that is removed. Better add --node-ip=$OLD to /var/lib/kubelet/kubeadm-flags.env now"
     show_warning
   fi
+  if [[ $CUTS_OVER == yes ]]; then
+    return 0
+  fi
   if ! has_own_phase add-address && [[ -z $(network_files_with "$NEW") ]]; then
     problem address-not-persistent "$NEW is not yet in this host's network configuration." \
       'Unless DHCP assigns it, it would be lost at the next boot'

@@ -83,7 +83,7 @@ api_server_addresses() {
   # If only the members move, this host has no record of which addresses the others have now.
   if [[ $MOVES_CLUSTER == no ]]; then
     own_addresses | tac
-  elif [[ $RECOVERS == yes ]]; then
+  elif [[ $RECOVERS == yes ]] || { [[ $CUTS_OVER == yes ]] && ! has_address "$OLD"; }; then
     printf '%s\n' "${on_new[@]}"
   elif [[ $VERB == undo || $(remembered switched old) == old ]]; then
     printf '%s\n' "${on_old[@]}" "${on_new[@]}"

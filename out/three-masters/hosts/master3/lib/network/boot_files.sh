@@ -8,12 +8,13 @@
 #   new-only      the new address alone
 
 readonly -a NETWORK_VERSIONS=(original both new-gateway new-only)
+readonly -a NETWORK_KINDS=(netplan networkd networkmanager ifupdown)
 
 # Prints "KIND FILE" for each of this host's reviewed network files.
 network_files() {
   local kind file
 
-  for kind in netplan networkd networkmanager ifupdown; do
+  for kind in "${NETWORK_KINDS[@]}"; do
     while IFS= read -r file; do
       printf '%s %s\n' "$kind" "$file"
     done < <(config_files "$kind")
