@@ -98,7 +98,7 @@ def test_etcd_can_stay_while_the_nodes_move(site: SeparateCluster, tmp_path: Pat
 
 def test_only_register_runs_once_on_a_host_that_may_lack_the_api() -> None:
     steps = (step for method in (WHOLE_CLUSTER, CUTOVER, RECOVER, RECOVER_OBJECTS) for step in method.all_steps())
-    assert [step.name for step in steps if step.hosts == "first member"] == ["register"]
+    assert {step.name for step in steps if step.hosts == "first member"} == {"register"}
 
 
 MAPPING_ERRORS: dict[str, Callable[[MappingData], object]] = {

@@ -70,7 +70,11 @@ def test_the_table_has_one_row_for_each_batch(tmp_path: Path, topology: str) -> 
         assert row[1].split(", ") == [line.host for line in lines]
         for line in lines:
             host = change.cluster.nodes[line.host]
-            manual_commands = {"add": f"ip address add {host.new}/24", "remove": f"ip address del {host.old}/24"}
+            manual_commands = {
+                "replace": "poweroff",
+                "add": f"ip address add {host.new}/24",
+                "remove": f"ip address del {host.old}/24",
+            }
             assert (line.command or manual_commands[line.action]) in row[3]
 
 
