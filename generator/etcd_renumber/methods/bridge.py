@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods import rolling
+from etcd_renumber.model.method import Stage
 from etcd_renumber.model.quorum import quorum_and_tolerance_of
 from etcd_renumber.phases import manual, workers
 from etcd_renumber.phases.cluster import CLUSTER
@@ -33,14 +34,17 @@ BRIDGE = replace(
     rolling.ROLLING,
     name="bridge",
     order=(
+        Stage("prepare", "Reconnect and prepare the members"),
         RECONNECT,
         manual.CHECK_NODES,
         PREFLIGHT,
         workers.PREFLIGHT,
         PREPARE,
         manual.CHECK_BALANCERS,
+        Stage("move", "Move one member at a time", question="Begin to move the members?"),
         (MOVE, workers.MOVE, CLUSTER, manual.CHECK_REFERENCES, RELEASE_AFTER_RECONNECT, manual.CHECK_NETWORK),
         CLUSTER,
+        Stage("verify", "Clean up and check the cluster"),
         FINISH_AFTER_RECONNECT,
         manual.CHECK_CLEANUP,
         NARROW,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
-from etcd_renumber.model.method import InBatches
+from etcd_renumber.model.method import InBatches, Stage
 from etcd_renumber.phases import cutover, name_servers, nodes, objects, recovery, vip_daemon_set, webhooks
 from etcd_renumber.phases.narrow import NARROW
 
@@ -18,14 +18,18 @@ def describe_availability(size: int) -> str:
 CUTOVER = replace(
     ROLLING,
     order=(
-        # The cluster runs on its old addresses.
+        Stage("prepare", "Check the cluster and make backups"),
         InBatches((cutover.PREFLIGHT,)),
         nodes.PREPARE,
         objects.WIDEN,
+        Stage("hold", "Check that the nodes are ready for the shutdown"),
         InBatches((cutover.CHECK_READY,)),
+        Stage(
+            "replace", "Boot the nodes in the new network", question="Configure the next boot, and begin the outage?"
+        ),
         InBatches((cutover.NEXT_BOOT, cutover.CHECK_NEXT_BOOT)),
         InBatches((cutover.REPLACE,)),
-        # The nodes have booted with their new addresses.
+        Stage("repair", "Start Kubernetes on the new addresses"),
         InBatches((cutover.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
         recovery.REGISTER,
@@ -40,6 +44,7 @@ CUTOVER = replace(
         objects.SWITCH,
         InBatches((name_servers.CHECK_IN_RECOVERY,)),
         name_servers.RESTART_DNS_IN_RECOVERY,
+        Stage("verify", "Clean up and check the cluster"),
         InBatches((cutover.CHECK_REFERENCES,)),
         InBatches((recovery.FINISH,)),
         NARROW,

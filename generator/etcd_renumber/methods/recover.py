@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.model.method import InBatches, Method
+from etcd_renumber.model.method import InBatches, Method, Stage
 from etcd_renumber.phases import name_servers, objects, recovery, vip_daemon_set, webhooks
 
 
@@ -16,7 +16,9 @@ def describe_availability(size: int) -> str:
 RECOVER = Method(
     name="recover",
     order=(
+        Stage("prepare", "Check the nodes"),
         InBatches((recovery.PREFLIGHT,)),
+        Stage("repair", "Start Kubernetes on the new addresses"),
         # The control plane comes first, so that kube-proxy on the workers starts with the new ConfigMap.
         InBatches((recovery.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
@@ -27,6 +29,7 @@ RECOVER = Method(
         InBatches((recovery.SWITCH,)),
         vip_daemon_set.START,
         recovery.APPROVE_CERTIFICATES,
+        Stage("verify", "Clean up and check the cluster"),
         # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
         webhooks.RESTORE,
         # This only checks. It fails while a Node outside the mapping is cut off.
@@ -47,6 +50,7 @@ RECOVER = Method(
 RECOVER_OBJECTS = replace(
     RECOVER,
     order=(
+        Stage("rewrite", "Put the new addresses into the API objects"),
         InBatches((recovery.PREFLIGHT_FOR_OBJECTS,)),
         objects.WIDEN,
         objects.NARROW,

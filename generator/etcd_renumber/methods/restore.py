@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.model.method import Method
+from etcd_renumber.model.method import Method, Stage
 from etcd_renumber.phases import addresses, manual, restore, workers
 from etcd_renumber.phases.cluster import CLUSTER
 from etcd_renumber.phases.narrow import NARROW
@@ -25,16 +25,19 @@ def describe_availability(size: int) -> str:
 RESTORE = Method(
     name="restore",
     order=(
+        Stage("prepare", "Check and prepare the members"),
         PREFLIGHT,
         workers.PREFLIGHT,
         replace(PREPARE, hosts="all members"),
         manual.CHECK_BALANCERS,  # before the outage, because it may have to wait for another team
+        Stage("restore", "Stop the control plane and restore etcd", question="Stop etcd and the API on all members?"),
         restore.QUIESCE,
         addresses.REPLACE_WHILE_STOPPED,
         restore.RESTORE,
         restore.REOPEN,
         workers.MOVE,
         CLUSTER,
+        Stage("verify", "Check what still uses the old addresses"),
         manual.CHECK_REFERENCES,
         manual.CHECK_NETWORK,
         NARROW,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcd_renumber.model.method import Method
+from etcd_renumber.model.method import Method, Stage
 from etcd_renumber.model.quorum import quorum_and_tolerance_of
 from etcd_renumber.phases import addresses, api_servers, manual, workers
 from etcd_renumber.phases.cluster import CLUSTER
@@ -33,6 +33,7 @@ def describe_availability(size: int) -> str:
 ROLLING = Method(
     name="rolling",
     order=(
+        Stage("prepare", "Check the cluster and prepare the members"),
         PREFLIGHT,
         workers.PREFLIGHT,
         api_servers.PREFLIGHT,
@@ -40,6 +41,7 @@ ROLLING = Method(
         addresses.ADD,
         manual.CHECK_BALANCERS,
         api_servers.WIDEN,
+        Stage("move", "Move one member at a time", question="Begin to move the members?"),
         (
             LEAVE,
             addresses.REPLACE,
@@ -56,6 +58,7 @@ ROLLING = Method(
         api_servers.CLUSTER,
         api_servers.CHECK_REFERENCES,
         CLUSTER,
+        Stage("verify", "Clean up and check the cluster"),
         FINISH,
         NARROW,
     ),

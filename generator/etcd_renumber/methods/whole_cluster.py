@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcd_renumber.methods.rolling import ROLLING
-from etcd_renumber.model.method import InBatches, Phase
+from etcd_renumber.model.method import InBatches, Phase, Stage
 from etcd_renumber.phases import addons, endpoint, host_network, name_servers, nodes, objects, pod_paths, vip_daemon_set
 from etcd_renumber.phases.narrow import NARROW
 
 WHOLE_CLUSTER = replace(
     ROLLING,
     order=(
-        # Add the new addresses beside the old ones.
+        Stage("prepare", "Check the cluster and add the new addresses"),
         InBatches((nodes.PREFLIGHT,)),
         nodes.PREPARE,
         addons.WIDEN,
@@ -25,7 +25,8 @@ WHOLE_CLUSTER = replace(
         InBatches((nodes.TEST_PATHS,)),
         # The pods that `move` and `switch` restart copy the host's name servers, so those come first.
         InBatches((name_servers.SWITCH,)),
-        # Switch everything to them. A single API server already answers on its new address, so its clients go first.
+        Stage("move", "Switch the nodes to the new addresses"),
+        # A single API server already answers on its new address, so its clients go first.
         InBatches((endpoint.SWITCH_VRRP,), disruptive=True),
         nodes.CLUSTER,
         nodes.CHECK_CONFIGMAPS,
@@ -38,13 +39,15 @@ WHOLE_CLUSTER = replace(
         objects.SWITCH,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
         name_servers.RESTART_DNS,
+        Stage("hold", "Check what still uses the old addresses"),
         InBatches((nodes.CHECK_REFERENCES,)),
-        # Remove the old addresses.
+        Stage("remove", "Remove the old addresses", question="Remove the old addresses, and cut their clients off?"),
         objects.NARROW,
         vip_daemon_set.CLOSE,
         InBatches((endpoint.CLOSE,)),
         InBatches((host_network.REMOVE_ADDRESS, host_network.REMOVE_BY_HAND, nodes.RELEASE), disruptive=True),
         addons.RESTORE,
+        Stage("verify", "Clean up and check the cluster"),
         InBatches((nodes.FINISH,)),
         NARROW,
         nodes.VERIFY_CLUSTER,

@@ -14,7 +14,7 @@ from etcd_renumber.model.etcd_config import Etcd
 from etcd_renumber.model.host_facts import HostFacts, Link
 from etcd_renumber.model.host_layout import HostLayout
 from etcd_renumber.model.mapping import Mapping
-from etcd_renumber.model.method import Action, Method, Phase, folders_of
+from etcd_renumber.model.method import Action, Method, Phase, Stage, folders_of
 from etcd_renumber.model.nodes import Addons, NewVip, Node, NodePorts
 from etcd_renumber.model.reference_scope import Scope
 from etcd_renumber.model.references import References
@@ -128,6 +128,7 @@ class PlanStep:
     manual: bool = False  # the operator does the work, and the phase only checks it
     # Steps with the same number, other than 0, are one phase on several hosts. They may run at the same time.
     batch: int = 0
+    stage: str = ""  # empty in the plans of release 0.4.0 and earlier
 
 
 @dataclass(frozen=True)
@@ -204,6 +205,13 @@ class Change:
         """The directory in which this change keeps its files on every host."""
         mapping = self.cluster.mapping
         return f"/var/lib/etcd-renumber/{mapping.cluster}/{mapping.change}-{self.digest}"
+
+    @property
+    def stages(self) -> dict[Stage, list[PlanStep]]:
+        """The stages that have steps in this change, in order, with those steps."""
+        declared = (entry for entry in self.method.order if isinstance(entry, Stage))
+        steps = {stage: [line for line in self.order if line.stage == stage.name] for stage in declared}
+        return {stage: lines for stage, lines in steps.items() if lines}
 
     def roles_of(self, host: str) -> Roles:
         """Return the roles of a server or a worker."""

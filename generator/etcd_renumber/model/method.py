@@ -98,15 +98,24 @@ class InBatches:
 
 
 @dataclass(frozen=True)
+class Stage:
+    """A heading in a method's order, for the entries up to the next one. RUNBOOK.md and run.sh use the same stages."""
+
+    name: str  # run.sh accepts it after --from and --to
+    title: str
+    question: str = ""  # without --yes, run.sh asks this before the stage begins
+
+
+@dataclass(frozen=True)
 class Method:
     """A way to give the members new addresses.
 
     Each entry of `order` runs on all of its hosts before the next entry begins. The steps of a tuple run on one member
-    before they run on the next.
+    before they run on the next. The first entry is a stage.
     """
 
     name: str
-    order: tuple[Step | tuple[Step, ...] | InBatches, ...]
+    order: tuple[Stage | Step | tuple[Step, ...] | InBatches, ...]
     describe_availability: Callable[[int], str]  # what `plan` prints about availability, for a number of members
     health_checked_phases: tuple[
         str, ...
@@ -134,5 +143,5 @@ class Method:
         for entry in self.order:
             if isinstance(entry, InBatches):
                 yield from entry.steps
-            else:
+            elif not isinstance(entry, Stage):
                 yield from entry if isinstance(entry, tuple) else (entry,)

@@ -65,6 +65,7 @@ class _Step(TypedDict):
     command: NotRequired[StrictStr]
     manual: NotRequired[StrictBool]
     batch: NotRequired[StrictInt]
+    stage: NotRequired[StrictStr]
 
 
 class _Change(TypedDict):

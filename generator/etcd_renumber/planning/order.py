@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from etcd_renumber.model.change import Cluster, PlanStep
 from etcd_renumber.model.endpoint_drivers import ENDPOINT_KINDS
 from etcd_renumber.model.mapping import Mapping
-from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Step
+from etcd_renumber.model.method import Hosts, InBatches, Method, Phase, Stage, Step
 from etcd_renumber.model.name_servers import new_name_servers_of
 from etcd_renumber.model.nodes import Node
 from etcd_renumber.model.topology import Topology
@@ -25,8 +25,12 @@ def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Plan
     """Return every step of the plan, one for each host."""
     mapping = cluster.mapping
     entries: list[Entry] = []
+    # The name of each stage, by the index of its first entry.
+    stage_starts: dict[int, str] = {}
     for item in method.order:
-        if isinstance(item, InBatches):
+        if isinstance(item, Stage):
+            stage_starts[len(entries)] = item.name
+        elif isinstance(item, InBatches):
             entries += _batch_by_batch(item, cluster, topology)
         elif isinstance(item, tuple):
             steps = [step for step in item if step.when(topology)]
@@ -35,11 +39,13 @@ def order_of(cluster: Cluster, method: Method, topology: Topology) -> tuple[Plan
             entries += [((host,), item) for host in hosts_of(item.hosts, cluster)]
 
     lines: list[PlanStep] = []
-    for hosts, step in entries:
+    stage = ""
+    for index, (hosts, step) in enumerate(entries):
+        stage = stage_starts.get(index, stage)
         # A batch is identified by the number of its first step.
         batch = len(lines) + 1 if len(hosts) > 1 else 0
         for host in hosts:
-            lines.append(_line(len(lines) + 1, batch, host, step, cluster))
+            lines.append(_line(len(lines) + 1, batch, stage, host, step, cluster))
     return tuple(lines)
 
 
@@ -173,11 +179,13 @@ def _endpoint_last(entries: list[Entry], mapping: Mapping) -> list[Entry]:
     return [entry for entry in entries if entry not in postponed] + postponed
 
 
-def _line(number: int, batch: int, host: str, step: Step, cluster: Cluster) -> PlanStep:
+def _line(number: int, batch: int, stage: str, host: str, step: Step, cluster: Cluster) -> PlanStep:
     if isinstance(step, Phase):
         command = f"bash runbook.sh apply {step.name}{step.arguments}"
         text = f"manual step, checked by: {command}" if step.manual else command
-        return PlanStep(number, host, "phase", step.name, text=text, command=command, manual=step.manual, batch=batch)
+        return PlanStep(
+            number, host, "phase", step.name, text=text, command=command, manual=step.manual, batch=batch, stage=stage
+        )
     node = cluster.nodes.get(host) or next(member for member in cluster.mapping.members if member.name == host)
     text = step.summary.format(old=node.old, new=node.new)
-    return PlanStep(number, host, "address", action=step.name, text=text, batch=batch)
+    return PlanStep(number, host, "address", action=step.name, text=text, batch=batch, stage=stage)
