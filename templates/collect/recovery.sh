@@ -133,7 +133,7 @@ print_expired_certificates() {
 }
 
 # print_if_expired FILE CERTIFICATE
-# Text that is no certificate has no date, and is skipped.
+# Text that is not a certificate has no date, and is skipped.
 print_if_expired() {
   local file=$1 certificate=$2
   local output
