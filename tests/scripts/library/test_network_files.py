@@ -331,6 +331,16 @@ def test_the_gateway_of_another_interface_is_refused(tmp_path: Path, case: str, 
     assert result.returncode == status, result.stderr
 
 
+@pytest.mark.parametrize(
+    ("line_end", "interface", "status"),
+    [("\r\n", "eth0", 0), ("\r\n", "eth1", 4), ("\r", "eth0", 4), ("\r", "eth1", 4)],
+)
+def test_line_ends_do_not_hide_another_interface(tmp_path: Path, line_end: str, interface: str, status: int) -> None:
+    text = SECOND_GATEWAY["netplan"]["a.yaml"].replace("NAME", interface)
+    write_reviewed_files(tmp_path, {"a.yaml": text.replace("\n", line_end)})
+    assert run(tmp_path, "require_network_versions").returncode == status
+
+
 def test_a_new_address_for_another_interface_is_refused(tmp_path: Path) -> None:
     write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
     assert run(tmp_path, "require_network_versions").returncode == 0
