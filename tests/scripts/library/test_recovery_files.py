@@ -115,3 +115,31 @@ def test_the_clusters_own_api_may_hold_the_new_vip(tmp_path: Path, answers: str,
         "require_address_unused() { echo checked; }; completed_before=' '"
     )
     assert output_of(tmp_path, f"{fakes}; require_unused_vip 192.168.110.5") == checked
+
+
+@pytest.mark.parametrize(
+    ("rejected", "setting", "status", "output"),
+    [
+        ("nothing", "", 0, "ok: "),
+        ("100.11", "", 0, "ok: "),
+        ("110.11", "", 3, "[invalid-configuration]"),
+        ("110.11", "confirmed=yes", 0, ""),
+        ("server", "", 0, "[not-checked]"),
+        ("110.11", "main_processes_of() { :; }", 0, "[not-checked]"),
+        ("110.11", "haproxy_can_check() { false; }", 0, "[not-checked]"),
+    ],
+)
+def test_only_a_fault_that_the_repair_adds_stops_it(
+    tmp_path: Path, rejected: str, setting: str, status: int, output: str
+) -> None:
+    file, text = tmp_path / "haproxy.cfg", "server a 192.168.100.11:6443\n"
+    file.write_text(text)
+    # This shell plays the process.
+    fakes = f"""
+    config_files() {{ [[ $1 != haproxy ]] || echo {file}; }}
+    main_processes_of() {{ echo $$; }}
+    check_on_host() {{ ! grep -F {rejected} "$1"; }}
+    """
+    result = call(tmp_path, f"{DECLARATIONS}{fakes}{setting}\nrequire_valid_repaired_files -")
+    assert result.returncode == status and output in result.stdout + result.stderr
+    assert file.read_text() == text
