@@ -6,6 +6,7 @@ readonly FLANNEL_DEVICES='^flannel'
 register_hook published_annotation flannel_published_annotation
 register_hook configured_annotations flannel_configured_annotations
 register_hook faults flannel_faults
+register_hook testable_tunnels flannel_testable_tunnels
 register_hook restart_advice flannel_restart_advice
 
 flannel_published_annotation() {
@@ -99,6 +100,10 @@ flannel_require_paths() {
 
 flannel_tunnels_have_switched() {
   destinations_have_switched "$1" "$(vxlan_tunnels "$FLANNEL_DEVICES" | cut -d ' ' -f 1)"
+}
+
+flannel_testable_tunnels() {
+  vxlan_devices_on "$FLANNEL_DEVICES" "$OLD"
 }
 
 flannel_faults() {
