@@ -13,8 +13,8 @@ vxlan_answers_at() {
   local inner port request
   local status=1
 
-  inner=$(ip -4 -o address show dev "$device" | awk 'NR == 1 { print $4 }')
-  [[ -n $inner && $(ip -d -o link show dev "$device") =~ $settings ]] || return 1
+  inner=$(query ip -4 -o address show dev "$device" | awk 'NR == 1 { print $4 }')
+  [[ -n $inner && $(query ip -d -o link show dev "$device") =~ $settings ]] || return 1
   port=${BASH_REMATCH[3]}
   request=$(arp_request_in_vxlan "${BASH_REMATCH[2]}" "${BASH_REMATCH[1]}" "${inner%/*}" "$address")
 
@@ -24,7 +24,7 @@ vxlan_answers_at() {
     # printf alone would end the datagram at a byte that is a line feed.
     { printf %b "$request" | dd obs=512 >"/dev/udp/$address/$port"; } 2>/dev/null || true
     sleep 0.2
-    if [[ $(ip neigh show to "$address" dev "$device") == *lladdr* ]]; then
+    if [[ $(query ip neigh show to "$address" dev "$device") == *lladdr* ]]; then
       status=0
       break
     fi
