@@ -239,3 +239,18 @@ def test_a_policy_is_named_without_its_message(api, run):
     while not (output := run(CONFIRMED + "relax_webhooks_that_block annotation_is_admitted no 1").stdout):
         assert time.monotonic() < deadline
     assert "ValidatingAdmissionPolicy frozen" in output and "[admission-denied]" in output
+
+
+def test_a_wait_that_times_out_names_the_latest_event_or_the_state_of_the_pod(server, run):
+    daemon_set = {"kind": "DaemonSet", "namespace": "kube-flannel", "name": "flannel"}
+    cause = f'failed calling webhook "{WEBHOOK}"'
+    for name, year, message in (("a", 2021, cause), ("b", 2020, "an earlier fault")):
+        fields = {"type": "Warning", "reason": "FailedCreate", "lastTimestamp": f"{year}-01-01T00:00:00Z"}
+        create(server, "v1", "Event", f"kube-flannel/{name}", involvedObject=daemon_set, message=message, **fields)
+    for check in ("is_rolled_out kube-flannel flannel", "own_pod_is app=absent ready"):
+        assert cause in run(f"wait_for 0 ready {check}", 5).stderr
+
+    state = {"waiting": {"reason": "ErrImagePull", "message": "no such_image"}}
+    patch = json.dumps({"status": {"containerStatuses": [{"name": "a", "state": state}]}})
+    server.kubectl("patch", "pod", "speaker", "--subresource=status", "--patch", patch)
+    assert "ErrImagePull: no such_image" in run("wait_for 0 ready own_pod_is component=speaker ready", 5).stderr
