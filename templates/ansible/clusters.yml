@@ -93,7 +93,7 @@
       async: 86400 # run.sh continues if the connection is lost
       poll: 5
       register: ran
-      changed_when: ran.stdout | default('') is search('(?m)^== (Step|line) ') # older folders print "line"
+      changed_when: ran.stdout | default('') is search('(?m)^== (Stage|Step|line) ') # older: Step, line
       failed_when: false # the last task fails instead, after the evidence is fetched
 
     - name: Keep the evidence

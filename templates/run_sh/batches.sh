@@ -7,10 +7,12 @@ current_step=''
 # The steps that have asked for a confirmation, and so run a second time.
 asking_steps=' '
 
+batch_started=0
+
 # run_in_batches STEP...
 run_in_batches() {
-  local step batch started
-  local previous='' number=0
+  local step batch
+  local previous=''
   local -a batches=()
 
   for step in "$@"; do
@@ -21,75 +23,76 @@ run_in_batches() {
     batches[${#batches[@]} - 1]+=" $step"
   done
 
+  print_opening "$@"
+  # shellcheck disable=SC2086 # One step per word.
   for batch in "${batches[@]}"; do
-    number=$((number + 1))
-    # shellcheck disable=SC2086 # One step per word.
-    announce_batch "$number of ${#batches[@]}" $batch
-    started=$(uptime_tenths)
-    # shellcheck disable=SC2086
+    announce_batch $batch
+    keep_log
+    batch_started=$(uptime_tenths)
     run_batch $batch
-    add_to_summary "$(($(uptime_tenths) - started))" "${batch##* }"
+    print_batch_result ok $batch
+    add_to_summary "$(($(uptime_tenths) - batch_started))" "${batch##* }"
   done
-  print_summary
+  trace_summary
 }
 
-# announce_batch PROGRESS STEP...
-# Prints the steps, and asks before they run.
+# announce_batch STEP...
 announce_batch() {
-  local progress=$1 first=$2
+  local first=$1
   local step question='Run this step?'
 
   current_step=$first
-  printf '\n== Batch %s, %s elapsed\n' "$progress" "$(time_since "$RUN_STARTED")"
-  for step in "${@:2}"; do
+  print_hold_before "$first"
+  enter_stage_of "$first"
+  for step in "$@"; do
     if [[ $VERB == undo ]]; then
-      print_heading "$step" "$(describe_undo "$step")"
+      announce_step "$step" "$(describe_undo "$step")"
       continue
     fi
-    print_heading "$step" "$(describe_step "$step")"
+    announce_step "$step" "$(describe_step "$step")"
     if [[ -n ${CONFIRMING_STEP[step]-} ]]; then
-      print_heading "${CONFIRMING_STEP[step]}" "$(describe_step "${CONFIRMING_STEP[step]}")"
+      announce_step "${CONFIRMING_STEP[step]}" "$(describe_step "${CONFIRMING_STEP[step]}")"
       question='Run these steps?'
     fi
   done
-  if (($# > 2)); then
+  if (($# > 1)); then
     question='Run these steps? The hosts work at the same time.'
   fi
-
-  if [[ $assume_yes == no ]] && ! operator_agrees "$question"; then
-    problem stopped "stopped before step $first"
-    hint "To continue, run: $(resume_command "$first")"
-    fail 3
+  if [[ $asks_for_each_batch == yes ]]; then
+    require_consent "$first" "$question"
   fi
 }
 
-# print_heading STEP DESCRIPTION
-print_heading() {
-  printf '== Step %s of %s, %s: %s\n' "$1" "${#STEPS[@]}" "${STEP_HOST[$1]}" "$2"
-}
+# announce_step STEP DESCRIPTION
+announce_step() {
+  local heading="== Step $1 of ${#STEPS[@]}, ${STEP_HOST[$1]}: $2"
 
-operator_agrees() {
-  local answer=''
-
-  read -r -u 3 -p "   $1 Type y; anything else stops run.sh: " answer || true
-  [[ $answer == y ]]
+  if [[ $asks_for_each_batch == yes ]]; then
+    print_line "$heading"
+  else
+    trace print_line "$heading"
+  fi
 }
 
 # run_batch STEP...
 # Waits for all hosts, and exits if any of them has failed.
 run_batch() {
-  local step
+  local step result=stop
   local -a failed=() unconfirmed=()
 
   for step in "$@"; do
+    set_activity "${STEP_HOST[step]}" ''
     start_job "${STEP_HOST[step]}" "${VERB}_step" "$step"
   done
-  wait_for_jobs
+  watch_jobs "$@"
 
   for step in "$@"; do
     load_job_result "${STEP_HOST[step]}"
     if ((job_status != 0)); then
       failed+=("$step")
+    fi
+    if ((job_status != 0 && job_status != 3)); then
+      result=FAIL
     fi
     if ((job_status == 3)) && [[ $problem_code == confirmation-required ]]; then
       unconfirmed+=("$step")
@@ -109,51 +112,8 @@ run_batch() {
   for step in ${unconfirmed[@]+"${unconfirmed[@]}"}; do
     record_event end "$step" 3
   done
+  print_batch_result "$result" "${failed[@]}"
   fail_for_batch "${failed[@]}"
-}
-
-# fail_for_batch FAILED_STEP...
-# Reports the most serious failure in full, and names the other hosts.
-fail_for_batch() {
-  local worst_status=0 first=999999
-  local step worst_host
-  local -a hosts=() to_confirm=()
-
-  for step in "$@"; do
-    hosts+=("${STEP_HOST[step]}")
-    first=$((step < first ? step : first))
-    load_job_result "${STEP_HOST[step]}"
-    if is_more_serious "$job_status" "$worst_status"; then
-      worst_status=$job_status
-      worst_host=${STEP_HOST[step]}
-    fi
-    if [[ $problem_code == confirmation-required ]]; then
-      to_confirm+=(--confirm "$step")
-    fi
-    if (($# > 1)); then
-      print_for "${STEP_HOST[step]}" "FAILED with status $job_status: $problem_text [$problem_code]"
-    fi
-  done
-
-  load_job_result "$worst_host"
-  if (($# > 1)); then
-    problem_text="$# hosts have failed: ${hosts[*]}. The most serious failure: $problem_text"
-  fi
-  if [[ $problem_code == confirmation-required ]]; then
-    hint "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$first")" \
-      "${to_confirm[*]}"
-  elif [[ -z $problem_hint ]]; then
-    hint "Fix the cause, then run: $(resume_command "$first"). $(rollback_hint "$worst_host")"
-  fi
-  fail "$worst_status"
-}
-
-rollback_hint() {
-  if [[ $MOVES_CLUSTER == yes && $VERB == apply ]]; then
-    echo 'To roll back instead, run: bash run.sh undo'
-  else
-    echo "To roll back, see RUNBOOK.md, and run its commands on $1 in $STATE/folder"
-  fi
 }
 
 # --------------------------------------------------------------------------------- a step in a job
@@ -176,7 +136,7 @@ end_step() {
     result='has failed'
   fi
   record_event end "$current_step" "$status"
-  print_for "${STEP_HOST[current_step]}" \
+  trace print_for "${STEP_HOST[current_step]}" \
     "Step $current_step $result after $(time_since "$step_started")."
 }
 

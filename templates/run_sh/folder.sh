@@ -77,7 +77,7 @@ copy_folder() {
   if has_reviewed_copy "$host"; then
     return 0
   fi
-  print_for "$host" "Copying $folder to $STATE/folder"
+  trace print_for "$host" "Copying $folder to $STATE/folder"
   # The checksums decide whether the copy has succeeded.
   pack_listed_files "$HERE/$folder" | on_host "$host" unpack_folder 2>/dev/null || true
   refresh "$host" || wait_for_host "$host"

@@ -120,6 +120,10 @@ show_target() {
   fi
 }
 
+trace_target() {
+  trace show_target "$1"
+}
+
 show_status() {
   local host=$1
   local report

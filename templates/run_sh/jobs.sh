@@ -30,6 +30,7 @@ start_job() {
   # This result remains only if the job is killed, or if one of its commands fails unexpectedly.
   problem job-failed "$host: run.sh has failed on this machine; see the messages above"
   hint ''
+  runbook_hint=''
   save_job_result "$host" 1
   run_job "$@" &
   job_ids+=("$!")
@@ -49,7 +50,8 @@ exit_job() {
 
 # save_job_result HOST STATUS
 save_job_result() {
-  printf '%s\0' "$2" "$problem_code" "$problem_text" "$problem_hint" >"$WORK/$1.result"
+  printf '%s\0' "$2" "$problem_code" "$problem_text" "$problem_hint" "$runbook_hint" \
+    >"$WORK/$1.result"
 }
 
 # Sets job_status and the latest problem, and takes over the connection that the job has made.
@@ -58,7 +60,7 @@ load_job_result() {
   local name
 
   job_status=1
-  for name in job_status problem_code problem_text problem_hint; do
+  for name in job_status problem_code problem_text problem_hint runbook_hint; do
     IFS= read -r -d '' "${name?}"
   done <"$WORK/$host.result"
   load_connection "$host"

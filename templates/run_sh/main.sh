@@ -3,6 +3,9 @@
 # The verb and the options. Lists of words have a space before and after each word.
 VERB=''
 assume_yes=no
+asks_for_each_batch=no
+is_verbose=no
+is_embedded=no
 accept_outage=no
 from_step=''
 to_step=''
@@ -15,7 +18,7 @@ known_hosts_file=''
 retry_seconds=600
 operator_seconds=3600
 
-# All options except --from, for the command that continues after a failure.
+# All options except --from and --to, for the command that continues this run.
 repeated_options=''
 
 main() {
@@ -25,6 +28,7 @@ main() {
   fi
   load_hosts
   load_steps
+  load_stages
   parse_options "$@"
   reassign_single_steps
 
@@ -50,6 +54,8 @@ on_signal() {
 
   trap - EXIT
   trap '' INT TERM HUP
+  # The terminal may be gone.
+  print_new_notices || true
   clean_up
   if [[ -z $current_step ]]; then
     problem interrupted 'interrupted before any step had started'
@@ -58,6 +64,9 @@ on_signal() {
     problem interrupted "interrupted at step $current_step." \
       'A phase that has started continues on its host'
     hint "To wait for it and continue, run: $(resume_command "$current_step")"
+  fi
+  if [[ $is_embedded == yes ]]; then
+    hint 'Run the same command again.'
   fi
   fail "$status"
 }
@@ -81,6 +90,16 @@ parse_options() {
         assume_yes=yes
         repeated_options+=" $1"
         ;;
+      --step)
+        asks_for_each_batch=yes
+        repeated_options+=" $1"
+        ;;
+      --verbose)
+        is_verbose=yes
+        repeated_options+=" $1"
+        ;;
+      # Only for "etcd-renumber recover", which runs this script several times.
+      --embedded) is_embedded=yes ;;
       --accept-outage)
         accept_outage=yes
         repeated_options+=" $1"
@@ -94,6 +113,9 @@ parse_options() {
     esac
     shift
   done
+  if [[ $assume_yes == yes && $asks_for_each_batch == yes ]]; then
+    usage_error '--yes and --step cannot be combined'
+  fi
 }
 
 # set_option OPTION VALUE
@@ -101,7 +123,8 @@ set_option() {
   local option=$1 value=$2
 
   case $option in
-    --from | --to | --wait) require_number "$option" "$value" ;;
+    --from | --to) require_step_or_stage "$option" "$value" ;;
+    --wait) require_number "$option" "$value" ;;
     --only | --without | --local) require_host_name "$option" "$value" ;;
     --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
@@ -110,8 +133,8 @@ set_option() {
   esac
 
   case $option in
-    --from) from_step=$value ;;
-    --to) to_step=$value ;;
+    --from) from_step=$(step_of_option "$option" "$value") ;;
+    --to) to_step=$(step_of_option "$option" "$value") ;;
     --wait)
       retry_seconds=$value
       operator_seconds=$value
@@ -125,8 +148,17 @@ set_option() {
     --known-hosts) known_hosts_file=$value ;;
   esac
 
-  if [[ $option != --from ]]; then
+  if [[ $option != --from && $option != --to ]]; then
     repeated_options+=" $option $(printf '%q' "$value")"
+  fi
+}
+
+# require_step_or_stage OPTION VALUE
+require_step_or_stage() {
+  if [[ $2 == [0-9]* ]]; then
+    require_number "$@"
+  elif ! contains_word "$2" "${STAGE_NAMES[@]}"; then
+    usage_error "$1 needs the number of a step or a stage (${STAGE_NAMES[*]}), not '$2'"
   fi
 }
 
@@ -201,7 +233,7 @@ require_snapshot_location() {
 
 usage_error() {
   problem usage "$@"
-  hint 'Run: bash run.sh --help'
+  hint "Run: $RUN_SH --help"
   fail 2
 }
 

@@ -51,9 +51,7 @@ print_manual_step() {
 
   print_for "$host" "NOW: manual step $step, ${STEP_NAME[step]}: ${STEP_INSTRUCTION[step]}"
   print_for "$host" "     Found: $runbook_error"
-  if [[ -n $runbook_hint ]]; then
-    print_for "$host" "     Hint: $runbook_hint"
-  fi
+  print_runbook_hint "$host"
 }
 
 is_confirmed() {
@@ -82,6 +80,7 @@ operator_confirms() {
   for step in "$@"; do
     names+=" ${STEP_HOST[step]}"
   done
+  print_new_notices
   [[ $assume_yes == no ]] && operator_agrees "Do you confirm what is described above, for$names?"
 }
 

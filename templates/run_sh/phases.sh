@@ -29,6 +29,10 @@ run_until_ready() {
       return 0
     fi
     if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
+      if [[ $assume_yes == no ]] && ! is_confirmed "$current_step"; then
+        print_for "$host" "Step $current_step needs your confirmation: $runbook_error"
+        print_runbook_hint "$host"
+      fi
       require_confirmation "$current_step" "$runbook_error"
       confirmation=(--confirm)
       continue
@@ -40,11 +44,18 @@ run_until_ready() {
       reported=$runbook_error
       print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
         "Retrying for up to $((deadline - $(uptime_seconds))) s."
+      print_runbook_hint "$host"
     fi
     output=progress
     sleep "$pause"
     pause=$((pause < 5 ? pause * 2 : 10))
   done
+}
+
+print_runbook_hint() {
+  if [[ -n $runbook_hint ]]; then
+    print_for "$1" "     Hint: $runbook_hint"
+  fi
 }
 
 # is_not_ready VERB STATUS
@@ -53,6 +64,10 @@ is_not_ready() {
 }
 
 fail_for_runbook() {
+  # After an error that the runbook did not expect, only its output shows the cause.
+  if [[ $is_verbose == no && $runbook_code == step-failed ]]; then
+    tail -n 8 "$WORK/$JOB_HOST.lines" | print_stream_for "$JOB_HOST"
+  fi
   if [[ $runbook_code == rolled-back && -n ${ARMING_STEP[current_step]-} ]]; then
     print_for "${STEP_HOST[current_step]}" \
       "The host has rolled back step ${ARMING_STEP[current_step]} by itself."
@@ -90,9 +105,9 @@ run_runbook() {
 }
 
 # follow_runbook HOST all|progress VERB PHASE [ARGUMENT...]
-# Starts the runbook and prints its output. The run does not depend on the connection: if that
+# Starts the runbook and traces its output. The run does not depend on the connection: if that
 # breaks, this function connects again and continues at the same line of the output.
-# With "progress", the output is printed only if the run gets further than "not ready".
+# With "progress", the output is traced only if the run gets further than "not ready".
 follow_runbook() {
   local host=$1 output=$2 verb=$3 phase=$4
   local next_line=1 held_back=''
@@ -102,6 +117,7 @@ follow_runbook() {
 
   run=$(timestamp | tr -dc 0-9)-$verb-$phase
   runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
+  : >"$WORK/$host.lines"
 
   while true; do
     while IFS= read -r line; do
@@ -117,14 +133,13 @@ follow_runbook() {
           ;;
       esac
       parse_runbook_error "$line"
-      if [[ $line == '    WARNING: '* ]]; then
-        print_for "$host" "${line#    }" >>"$WORK/warnings"
-      fi
+      observe_runbook_line "$host" "$line"
+      printf '%s\n' "$line" >>"$WORK/$host.lines"
       held_back+=$line$'\n'
       # The runbook prints each command that it runs with this prefix.
       if [[ $output == all || $line == '    # '* ]]; then
         output=all
-        print_lines_for "$host" "$held_back"
+        trace print_lines_for "$host" "$held_back"
         held_back=''
       fi
     done < <(on_host "$host" check_and_follow "${identity[@]}" "$run" "$next_line" "$OPERATOR" \
@@ -139,7 +154,7 @@ follow_runbook() {
 
   runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
   if ! is_not_ready "$verb" "$runbook_status"; then
-    print_lines_for "$host" "$held_back"
+    trace print_lines_for "$host" "$held_back"
   fi
 }
 

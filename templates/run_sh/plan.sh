@@ -90,13 +90,17 @@ find_open_steps() {
 }
 
 list_steps() {
-  local step next state
+  local step next state stage=''
 
   for_each_host show_target || true
   find_open_steps
   read -r next _ <<<"$open_steps"
 
   for step in $(selected_steps); do
+    if [[ ${STEP_STAGE[step]} != "$stage" ]]; then
+      stage=${STEP_STAGE[step]}
+      print_stage_heading "$stage"
+    fi
     if [[ $step == "$next" ]]; then
       state='open  <- next'
     elif [[ $open_steps == *" $step "* ]]; then
@@ -109,7 +113,7 @@ list_steps() {
   done
 
   if [[ -n $next ]]; then
-    printf '\nTo continue, run: bash run.sh apply%s\n' "$repeated_options"
+    printf '\nTo continue, run: %s\n' "$RUN_SH apply$repeated_options${to_step:+ --to $to_step}"
   else
     printf '\nAll steps are done.\n'
   fi
@@ -141,17 +145,18 @@ apply() {
     require_manual_steps_before "${steps[0]}"
     run_in_batches "${steps[@]}"
   fi
-  printf '\nAll selected steps are done.\n'
+  print_apply_result ${steps[@]+"${steps[@]}"}
 }
 
 # What apply and undo do first.
 begin_run() {
+  start_log
   require_reviewed_folder
   require_signatures
   if [[ $CUTS_OVER == yes ]]; then
     wait_for_absent_hosts
   fi
-  for_each_host show_target || fail_for_hosts
+  for_each_host trace_target || fail_for_hosts
   trap end_run EXIT
 }
 
@@ -188,10 +193,11 @@ apply_step() {
 # resume_command STEP
 resume_command() {
   local step=$1
+  local options=$repeated_options${to_step:+ --to $to_step}
 
   if [[ $VERB == undo ]]; then
-    printf 'bash run.sh undo%s\n' "$repeated_options"
+    printf '%s\n' "$RUN_SH undo$options"
   else
-    printf 'bash run.sh apply --from %s%s\n' "${ARMING_STEP[step]-$step}" "$repeated_options"
+    printf '%s\n' "$RUN_SH apply --from ${ARMING_STEP[step]-$step}$options"
   fi
 }

@@ -51,16 +51,12 @@ add_to_summary() {
   summary_tenths[$name]=$((${summary_tenths[$name]-0} + tenths))
 }
 
-print_summary() {
-  local name
+trace_summary() {
+  local name line
 
-  printf '\n== Summary: %s elapsed\n' "$(time_since "$RUN_STARTED")"
+  trace print_line "== Summary: $(time_since "$RUN_STARTED") elapsed"
   for name in "${summary_names[@]}"; do
-    printf '   %-26s %12s\n' "$name" "$(format_time "${summary_tenths[$name]}")"
+    printf -v line '   %-26s %12s' "$name" "$(format_time "${summary_tenths[$name]}")"
+    trace print_line "$line"
   done
-  # Among the output of many hosts, a warning is easily missed.
-  if [[ -e $WORK/warnings ]]; then
-    printf '\n== Warnings of this run\n'
-    sort -u "$WORK/warnings"
-  fi
 }

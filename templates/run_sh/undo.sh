@@ -28,7 +28,7 @@ undo() {
     mapfile -t steps < <(in_rollback_order "${steps[@]}")
     run_in_batches "${steps[@]}"
   fi
-  printf '\nAll selected steps are rolled back.\n'
+  print_undo_result ${steps[@]+"${steps[@]}"}
 }
 
 require_undo_options() {

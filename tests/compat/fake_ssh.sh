@@ -7,6 +7,7 @@
 #   facts/TARGET/  the facts of each host that can be reached
 #   repaired/      replaces facts/ once the phase "switch" has run
 #   status         the exit status of every phase
+#   PHASE.out      the output of that phase, if it has any
 #   phases         gets the line "HOST PHASE" for each phase that runs
 set -o errexit -o nounset -o pipefail
 
@@ -38,6 +39,9 @@ case $request in
   check_and_follow)
     read -r _ phase _ <<<"${words#* runbook.sh }"
     echo "$host $phase" >>phases
+    if [[ -e $phase.out ]]; then
+      sed 's/^/| /' "$phase.out"
+    fi
     echo "exit $(<status)"
     ;;
 esac

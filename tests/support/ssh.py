@@ -149,7 +149,8 @@ class JumpHost:
     # --- run.sh ---
 
     def start(self, *arguments: str, env: Mapping[str, str] | None = None, stdin: str | None = None) -> RunningCommand:
-        return self.host.start(["bash", f"{OUT}/run.sh", *arguments], env=env, stdin=stdin)
+        """Start run.sh with --verbose, so that a test can react to a line of the runbook."""
+        return self.host.start(["bash", f"{OUT}/run.sh", *arguments, "--verbose"], env=env, stdin=stdin)
 
     def run(
         self, *arguments: str, expect: int = 0, env: Mapping[str, str] | None = None, stdin: str | None = None

@@ -18,18 +18,27 @@ def describe_availability(size: int) -> str:
 CUTOVER = replace(
     ROLLING,
     order=(
-        Stage("prepare", "Check the cluster and make backups"),
+        Stage("prepare", "Check the cluster and make backups", state="Kubernetes still uses the old addresses."),
         InBatches((cutover.PREFLIGHT,)),
         nodes.PREPARE,
         objects.WIDEN,
-        Stage("hold", "Check that the nodes are ready for the shutdown"),
+        Stage(
+            "hold", "Check that the nodes are ready for the shutdown", state="Kubernetes still uses the old addresses."
+        ),
         InBatches((cutover.CHECK_READY,)),
         Stage(
-            "replace", "Boot the nodes in the new network", question="Configure the next boot, and begin the outage?"
+            "replace",
+            "Boot the nodes in the new network",
+            state="A node that reboots may come up with its new address.",
+            question="Configure the next boot, and begin the outage?",
         ),
         InBatches((cutover.NEXT_BOOT, cutover.CHECK_NEXT_BOOT)),
         InBatches((cutover.REPLACE,)),
-        Stage("repair", "Start Kubernetes on the new addresses"),
+        Stage(
+            "repair",
+            "Start Kubernetes on the new addresses",
+            state="Kubernetes may be down until this stage is complete.",
+        ),
         InBatches((cutover.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
         recovery.REGISTER,
@@ -44,7 +53,7 @@ CUTOVER = replace(
         objects.SWITCH,
         InBatches((name_servers.CHECK_IN_RECOVERY,)),
         name_servers.RESTART_DNS_IN_RECOVERY,
-        Stage("verify", "Clean up and check the cluster"),
+        Stage("verify", "Clean up and check the cluster", state="Kubernetes has started on the new addresses."),
         InBatches((cutover.CHECK_REFERENCES,)),
         InBatches((recovery.FINISH,)),
         NARROW,

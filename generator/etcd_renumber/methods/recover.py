@@ -16,9 +16,13 @@ def describe_availability(size: int) -> str:
 RECOVER = Method(
     name="recover",
     order=(
-        Stage("prepare", "Check the nodes"),
+        Stage("prepare", "Check the nodes", state="This run has repaired nothing yet."),
         InBatches((recovery.PREFLIGHT,)),
-        Stage("repair", "Start Kubernetes on the new addresses"),
+        Stage(
+            "repair",
+            "Start Kubernetes on the new addresses",
+            state="Kubernetes may be down until this stage is complete.",
+        ),
         # The control plane comes first, so that kube-proxy on the workers starts with the new ConfigMap.
         InBatches((recovery.REPAIR,)),
         InBatches((recovery.REDIRECT,)),
@@ -29,7 +33,7 @@ RECOVER = Method(
         InBatches((recovery.SWITCH,)),
         vip_daemon_set.START,
         recovery.APPROVE_CERTIFICATES,
-        Stage("verify", "Clean up and check the cluster"),
+        Stage("verify", "Clean up and check the cluster", state="Kubernetes has started on the new addresses."),
         # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
         webhooks.RESTORE,
         # This only checks. It fails while a Node outside the mapping is cut off.
@@ -50,7 +54,9 @@ RECOVER = Method(
 RECOVER_OBJECTS = replace(
     RECOVER,
     order=(
-        Stage("rewrite", "Put the new addresses into the API objects"),
+        Stage(
+            "rewrite", "Put the new addresses into the API objects", state="Some objects may still have old addresses."
+        ),
         InBatches((recovery.PREFLIGHT_FOR_OBJECTS,)),
         objects.WIDEN,
         objects.NARROW,

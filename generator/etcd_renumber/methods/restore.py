@@ -25,19 +25,24 @@ def describe_availability(size: int) -> str:
 RESTORE = Method(
     name="restore",
     order=(
-        Stage("prepare", "Check and prepare the members"),
+        Stage("prepare", "Check and prepare the members", state="No data has been replaced."),
         PREFLIGHT,
         workers.PREFLIGHT,
         replace(PREPARE, hosts="all members"),
         manual.CHECK_BALANCERS,  # before the outage, because it may have to wait for another team
-        Stage("restore", "Stop the control plane and restore etcd", question="Stop etcd and the API on all members?"),
+        Stage(
+            "restore",
+            "Stop the control plane and restore etcd",
+            state="The API may be down until this stage is complete.",
+            question="Stop etcd and the API on all members?",
+        ),
         restore.QUIESCE,
         addresses.REPLACE_WHILE_STOPPED,
         restore.RESTORE,
         restore.REOPEN,
         workers.MOVE,
         CLUSTER,
-        Stage("verify", "Check what still uses the old addresses"),
+        Stage("verify", "Check what still uses the old addresses", state="etcd is restored."),
         manual.CHECK_REFERENCES,
         manual.CHECK_NETWORK,
         NARROW,

@@ -33,7 +33,7 @@ def describe_availability(size: int) -> str:
 ROLLING = Method(
     name="rolling",
     order=(
-        Stage("prepare", "Check the cluster and prepare the members"),
+        Stage("prepare", "Check the cluster and prepare the members", state="No member has moved yet."),
         PREFLIGHT,
         workers.PREFLIGHT,
         api_servers.PREFLIGHT,
@@ -41,7 +41,7 @@ ROLLING = Method(
         addresses.ADD,
         manual.CHECK_BALANCERS,
         api_servers.WIDEN,
-        Stage("move", "Move one member at a time", question="Begin to move the members?"),
+        Stage("move", "Move one member at a time", state="Some members may have moved.", question="Move the members?"),
         (
             LEAVE,
             addresses.REPLACE,
@@ -58,7 +58,7 @@ ROLLING = Method(
         api_servers.CLUSTER,
         api_servers.CHECK_REFERENCES,
         CLUSTER,
-        Stage("verify", "Clean up and check the cluster"),
+        Stage("verify", "Clean up and check the cluster", state="The members have moved."),
         FINISH,
         NARROW,
     ),

@@ -12,7 +12,9 @@ from etcd_renumber.phases.narrow import NARROW
 WHOLE_CLUSTER = replace(
     ROLLING,
     order=(
-        Stage("prepare", "Check the cluster and add the new addresses"),
+        Stage(
+            "prepare", "Check the cluster and add the new addresses", state="Kubernetes still uses the old addresses."
+        ),
         InBatches((nodes.PREFLIGHT,)),
         nodes.PREPARE,
         addons.WIDEN,
@@ -25,7 +27,7 @@ WHOLE_CLUSTER = replace(
         InBatches((nodes.TEST_PATHS,)),
         # The pods that `move` and `switch` restart copy the host's name servers, so those come first.
         InBatches((name_servers.SWITCH,)),
-        Stage("move", "Switch the nodes to the new addresses"),
+        Stage("move", "Switch the nodes to the new addresses", state="No old address has been removed."),
         # A single API server already answers on its new address, so its clients go first.
         InBatches((endpoint.SWITCH_VRRP,), disruptive=True),
         nodes.CLUSTER,
@@ -39,15 +41,26 @@ WHOLE_CLUSTER = replace(
         objects.SWITCH,
         InBatches((host_network.GATEWAY, host_network.CONFIRM_GATEWAY), disruptive=True),
         name_servers.RESTART_DNS,
-        Stage("hold", "Check what still uses the old addresses"),
+        Stage(
+            "hold",
+            "Check what still uses the old addresses",
+            state="Kubernetes has moved. No old address has been removed.",
+        ),
         InBatches((nodes.CHECK_REFERENCES,)),
-        Stage("remove", "Remove the old addresses", question="Remove the old addresses, and cut their clients off?"),
+        Stage(
+            "remove",
+            "Remove the old addresses",
+            state="Kubernetes has moved. Some old addresses may be gone.",
+            question="Remove the old addresses, and cut their clients off?",
+        ),
         objects.NARROW,
         vip_daemon_set.CLOSE,
         InBatches((endpoint.CLOSE,)),
         InBatches((host_network.REMOVE_ADDRESS, host_network.REMOVE_BY_HAND, nodes.RELEASE), disruptive=True),
         addons.RESTORE,
-        Stage("verify", "Clean up and check the cluster"),
+        Stage(
+            "verify", "Clean up and check the cluster", state="Kubernetes has moved, and the old addresses are gone."
+        ),
         InBatches((nodes.FINISH,)),
         NARROW,
         nodes.VERIFY_CLUSTER,

@@ -103,6 +103,7 @@ class Stage:
 
     name: str  # run.sh accepts it after --from and --to
     title: str
+    state: str  # what is true of the cluster if any step of the stage fails
     question: str = ""  # without --yes, run.sh asks this before the stage begins
 
 

@@ -14,12 +14,13 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.model.method import Phase
 from etcd_renumber.render.environment import environment
+from etcd_renumber.render.run_sh_texts import hold_notes, next_tasks, rollback_impact
 from etcd_renumber.render.step_text import fill
 
 # The files of templates/run_sh/, in the order in which they appear in the script.
 PARTS = (
-    *("main", "plan", "batches", "phases", "timers", "manual_steps", "addresses", "cutover", "restore", "undo"),
-    *("folder", "hosts", "jobs", "connections", "remote", "timing", "output"),
+    *("main", "plan", "stages", "batches", "phases", "timers", "manual_steps", "addresses", "cutover"),
+    *("restore", "undo", "folder", "hosts", "jobs", "connections", "remote", "timing", "progress", "ending", "output"),
 )
 ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace": "replace {old} with {new}"}
 REVERSE_INSTRUCTIONS = {
@@ -69,6 +70,14 @@ def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     yield "# NUMBER HOST...: a step that runs once per cluster, and the hosts that can run it."
     yield from _array("SINGLE_STEPS", _single_step_rows(change))
     yield from _array("MANUAL_PHASES", manual_phase_names())
+    yield "# NAME|FIRST_STEP|LAST_STEP|TITLE|QUESTION|STATE"
+    yield from _array("STAGES", _stage_rows(change))
+    yield "# Texts for the operator."
+    api = mapping.api_address
+    yield f"readonly API_MOVE={shlex.quote(f'{api.old} -> {api.new}' if api else '')}"
+    yield f"readonly ROLLBACK_IMPACT={shlex.quote(rollback_impact(mapping))}"
+    yield from _array("HOLD_NOTES", hold_notes(change))
+    yield from _array("NEXT_TASKS", next_tasks(change))
 
 
 def _array(name: str, values: Iterable[str]) -> Iterator[str]:
@@ -110,6 +119,11 @@ def _step_row(change: Change, line: PlanStep) -> str:
     if line.manual:
         return f"{start} manual {line.phase} {fill(change.step(line).description, change, line.host)}"
     return f"{start} phase {line.phase}"
+
+
+def _stage_rows(change: Change) -> Iterator[str]:
+    for stage, lines in change.stages.items():
+        yield f"{stage.name}|{lines[0].line}|{lines[-1].line}|{stage.title}|{stage.question}|{stage.state}"
 
 
 def _single_step_rows(change: Change) -> Iterator[str]:

@@ -32,12 +32,12 @@ def test_a_manifest_that_was_moved_away_still_identifies_it(three_hosts: FakeRun
 
 
 def test_a_folder_is_copied_when_it_differs_and_only_then(three_hosts: FakeRunbooks) -> None:
-    assert three_hosts.apply_through("master3", "preflight").text.count("Copying hosts/") == 3
+    assert three_hosts.apply_through("master3", "preflight", "--verbose").text.count("Copying hosts/") == 3
     state = three_hosts.state("master1")
     assert state.stat().st_mode & 0o777 == 0o700 and (state / "folder").stat().st_mode & 0o777 == 0o700
-    assert "Copying hosts/" not in three_hosts.apply_through("master3", "preflight", "--from", "1").text
+    assert "Copying hosts/" not in three_hosts.apply_through("master3", "preflight", "--from", "1", "--verbose").text
     (state / "folder" / "manifests" / "etcd.yaml").write_text("edited on the host")
-    assert three_hosts.run("apply", "--yes", "--from", "1", "--to", "1").text.count("Copying hosts/") == 1
+    assert three_hosts.run("apply", "--yes", "--from", "1", "--to", "1", "--verbose").text.count("Copying hosts/") == 1
     subprocess.run(["sha256sum", "--quiet", "--check", "SHA256SUMS"], cwd=state / "folder", check=True)
 
 
@@ -63,7 +63,7 @@ def test_a_killed_phase_exits_with_status_1_and_runs_again(three_hosts: FakeRunb
 
 def test_ctrl_c_ends_run_sh_and_not_the_phase(three_hosts: FakeRunbooks) -> None:
     three_hosts.set_phase("master1", "prepare", "echo begun; sleep 3; echo ended >/run/ended")
-    running = three_hosts.start("apply", "--yes", "--to", str(three_hosts.step("master1", "prepare")))
+    running = three_hosts.start("apply", "--yes", "--verbose", "--to", str(three_hosts.step("master1", "prepare")))
     wait_for(lambda: "| begun" in running.text, running.text)
     running.kill_all(signal.SIGINT)
     result = running.wait(30)

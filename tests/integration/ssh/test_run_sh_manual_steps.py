@@ -26,7 +26,7 @@ def steps_with_event(runbooks: FakeRunbooks, event: str) -> list[object]:
 
 def test_the_next_host_does_not_move_until_the_network_plugin_has_restarted(moved_hosts: FakeRunbooks) -> None:
     moved_hosts.set_phase("master1", "check-network", NOT_DONE)
-    running = moved_hosts.start("apply", "--yes", "--to", str(moved_hosts.step("master2", "move")))
+    running = moved_hosts.start("apply", "--yes", "--verbose", "--to", str(moved_hosts.step("master2", "move")))
     wait_for(lambda: moved_hosts.calls("master1").count("apply check-network") >= 3, "the check is repeated")
     assert "apply move" not in moved_hosts.calls("master2")
     assert len(re.findall(r"^master1 +\| NOW: .*check-network", running.text, re.M)) == 1

@@ -107,12 +107,12 @@ def test_a_phase_can_appear_twice(three_hosts: FakeRunbooks) -> None:
     assert next_step(three_hosts.run()) == second + 1
 
 
-def test_it_asks_before_every_step_and_accepts_only_y(three_hosts: FakeRunbooks) -> None:
-    result = three_hosts.run("apply", stdin="y\ny\nwhat\ny\n", expect=3)
+def test_with_step_it_asks_before_every_step_and_accepts_only_y(three_hosts: FakeRunbooks) -> None:
+    result = three_hosts.run("apply", "--step", stdin="y\ny\nwhat\ny\n", expect=3)
     assert [three_hosts.calls(name) for name in NAMES] == [["apply preflight"], ["apply preflight"], []]
     assert (
         error_code(result) == "stopped"
-        and f"bash run.sh apply --from {three_hosts.step('master3', 'preflight')}" in result.text
+        and f"/run.sh apply --from {three_hosts.step('master3', 'preflight')}" in result.text
     )
     recorded = [(event["line"], event["event"]) for event in events(three_hosts.scenario)]
     assert recorded == [(1, "begin"), (1, "end"), (2, "begin"), (2, "end")]
@@ -123,7 +123,7 @@ def test_a_step_that_is_not_ready_is_retried_and_its_reason_is_not_repeated(thre
     three_hosts.set_phase("master2", "preflight.1", "echo first; " + REFUSED.format(3))
     three_hosts.set_phase("master2", "preflight.2", "echo second; " + REFUSED.format(3))
     three_hosts.set_phase("master2", "preflight.3", "echo third; echo '    # a command'")
-    output = three_hosts.apply_through("master3", "preflight").text
+    output = three_hosts.apply_through("master3", "preflight", "--verbose").text
     assert three_hosts.calls("master2") == ["apply preflight"] * 3
     shown = re.findall(r"\| (first|second|third|    # a command)$", output, re.M)
     assert shown == ["first", "third", "    # a command"]
@@ -137,9 +137,7 @@ def test_it_exits_with_the_status_and_the_code_of_the_runbook(three_hosts: FakeR
     step = three_hosts.step("master1", "prepare")
     assert error_code(result) == "no-space"
     assert re.search(rf"^run.sh: .*\b{step}\b.*master1.*no disk", result.text, re.M)
-    assert (
-        f"bash run.sh apply --from {step}" in result.text and f"in {three_hosts.scenario.state}/folder" in result.text
-    )
+    assert f"/run.sh apply --from {step}" in result.text and f"in {three_hosts.scenario.state}/folder" in result.text
     assert status == 3 or three_hosts.calls("master1").count("apply prepare") == 1, "only exit status 3 is retried"
     assert three_hosts.calls("master2") == ["apply preflight"]
     assert events(three_hosts.scenario)[-1]["exit"] == status
@@ -152,7 +150,7 @@ def test_it_exits_with_the_status_and_the_code_of_the_runbook(three_hosts: FakeR
 def test_the_command_to_continue_keeps_the_options(three_hosts: FakeRunbooks) -> None:
     three_hosts.set_phase("master1", "preflight", REFUSED.format(1))
     result = three_hosts.run("apply", "--yes", "--without", "master3", "--accept-outage", expect=1)
-    assert "bash run.sh apply --from 1 --yes --without master3 --accept-outage" in result.text
+    assert "/run.sh apply --from 1 --yes --without master3 --accept-outage" in result.text
 
 
 def test_an_unreachable_host_stops_it_before_the_first_step(three_hosts: FakeRunbooks) -> None:
@@ -223,6 +221,8 @@ def test_an_address_is_replaced_only_after_etcd_has_stopped(three_hosts: FakeRun
         ("apply --force", "usage"),
         ("apply --allow-reference hosts", "usage"),
         ("apply --from one", "usage"),
+        ("apply --to hold", "usage"),
+        ("apply --yes --step", "usage"),
         ("apply --to", "usage"),
         ("apply --snapshot master1:/root/mine.db", "usage"),
         ("apply --only master9", "unknown-host"),

@@ -40,8 +40,8 @@ def is_waiting(cluster: FakeRunbooks, *names: str) -> bool:
 def test_the_whole_change_runs_and_is_rolled_back(cluster: FakeRunbooks, tmp_path: Path) -> None:
     order, env = cluster.scenario.change.order, logging_transport(tmp_path)
     cluster.set_phase("worker2", "switch", "echo '    WARNING: reload it [reload-due]'")
-    summary = cluster.run("apply", "--yes", env=env).out.partition("== Summary")[2]
-    assert re.search(r"^worker2 .*\[reload-due\]$", summary, re.M) and re.search(r"^ +switch +\d", summary, re.M)
+    summary = cluster.run("apply", "--yes", env=env).out.partition("== Warnings")[2]
+    assert re.search(r"^worker2 .*\[reload-due\]$", summary, re.M) and "\nDONE " in summary
     for name in NODES:
         assert cluster.calls(name) == [f"apply {step.phase}" for step in order if step.host == name]
         new = str(cluster.addresses(name).new)
@@ -79,7 +79,7 @@ def test_the_whole_change_runs_and_is_rolled_back(cluster: FakeRunbooks, tmp_pat
 def test_a_batch_runs_at_once_and_every_failure_is_reported(cluster: FakeRunbooks) -> None:
     for name, status in (("master1", 4), ("worker1", 5)):
         cluster.set_phase(name, "preflight", f"printf 'half a'; {WAIT_FOR_GO}; echo ' line'; {REFUSED.format(status)}")
-    running = cluster.start("apply", stdin="y\ny\n")
+    running = cluster.start("apply", "--verbose", stdin="y\ny\n")
     wait_for(lambda: is_waiting(cluster, "master1", "worker1"), "both hosts run after one answer")
     for name in ("master1", "worker1"):
         cluster.lab[name].write_text("/run/go", "")

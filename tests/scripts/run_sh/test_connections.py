@@ -126,7 +126,7 @@ def test_known_hosts_is_used_in_addition_to_the_files_of_ssh(
 def test_the_command_to_continue_keeps_both_options(machine: Machine) -> None:
     (machine.folder / "host keys").touch()
     options = ["--local", "master1", "--known-hosts", "host keys"]
-    (arguments,) = re.findall(r"bash run\.sh apply(.*)", machine.run(*options).text)
+    (arguments,) = re.findall(r"bash \S+/run\.sh apply(.*)", machine.run(*options).text)
     assert shlex.split(arguments) == options
 
 
