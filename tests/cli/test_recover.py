@@ -240,7 +240,7 @@ def test_a_recovery_is_continued_without_a_worker_that_has_died(environment: Fak
     assert environment.recover("--yes", MASTER) == 1
     environment.without_ssh = (moved(NODES["worker1"]),)
     assert environment.recover("--yes", MASTER) == 1
-    assert [command[-2:] == ["--without", "worker1"] for command in environment.commands] == [False, False, True]
+    assert ["--without worker1" in " ".join(command) for command in environment.commands] == [False, False, True]
 
 
 def test_a_recovery_is_continued_under_sudo(environment: FakeEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:

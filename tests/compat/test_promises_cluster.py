@@ -153,3 +153,14 @@ def test_an_unfinished_recovery_is_continued_with_its_own_folder(site: Path) -> 
     assert (folder / "SHA256SUMS").read_text() == checksums
     assert NEW_SUBNET in kubeconfig.read_text()
     assert OLD_SUBNET in kubeconfig.with_name(f"config.before-{folder.parents[1].name}").read_text()
+
+
+def test_a_failed_recovery_exits_with_1_and_offers_one_way_to_continue(
+    site: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    serve_facts(change_folder("0.4.0", "interrupted", site).parents[1] / "facts", site / "facts")
+    (site / "status").write_text("5")
+    (site / "preflight.out").write_text("runbook.sh: no disk [no-space]\n")
+    assert "recovery-failed" in run_command(1, *RECOVER, "--yes").codes
+    output_of_run_sh = "".join(capfd.readouterr())
+    assert output_of_run_sh.count("[no-space]") == 1 and not re.search("run.sh (apply|undo)", output_of_run_sh)

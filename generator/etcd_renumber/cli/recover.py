@@ -43,6 +43,7 @@ def recover_command(
         ),
     ] = None,
     assume_yes: Annotated[bool, typer.Option("--yes", help="Ask no questions.")] = False,
+    verbose: Annotated[bool, typer.Option("--verbose", help="Print the hosts' output. It is always logged.")] = False,
     render_only: Annotated[
         bool, typer.Option("--render-only", help="Write the change folder, and change nothing.")
     ] = False,
@@ -99,7 +100,7 @@ def recover_command(
         targets.insert(0, THIS_MACHINE)
     questions = Questions(assume_yes, [_parse_address(text, "--address") for text in addresses or ()])
     new_api_address = _parse_address(api_address, "--api-address") if api_address else None
-    session = Session(questions, out, render_only, overrides)
+    session = Session(questions, out, render_only, overrides, verbose=verbose)
     NodeRepair(session, Verdict(session, stated), targets, new_api_address, without or []).run()
 
 

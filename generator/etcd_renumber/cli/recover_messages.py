@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from etcd_renumber.cli.terminal import (
     MAX_WORKERS_SHOWN,
     format_names,
+    format_paragraph,
     format_table,
 )
 from etcd_renumber.model.addresses import Address
@@ -39,11 +40,14 @@ def format_findings(survey: RecoverySurvey, diagnosis: Diagnosis) -> str:
     if hidden_count := len(nodes) - len(shown):
         rows.append((f"({hidden_count} more)", "worker", "", ""))
     if api := diagnosis.api_address:
-        rows.append(("the API", "endpoint", str(api.old), f"{api.new} (to choose another, add --api-address)"))
+        rows.append(("the API", "endpoint", str(api.old), str(api.new)))
 
     locations = list(dict.fromkeys(reference.location for node in nodes for reference in node.stale)) or ["kubeconfigs"]
     api_state = "The API does not answer." if survey.api.nodes is None else "The API answers."
-    return f"\n{format_table(rows)}\n\n{api_state} Old addresses were found in {format_names(locations)}."
+    summary = f"{api_state} Old addresses were found in {format_names(locations)}."
+    if api:
+        summary += " To choose another address for the API, add --api-address."
+    return f"\n{format_table(rows)}\n\n{format_paragraph(summary)}"
 
 
 def format_impact(change: Change) -> str:
@@ -54,7 +58,7 @@ def format_impact(change: Change) -> str:
         programs = "The control plane" if change.topology.is_stacked else "etcd or the control plane"
         sentences.append(f"{programs} restarts on {format_names(restarted)}, after etcd's data has been copied.")
     sentences.append("On each node that is cut off, kubelet, kube-proxy and the network plugin restart.")
-    return " ".join(sentences)
+    return format_paragraph(" ".join(sentences))
 
 
 def kubeconfig_warning(message: str, moves: Mapping[Address, Address]) -> Problem:

@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcd_renumber.cli.terminal import escape_unprintable, format_names, format_table, print_problems, print_text
+from etcd_renumber.cli.terminal import (
+    escape_unprintable,
+    format_names,
+    format_paragraph,
+    format_table,
+    print_problems,
+    print_text,
+)
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem
 from etcd_renumber.model.reference_rules import INSTALLER_FILE
@@ -97,11 +104,11 @@ def format_search_scope(assessment: Assessment) -> str:
     history = assessment.history
     former = [*(str(network.old) for network in history.networks), *map(str, history.moves)]
     if not former:
-        return (
+        return format_paragraph(
             "No former address is known, so the applications were not checked for one. "
             f"If an address has changed, add {OPTION} OLD=NEW."
         )
-    return (
+    return format_paragraph(
         f"Apart from any warnings, the search found nothing to change for {format_names(former)}. "
         "It does not read Secrets or the data in volumes."
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -47,6 +48,8 @@ class Session:
     out: Path
     render_only: bool
     overrides: Overrides
+    verbose: bool = False
+    started: float = field(default_factory=time.monotonic)
     # The recoveries whose repair steps have been started. Their final checks run at the end.
     applied: list[Recovery] = field(default_factory=list)
     # The errors for unfinished recoveries that this run cannot continue. They must not delay a new recovery.
@@ -63,7 +66,7 @@ class Session:
             raise Refused(*unsafe)
         folder = input_folder / "out" / change.cluster.mapping.cluster
         write_folder(folder, files, change.digest)
-        print_text(f"{describe(change)}\nThe steps are in {folder}/RUNBOOK.md.\n")
+        print_text(f"{describe(change)}\nThe steps are in {folder}/RUNBOOK.md.")
         return read_recovery(folder)
 
     def print_next_command(self, recovery: Recovery, survey: RecoverySurvey) -> None:
@@ -73,6 +76,8 @@ class Session:
 
     def run_steps(self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
         """Run these steps with the operator's overrides, and return the exit status of run.sh."""
+        if recovery.has_stages:
+            options = ("--embedded", *(["--verbose"] if self.verbose else []), *options)
         return _run_steps(recovery, survey, first, last, *options, *self.overrides.options_for(recovery))
 
     def run_with_consent(self, recovery: Recovery, survey: RecoverySurvey, first: int, last: int, *options: str) -> int:
@@ -101,7 +106,7 @@ def step_error(recovery: Recovery, exit_status: int) -> Problem:
     """Return the error for a run.sh that has failed."""
     result = "not all objects are rewritten" if recovery.mapping.recovers_objects else "the cluster is not recovered"
     message = f"{result}: run.sh exited with status {exit_status}"
-    hint = "fix the cause above, then run this command again. It continues where it stopped"
+    hint = "fix the cause above, then run this command again"
     if exit_status == EXIT_NOT_READY:
         hint += ". If a hint above names --confirm or --allow-reference, you can add that option to this command"
     return Problem(message, str(recovery.folder), hint=hint, code="recovery-failed")

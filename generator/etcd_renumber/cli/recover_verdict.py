@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 
 import typer
 
+from etcd_renumber.cli.recover_ending import format_failure, format_next_tasks
 from etcd_renumber.cli.recover_messages import (
     left_out_warning,
 )
@@ -30,6 +31,7 @@ from etcd_renumber.cli.recover_session import (
 )
 from etcd_renumber.cli.terminal import (
     format_names,
+    print_problems,
     print_text,
     show_status,
 )
@@ -67,6 +69,8 @@ class Verdict:
     stated: History
     # The changes of API objects that have been started.
     rewrites: list[Recovery] = field(default_factory=list)
+    # The first folder in which a rewrite or the check of the cluster has failed.
+    failed: Recovery | None = None
 
     def conclude(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> None:
         """Rewrite the objects, check the cluster, and print the verdict. Exit with status 1 if something is left."""
@@ -88,19 +92,30 @@ class Verdict:
         if not faults:
             print_text("\nKubernetes is back, but the recovery is not complete.")
         print_open_references(assessment)
-        fail(*faults, *errors)
+        print_problems([*faults, *errors])
+        if recovery := self.failed:
+            print_text(format_failure(recovery, "The nodes are repaired.", repeats_cause=bool(assessment.open_ids)))
+        raise typer.Exit(1)
 
     def require_success(self, recovery: Recovery, survey: RecoverySurvey, exit_status: int) -> None:
         """Exit with status 1 if a step has failed. If the API answers, first list the references, which may be why."""
         if exit_status == 0:
             return
+        state = "The API was not checked after this failure."
+        has_references = False
         if exit_status in (EXIT_NOT_READY, EXIT_CHECK_FAILED):
             survey = self._search(survey)
+            state = "The API does not answer."
             if survey.api.nodes is not None:
+                state = "The API answers, but pods and Services may not work yet."
                 addresses = recovery.new_addresses
                 nodes = (NodeFinding(host, addresses[host.name], ()) for host in survey.hosts if host.name in addresses)
-                print_open_references(self._assess(survey, Diagnosis(tuple(nodes), None)))
-        fail(step_error(recovery, exit_status))
+                assessment = self._assess(survey, Diagnosis(tuple(nodes), None))
+                print_open_references(assessment)
+                has_references = bool(assessment.open_ids)
+        print_problems([step_error(recovery, exit_status)])
+        print_text(format_failure(recovery, state, repeats_cause=has_references))
+        raise typer.Exit(1)
 
     def _rewrite_objects(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> tuple[Assessment, list[Problem]]:
         """Rewrite what the user agrees to. Return what is left, and the errors. With --render-only, this can exit."""
@@ -121,7 +136,7 @@ class Verdict:
             print_text("No object was changed. To rewrite them without this question, add --yes.")
             return assessment, []
         if exit_status := self._run_rewrite(rewrite, survey):
-            errors.append(step_error(rewrite, exit_status))
+            errors.append(self._record_failure(rewrite, exit_status))
         return self._search_and_assess(survey, diagnosis), errors
 
     def _resume_rewrites(self, survey: RecoverySurvey) -> list[Problem]:
@@ -143,8 +158,12 @@ class Verdict:
             if exit_status == EXIT_NOT_AS_REVIEWED:
                 self.session.warn([not_continued_warning(rewrite, "the hosts have changed since it was rendered")])
             elif exit_status:
-                return [step_error(rewrite, exit_status)]
+                return [self._record_failure(rewrite, exit_status)]
         return []
+
+    def _record_failure(self, recovery: Recovery, exit_status: int) -> Problem:
+        self.failed = self.failed or recovery
+        return step_error(recovery, exit_status)
 
     def _run_rewrite(self, rewrite: Recovery, survey: RecoverySurvey) -> int:
         self.rewrites.append(rewrite)
@@ -183,7 +202,7 @@ class Verdict:
         for recovery in self.session.applied:
             step = recovery.last_step
             if exit_status := self.session.run_steps(recovery, survey, step, step):
-                return [step_error(recovery, exit_status)]
+                return [self._record_failure(recovery, exit_status)]
         return []
 
     def _find_faults(self, survey: RecoverySurvey) -> list[Problem]:
@@ -218,6 +237,7 @@ class Verdict:
                 f"and Kubernetes uses the present addresses of the nodes{scope}.\n{format_search_scope(assessment)}"
             )
             return
-        print_text(f"\nThe cluster is recovered{exception}.\n{format_search_scope(assessment)}")
-        for recovery in (*self.session.applied, *self.rewrites):
-            print_text(f'See "After the change" in {recovery.folder}/RUNBOOK.md. That folder also has the evidence.')
+        minutes, seconds = divmod(round(time.monotonic() - self.session.started), 60)
+        print_text(f"\nThe cluster is recovered{exception}. This took {minutes} min {seconds} s.")
+        print_text(format_search_scope(assessment))
+        print_text(format_next_tasks([*self.session.applied, *self.rewrites]))

@@ -44,6 +44,13 @@ class Recovery:
     phases: tuple[str, ...]
     # The IDs of the objects that it edits.
     rewritten_ids: frozenset[str] = frozenset()
+    # The run.sh of release 0.4.0 has no stages, no log, and no options for its output.
+    has_stages: bool = True
+
+    @property
+    def log(self) -> Path:
+        """The file with the hosts' output."""
+        return self.folder / "evidence" / self.digest / "trace.log"
 
     @property
     def last_step(self) -> int:
@@ -146,15 +153,20 @@ def read_recovery(folder: Path) -> Recovery:
     text = (folder / "change.json").read_text(encoding="utf-8")
     data = json.loads(text)
     phases = tuple(step["phase"] for step in data["order"])
+    has_stages = "stage" in data["order"][0]
     mapping = from_json_data(data["mapping"])
     if mapping.recovers_objects:
         references = TypeAdapter(References).validate_python(data["references"])
         ids = frozenset(reference.id for reference in references.treated_as("rewritten"))
         # It has no final checks.
-        return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], len(phases) + 1, phases, ids)
+        return Recovery(
+            folder, digest_of(text), mapping, data["ca_fingerprint"], len(phases) + 1, phases, ids, has_stages
+        )
     # A folder of release 0.4.0 has no steps for webhooks.
     first_check = phases.index(webhooks.RESTORE.name if webhooks.RESTORE.name in phases else FINISH.name) + 1
-    return Recovery(folder, digest_of(text), mapping, data["ca_fingerprint"], first_check, phases)
+    return Recovery(
+        folder, digest_of(text), mapping, data["ca_fingerprint"], first_check, phases, has_stages=has_stages
+    )
 
 
 def read_events(recovery: Recovery) -> list[RunEvent]:
