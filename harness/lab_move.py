@@ -64,7 +64,8 @@ class Move:
         )
         print(result.text)
         assert result.exit == expect, f"run.sh {arguments}: exit {result.exit}\n{result.text[-6000:]}"
-        assert "Broken pipe" not in result.text
+        logs = [path.read_text() for path in self.folder.glob("evidence/*/trace.log")]
+        assert not any("Broken pipe" in text for text in (result.text, *logs))
         return result
 
     def kill_at_every_command(self, step: PlanStep) -> int:

@@ -22,7 +22,8 @@ def test_control_plane_moves_over_ssh_and_the_cluster_is_accepted(tmp_path: Path
     with lab_cluster(COMPLETE) as cluster:
         folder = collect_and_render(cluster, tmp_path)
         with Probes(cluster) as probes, ApiLoad(cluster, pause=0.1) as load, performing_manual_steps(cluster, folder):
-            output = on_workstation(cluster, tmp_path, "bash", folder / "run.sh", "apply", "--yes", "--wait", "120")
+            options = ("--yes", "--verbose", "--wait", "120")
+            output = on_workstation(cluster, tmp_path, "bash", folder / "run.sh", "apply", *options)
             load.wait_for(50)
             broken_routes = probes.wait_until_working(60)
         print(output, probes.summary(), load.summary(), sep="\n")
