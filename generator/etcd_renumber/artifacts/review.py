@@ -18,7 +18,7 @@ from etcd_renumber.artifacts.integrity import (
     read_rendered_files,
     require_change_folder,
 )
-from etcd_renumber.artifacts.lint import LIBRARY_CHECKSUM, LIBRARY_FILE, blank_values, lint
+from etcd_renumber.artifacts.lint import LIBRARY_CHECKSUM, LIBRARY_FILE, blank_values, lint, note_missing_shellcheck
 from etcd_renumber.artifacts.manifest_review import (
     check_api_server_manifests,
     check_member_manifests,
@@ -52,7 +52,7 @@ def review(folder: Path) -> list[Problem]:
     change, change_problems = read_change(files.get(CHANGE_JSON, ""), CHANGE_JSON)
     earlier = release_of(change) if change and not _is_of_this_release(change) else None
     # An earlier release has linted its own scripts, and they are compared with its output below.
-    problems += _check_values(files) if earlier else lint(files)
+    problems += _check_values(files) if earlier else lint(files) + note_missing_shellcheck()
     problems += change_problems
     if change is not None:
         problems += _check_digests(files)

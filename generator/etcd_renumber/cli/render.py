@@ -14,7 +14,7 @@ import typer
 from etcd_renumber.artifacts.drafts import drafts_folder, install_draft, write_draft
 from etcd_renumber.artifacts.files import SHA256SUMS
 from etcd_renumber.artifacts.folder_writer import WriteSummary, check_voided_signatures, write_folder
-from etcd_renumber.artifacts.lint import lint
+from etcd_renumber.artifacts.lint import lint, note_missing_shellcheck
 from etcd_renumber.cli.many_clusters import (
     ClusterResult,
     create_results,
@@ -47,6 +47,7 @@ def render_command(
 
     Checks every script with ShellCheck first. With several clusters, writes either all of them or none.
     """
+    print_problems(note_missing_shellcheck())
     if len(mappings) > 1:
         _render_many_clusters(mappings, out, method, jobs)
         return

@@ -245,3 +245,16 @@ def test_environment_variables_of_bash_openssl_and_etcdctl_are_ignored(tmp_path:
     assert not [
         line for line in result.stdout.splitlines() if line.partition("=")[0] in variables or "=inherited" in line
     ]
+
+
+def test_without_the_pinned_shellcheck_syntax_and_values_are_still_checked(monkeypatch: pytest.MonkeyPatch) -> None:
+    unquoted = "#!/usr/bin/env bash\necho $1\n"
+    with monkeypatch.context() as patch:
+        patch.setattr(linting, "SHELLCHECK_VERSION", "0.0.1")
+        patch.setattr(linting, "shellcheck_path", linting.shellcheck_path.__wrapped__)
+        assert [(p.severity, p.code) for p in linting.note_missing_shellcheck()] == [("note", "shellcheck-missing")]
+        assert codes("if true; then\n") == ["bash-syntax"]
+        assert codes(script("$(id)")) == ["unsafe-value"]
+        assert codes(unquoted) == []
+    assert linting.note_missing_shellcheck() == []
+    assert codes(unquoted) == ["shellcheck-finding"], "the weaker result was cached"
