@@ -6,7 +6,7 @@ BIN := $(VENV)/bin
 JOBS ?= 4
 LAB := $(BIN)/python -m etcd_renumber.rehearsal.kubeadm
 
-.PHONY: demo dist lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
+.PHONY: demo dist single-file lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # The packages must be installed before the environment is created.
 
 demo: $(VENV)/tool
@@ -18,9 +18,14 @@ demo: $(VENV)/tool
 # Source archive, wheel and their SHA-256 sums: the build is reproducible.
 DIST ?= dist
 dist: $(VENV)/made
-	rm -f $(DIST)/etcd_renumber-*
+	rm -f $(DIST)/etcd_renumber-* $(DIST)/etcd-renumber-linux-*
 	$(BIN)/python -m build --no-isolation --outdir $(DIST)
 	cd $(DIST) && sha256sum etcd_renumber-* >SHA256SUMS
+
+# Also an executable that needs no Python, and its licences. This needs micromamba and binutils.
+single-file: dist
+	$(BIN)/python -m single_file $(DIST)
+	cd $(DIST) && sha256sum etcd-renumber-linux-* >>SHA256SUMS
 
 # ruff, mypy, import-linter, shfmt, ShellCheck and the style rules. `make test` includes them.
 lint: $(VENV)/made

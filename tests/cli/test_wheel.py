@@ -10,20 +10,14 @@ from pathlib import Path
 import pytest
 
 from harness.paths import ROOT
+from tests.support.dist import build_dist
 
 PRINT_PACKAGE_PATH = "import etcd_renumber; print(etcd_renumber.__file__)"
 
 
-def build(folder: Path, umask: int = -1) -> Path:
-    """Run `make dist` into this folder, with the packages of this environment."""
-    argv = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={folder}"]
-    subprocess.run(argv, cwd=ROOT, umask=umask, check=True, capture_output=True)
-    return folder
-
-
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build(tmp_path_factory.mktemp("built") / "dist")
+    return build_dist(tmp_path_factory.mktemp("built") / "dist")
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +58,7 @@ def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
 
 
 def test_the_build_is_reproducible(dist: Path, tmp_path: Path) -> None:
-    second_dist = build(tmp_path, umask=0o077)
+    second_dist = build_dist(tmp_path, umask=0o077)
     checksums = (dist / "SHA256SUMS").read_text()
     assert checksums == (second_dist / "SHA256SUMS").read_text() and len(checksums.splitlines()) == 2
     subprocess.run(["sha256sum", "--check", "--strict", "SHA256SUMS"], cwd=dist, check=True, capture_output=True)

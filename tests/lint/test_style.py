@@ -18,6 +18,7 @@ BIN = Path(sys.executable).parent
 SHELL = [
     *sorted(str(p.relative_to(ROOT)) for p in (ROOT / "templates").rglob("*.sh")),
     *sorted(str(p.relative_to(ROOT)) for p in (ROOT / "generator").rglob("*.*sh")),
+    "single_file/launcher.sh",
     "tests/bare_debian.sh",
     "tests/prerequisites.sh",
     ".ci/run",

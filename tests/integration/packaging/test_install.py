@@ -9,14 +9,8 @@ from pathlib import Path
 import pytest
 
 from harness.paths import ROOT
+from tests.support.dist import build_dist
 from tests.support.release_archives import FINISHED_FOLDERS, change_folder
-
-
-def build_dist(directory: Path, umask: int = -1) -> Path:
-    """Run `make dist` into this folder, with the packages of this environment."""
-    command = ["make", "-o", ".venv/made", "dist", f"BIN={Path(sys.executable).parent}", f"DIST={directory}"]
-    subprocess.run(command, cwd=ROOT, umask=umask, check=True, capture_output=True)
-    return directory
 
 
 @pytest.fixture(scope="module")

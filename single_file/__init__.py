@@ -1,0 +1,1 @@
+"""Builds the executable that needs neither Python nor a network. See docs/guides/install.md."""
