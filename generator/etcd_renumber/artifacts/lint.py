@@ -20,7 +20,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cache
 from importlib import metadata
 from itertools import groupby
@@ -62,6 +62,8 @@ COMMAND = re.compile(r" *(?:(?:if|elif) )?(?:! )?(\w+)(?= |$)")
 TEMPLATE_WORD = rf'"\$(?:[A-Z_]+|@)"|/{BARE}\{{{BARE}\}}(?:{BARE})?'
 LITERAL_ARGUMENTS = re.compile(rf"(?: +{WORD})*(; then)?")
 PHASE_ARGUMENTS = re.compile(rf"(?: +(?:{TEMPLATE_WORD}|{WORD}))*(?:; then| \|\| return)?")
+# A line of which nothing but a placeholder is left: "#", "  x" in an array, or "cluster_worker x"
+BLANKED_LINE = re.compile(r"#|  x|\w+ x")
 # An error of bash -n: bash: line 12: syntax error: unexpected end of file
 BASH_ERROR = re.compile(r"^.*?line (\d+): (.*)", re.MULTILINE)
 
@@ -83,7 +85,7 @@ def lint(files: Mapping[str, str], seen: set[str] | None = None) -> list[Problem
     for path, text in files.items():
         if path.endswith(".sh") and text not in _release_library():
             first_paths.setdefault(text, path)
-    scripts_by_key: dict[str, tuple[str, str]] = {}
+    scripts_by_key: dict[str, tuple[str, str, list[int]]] = {}
     for text, path in first_paths.items():
         if LIBRARY_FILE.fullmatch(path):
             # This is not the library of this release, which `review` reports. ShellCheck cannot judge one part alone.
@@ -91,12 +93,13 @@ def lint(files: Mapping[str, str], seen: set[str] | None = None) -> list[Problem
             continue
         blank, unsafe = blank_values(text, path)
         problems += unsafe
-        scripts_by_key.setdefault(_cache_key(blank), (path, blank))
+        short, line_numbers = _drop_repeated_values(blank)
+        scripts_by_key.setdefault(_cache_key(short), (path, short, line_numbers))
     for key in scripts_by_key.keys() - clean_keys:
-        path, blank = scripts_by_key[key]
+        path, short, line_numbers = scripts_by_key[key]
         findings: list[Problem] = []
         if not _was_clean(key):
-            findings = _check_syntax(blank, path) or _run_shellcheck(blank, path)
+            findings = _check_syntax(short, path, line_numbers) or _run_shellcheck(short, path, line_numbers)
         problems += findings
         if not findings:
             clean_keys.add(key)
@@ -128,6 +131,28 @@ def blank_values(text: str, path: str) -> tuple[str, list[Problem]]:
     if f"\n{LOADS_LIBRARY}\n" in text:
         return _blank_arguments(text, path)
     return _blank_values_block(text, path)
+
+
+def _drop_repeated_values(blank: str) -> tuple[str, list[int]]:
+    """Keep one of each kind among consecutive blanked lines. Also return the original number of each line.
+
+    A script has such lines for each host and step, and ShellCheck needs about 10 kB of memory for each.
+    """
+    kept: dict[int, str] = {}
+    seen: set[str] = set()
+    for number, line in enumerate(blank.split("\n"), start=1):
+        if line not in seen:
+            kept[number] = line
+            seen = seen | {line} if BLANKED_LINE.fullmatch(line) else set()
+    return "\n".join(kept.values()), list(kept)
+
+
+def _place(path: str, line: int, line_numbers: Sequence[int]) -> str:
+    """Return the place that a linted line has in the original script."""
+    if line_numbers:
+        # bash reports an unexpected end of the file after the last line.
+        line = line_numbers[min(line, len(line_numbers)) - 1]
+    return f"{path}:{line}"
 
 
 def _cache_key(blank: str) -> str:
@@ -280,15 +305,15 @@ def shellcheck_path() -> Path | None:
     return None
 
 
-def _check_syntax(text: str, path: str) -> list[Problem]:
+def _check_syntax(text: str, path: str, line_numbers: Sequence[int] = ()) -> list[Problem]:
     errors = _run(["bash", "--norc", "-n"], text).stderr.strip()
-    messages = [(f"{path}:{line}", message) for line, message in BASH_ERROR.findall(errors)]
+    messages = [(_place(path, int(line), line_numbers), message) for line, message in BASH_ERROR.findall(errors)]
     if errors and not messages:
         messages = [(path, errors)]
     return [Problem(f"bash: {message}", place, hint=RENDER_AGAIN, code="bash-syntax") for place, message in messages]
 
 
-def _run_shellcheck(text: str, path: str) -> list[Problem]:
+def _run_shellcheck(text: str, path: str, line_numbers: Sequence[int]) -> list[Problem]:
     if not shellcheck_path():
         return []
     command = [str(shellcheck_path()), "--norc", "--shell=bash", "--severity=style", "--format=json1", "-"]
@@ -298,7 +323,7 @@ def _run_shellcheck(text: str, path: str) -> list[Problem]:
     return [
         Problem(
             f"SC{finding['code']}: {finding['message']}",
-            f"{path}:{finding['line']}:{finding['column']}",
+            f"{_place(path, finding['line'], line_numbers)}:{finding['column']}",
             hint=RENDER_AGAIN,
             code="shellcheck-finding",
         )

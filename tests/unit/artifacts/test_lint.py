@@ -105,6 +105,15 @@ def test_the_same_body_is_linted_once_whatever_the_values_and_the_title(monkeypa
     assert lint({"c.sh": script("c")}, cache) == []
 
 
+def test_the_length_of_an_array_changes_only_the_line_numbers() -> None:
+    short, long = (script(names="(\n" + "  m\n" * count + ")") for count in (1, 500))
+    cache: set[str] = set()
+    assert lint({"a.sh": short, "b.sh": long}, cache) == [] and len(cache) == 1
+    next_line = len(long.splitlines()) + 1
+    assert [p.place for p in lint({"b.sh": long + "echo $1\n"})] == [f"b.sh:{next_line}:6"]
+    assert {p.place for p in lint({"b.sh": long + "fi\n"})} == {f"b.sh:{next_line}"}
+
+
 def test_a_body_with_a_missing_value_is_linted_separately() -> None:
     cache: set[str] = set()
     lint({"a.sh": script()}, cache)
