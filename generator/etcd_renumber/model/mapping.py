@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping as Dict
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -258,7 +258,11 @@ class Mapping(Section):
 
     def is_worker(self, host: str) -> bool:
         """Return whether this host is one of the workers."""
-        return any(worker.name == host for worker in self.workers)
+        return host in self._worker_names
+
+    @cached_property
+    def _worker_names(self) -> frozenset[str]:
+        return frozenset(worker.name for worker in self.workers)
 
     def is_apiserver(self, host: str) -> bool:
         """Return whether this host is one of the API servers of external etcd."""

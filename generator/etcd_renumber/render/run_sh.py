@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Iterator
+from functools import cache
 
 from etcd_renumber.assets import template
 from etcd_renumber.methods import ALL_ORDERS
@@ -141,11 +142,15 @@ def _timed_rows(change: Change) -> Iterator[str]:
 
 def _undo_rows(change: Change, files: dict[str, str]) -> Iterator[str]:
     """Yield a row for each step that has something to undo."""
+
+    @cache
+    def has_undo(folder: str, phase: str) -> bool:
+        return f"\nundo_{phase.replace('-', '_')}() {{" in files[f"{folder}/runbook.sh"]
+
     for line in change.order:
-        runbook = files[f"{change.folder_of(line.host)}/runbook.sh"]
         if line.kind == "address":
             yield f"{line.line} {fill(REVERSE_INSTRUCTIONS[line.action], change, line.host)}"
         elif line.manual:
             yield f"{line.line} {fill(change.step(line).rollback, change, line.host)}"
-        elif f"\nundo_{line.phase.replace('-', '_')}() {{" in runbook:
+        elif has_undo(change.folder_of(line.host), line.phase):
             yield f"{line.line} bash runbook.sh undo {line.phase}"
