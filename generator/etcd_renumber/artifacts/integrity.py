@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcd_renumber.artifacts.files import CHANGE_JSON, SHA256SUMS
+from etcd_renumber.inputs import limits
 from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.problem import Problem, Refused
 
@@ -47,9 +48,13 @@ def verify_checksums(folder: Path) -> list[Problem]:
 
 
 def read_rendered_files(folder: Path) -> tuple[dict[str, str], list[Problem]]:
-    """Return the text of every rendered file by its path in the folder. Links are not followed."""
+    """Return the text of every rendered file by its path in the folder. Links are not followed.
+
+    Raises Refused if the files are too large.
+    """
     files: dict[str, str] = {}
     problems = []
+    size = 0
     for path in sorted(folder.rglob("*")):
         name = path.relative_to(folder).as_posix()
         if name.split("/")[0] in NOT_RENDERED:
@@ -58,6 +63,9 @@ def read_rendered_files(folder: Path) -> tuple[dict[str, str], list[Problem]]:
             hint = "replace it with a regular file; a change folder must not contain links"
             problems.append(folder_error("symbolic-link", "this is a symbolic link", name, hint))
         elif path.is_file():
+            size += path.stat().st_size
+            if size > limits.FOLDER_BYTES:
+                raise limits.too_large(limits.FOLDER_BYTES, str(path), RENDER_AGAIN)
             try:
                 files[name] = path.read_bytes().decode()
             except (OSError, UnicodeDecodeError):

@@ -23,8 +23,9 @@ SEVERITY_STYLES = {"error": "bold red", "warning": "yellow", "note": "cyan"}
 MAX_PROBLEMS_PER_CODE = 20
 # The number of workers that a table of nodes shows.
 MAX_WORKERS_SHOWN = 20
-# Control characters, and the surrogates that represent undecodable bytes. Examples: "\x1b" and "\udcff".
-UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+# Control characters, those that reorder text, and the surrogates that represent undecodable bytes.
+# Examples: "\x1b", "\u202e" and "\udcff".
+UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def print_text(text: str) -> None:

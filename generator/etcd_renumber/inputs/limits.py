@@ -23,6 +23,7 @@ TABLE_COLUMNS = 500
 LINE_CHARACTERS = 10_000
 DOCUMENT_BYTES = 250_000_000  # `kubectl get nodes -o json` prints about 20,000 bytes for each node
 DOCUMENT_VALUES = 10_000_000
+FOLDER_BYTES = 250_000_000  # the change folder for 5,000 workers has about 35,000,000
 ENTRIES = 20_000  # hosts in a table, items in a list, or keys in a mapping
 NETWORKS = 1_000
 DEPTH = 100

@@ -152,13 +152,14 @@ def _connected_nodes(lines: FactLines) -> frozenset[str] | None:
 
 
 def _daemon_sets(lines: FactLines) -> tuple[DaemonSet, ...]:
+    images, arguments, variables = lines.grouped("image", 2), lines.grouped("argument", 2), lines.grouped("variable", 3)
     return tuple(
         DaemonSet(
             name,
             label,
-            tuple(image for owner, image in lines.pairs("image") if owner == name),
-            tuple(argument for owner, argument in lines.pairs("argument") if owner == name),
-            tuple((variable, value) for owner, variable, value in lines.rows("variable", 3) if owner == name),
+            tuple(image for _, image in images[name]),
+            tuple(argument for _, argument in arguments[name]),
+            tuple((variable, value) for _, variable, value in variables[name]),
         )
         for name, label in lines.pairs("daemonset")
         if NAMESPACED_NAME.fullmatch(name)

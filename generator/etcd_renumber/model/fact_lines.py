@@ -25,6 +25,13 @@ class FactLines:
         """Return the first `width` fields of each line of this kind. Shorter lines are skipped."""
         return [fields[:width] for fields in self._by_kind.get(kind, ()) if len(fields) >= width]
 
+    def grouped(self, kind: str, width: int) -> defaultdict[str, list[list[str]]]:
+        """Return these rows by their first field."""
+        groups = defaultdict(list)
+        for row in self.rows(kind, width):
+            groups[row[0]].append(row)
+        return groups
+
     def all_fields(self, kind: str) -> list[list[str]]:
         """Return every field of each line of this kind."""
         return self._by_kind.get(kind, [])
