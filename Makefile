@@ -6,7 +6,7 @@ BIN := $(VENV)/bin
 JOBS ?= 4
 LAB := $(BIN)/python -m etcd_renumber.rehearsal.kubeadm
 
-.PHONY: demo dist single-file lint test test-all test-programs coverage prerequisites chaos real bench cluster cluster-down
+.PHONY: demo dist single-file lint test test-all test-programs test-old-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # The packages must be installed before the environment is created.
 
 demo: $(VENV)/tool
@@ -53,8 +53,12 @@ coverage: test-programs
 prerequisites:
 	@bash tests/prerequisites.sh all $(if $(wildcard $(VENV)/made),$(BIN)/python,$(PYTHON))
 
+# The tests of the scripts, with bash 4.4 and OpenSSL 1.0.2. `make chaos` includes them.
+test-old-programs: $(VENV)/made
+	bash tests/old_programs.sh $(BIN)/pytest --numprocesses $(JOBS) tests/scripts
+
 # Every kill point, and the topologies and variants that make test-all leaves out: some hours on two cores.
-chaos: prerequisites $(VENV)/ansible
+chaos: prerequisites $(VENV)/ansible test-old-programs
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m slow
 
 # Lab clusters of every topology, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.

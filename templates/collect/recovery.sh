@@ -140,7 +140,9 @@ print_if_expired() {
   # Example: notAfter=Jan  2 03:04:05 2030 GMT
   local date_pattern='notAfter=([A-Za-z0-9: ]+)'
 
-  output=$(openssl x509 -noout -enddate -checkend 0 <<<"$certificate" 2>/dev/null) || true
+  # OpenSSL 1.0.2 prints no verdict, and reports it only in its exit status.
+  output=$(openssl x509 -noout -enddate -checkend 0 <<<"$certificate" 2>/dev/null) ||
+    output+=$'\nwill expire'
   if [[ $output == *'will expire'* && $output =~ $date_pattern ]]; then
     print_fact expired "$file" "${BASH_REMATCH[1]}"
   fi

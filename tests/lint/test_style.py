@@ -20,6 +20,7 @@ SHELL = [
     *sorted(str(p.relative_to(ROOT)) for p in (ROOT / "generator").rglob("*.*sh")),
     "single_file/launcher.sh",
     "tests/bare_debian.sh",
+    "tests/old_programs.sh",
     "tests/prerequisites.sh",
     ".ci/run",
 ]

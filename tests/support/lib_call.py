@@ -16,6 +16,7 @@ etcd_member master1 192.168.100.10 {new}
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.100.12
 this_member master1
+STEPS=(1:preflight)
 set_active_members
 STATE={root}/state BACKUP={root}/state/backup VERB={verb} PHASE=prepare
 # The real function searches this machine's /etc.

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import subprocess
 from pathlib import Path
 
+# With `make test-old-programs`, PATH has an old version, which is only for the scripts under test.
+OPENSSL = shutil.which("openssl", path=os.defpath) or "openssl"
 KUBEADM = """basicConstraints = critical, CA:FALSE
 keyUsage = critical, digitalSignature, keyEncipherment
 extendedKeyUsage = serverAuth, clientAuth
@@ -29,7 +33,7 @@ NAMES = "DNS:localhost, DNS:master1, IP:192.168.100.10, IP:127.0.0.1, IP:::1"
 
 
 def openssl(*arguments: str | Path, stdin: str = "") -> str:
-    result = subprocess.run(["openssl", *map(str, arguments)], input=stdin, capture_output=True, text=True, timeout=60)
+    result = subprocess.run([OPENSSL, *map(str, arguments)], input=stdin, capture_output=True, text=True, timeout=60)
     assert result.returncode == 0, result.stderr
     return result.stdout
 

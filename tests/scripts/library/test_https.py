@@ -97,6 +97,8 @@ def test_a_wrong_address_is_rejected_even_if_openssl_needs_the_verify_option(tmp
 
 
 def test_a_strict_crypto_policy_is_reported_and_can_have_an_exception(tmp_path: Path, pki: Pki) -> None:
+    if subprocess.check_output(["openssl", "version"]).startswith(b"OpenSSL 1.0."):
+        pytest.skip("OpenSSL 1.0 has no security levels")
     (tmp_path / "strict.cnf").write_text(STRICT_POLICY)
     (tmp_path / "exception.cnf").write_text(STRICT_POLICY.replace("SECLEVEL=4", "SECLEVEL=2"))
     code = f"""export OPENSSL_CONF={tmp_path}/strict.cnf
