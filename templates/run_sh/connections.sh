@@ -36,7 +36,7 @@ retry_connection() {
   print_for "$host" "No connection: $connection_error [$connection_code]." \
     "$note Retrying for up to $seconds s."
   until "${@:4}"; do
-    if (($(uptime_seconds) >= deadline)); then
+    if (($(uptime_seconds) >= deadline)) || has_rejected_password "$host"; then
       problem "$connection_code" "cannot connect to $host: $connection_error"
       fail_step "$connection_status"
     fi
@@ -78,11 +78,16 @@ connect() {
 
   connection_error='' connection_code=unreachable connection_status=255
   for target in $targets; do
-    if try_target "$host" "$target"; then
+    # More attempts with a rejected password could lock the account.
+    if ! has_rejected_password "$host" && try_target "$host" "$target"; then
       connection_error='' connection_status=255
       return 0
     fi
   done
+  if has_rejected_password "$host"; then
+    connection_error='the password was rejected, or this user may not run bash with sudo'
+    connection_code='password-rejected' connection_status=2
+  fi
   return 1
 }
 
@@ -117,6 +122,10 @@ try_target() {
     fi
     close_socket "$socket"
     output=$(<"$WORK/$host.answer")
+    if should_retry_with_password "$host" "$target" "$output"; then
+      try_target "$host" "$target"
+      return
+    fi
     if [[ $output != *'Host key verification failed'* ]]; then
       error=$output
       break
@@ -237,9 +246,12 @@ add_connection_error() {
     *sudo*)
       connection_code='not-root'
       connection_status=2
-      reason="this user must be allowed to run bash as root without a password: $reason"
+      reason="this user must be allowed to run bash as root: $reason"
       ;;
   esac
+  if [[ -z $password ]] && has_demanded_password "$target"; then
+    reason+=' (type the password in a terminal, or set ETCD_RENUMBER_PASSWORD_FD)'
+  fi
   connection_error+="${connection_error:+; }$target: $reason"
 }
 
@@ -279,17 +291,22 @@ on_host_within() {
 run_over_ssh() {
   local seconds=$1 socket=$2 target=$3 alias=$4
   # shellcheck disable=SC2016 # The host's shell expands this.
-  local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'
+  local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; export LC_ALL=C; exec "$@"'
   local command
-  local -a ssh
+  local -a ssh=(ssh -o BatchMode=yes)
 
+  if gets_password "$target"; then
+    as_root=$(script_that_calls sudo_with_password)
+    # Before OpenSSH 8.4, ssh uses SSH_ASKPASS only if it has no terminal.
+    ssh=(setsid ssh -x -o BatchMode=no -o NumberOfPasswordPrompts=1)
+  fi
   if [[ $target == "$THIS_MACHINE" ]]; then
     # shellcheck disable=SC2016 # Like ssh, this gets the target and the command as arguments.
     ssh=(sh -c 'exec sh -c "$2"' sh)
   elif [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
-    ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
+    ssh+=(-T -o StrictHostKeyChecking=yes)
     # With "LogLevel QUIET" in the user's configuration, ssh would not print why it has failed.
     ssh+=(-o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=5)
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
@@ -302,7 +319,8 @@ run_over_ssh() {
     ssh+=(--)
   fi
   command=$(quote_words sh -c "$as_root" sh bash -c "$(script_for_host)" run.sh "${@:5}")
-  timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" | skip_login_messages
+  with_password "$target" timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" |
+    skip_login_messages
 }
 
 # Prints the script that is sent to a host. Its first argument selects the function.

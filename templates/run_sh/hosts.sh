@@ -77,6 +77,10 @@ for_each_host() {
     fi
   done
   wait_for_jobs
+  if ask_for_password ${hosts[@]+"${hosts[@]}"}; then
+    for_each_host "$@"
+    return
+  fi
 
   failed_hosts='' failed_hosts_code='' failed_hosts_status=0
   for host in ${hosts[@]+"${hosts[@]}"}; do

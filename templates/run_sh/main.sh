@@ -32,12 +32,14 @@ main() {
   parse_options "$@"
   reassign_single_steps
 
+  read_supplied_password
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null
   trap clean_up EXIT
   trap 'on_signal 130' INT
   trap 'on_signal 143' TERM HUP
   create_work_directory
+  create_askpass_program
 
   case $VERB in
     '') list_steps ;;
@@ -75,6 +77,7 @@ clean_up() {
   if [[ -n $WORK ]]; then
     stop_jobs
     close_all_connections
+    remove_askpass_program
     rm -rf "$WORK"
   fi
 }

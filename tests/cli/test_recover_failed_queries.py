@@ -74,7 +74,7 @@ def test_workers_are_found_if_the_api_fails_briefly_after_a_repair(
     restarting = replace(recovered(), is_up=False)
     environment.states = [MovedCluster(), restarting, workers_cut_off("worker1"), recovered()]
 
-    def collect(target: str, with_references: bool = False, is_probe: bool = False) -> Files:
+    def collect(target: str, with_references: bool = False, **_options: object) -> Files:
         files = environment.collect(target, with_references)
         if environment.states[0] is restarting:
             del environment.states[0]

@@ -43,7 +43,7 @@ class FakeEnvironment:
     finish_status: int = 0
     cluster_check: str = "checked\n"
 
-    def collect(self, target: str, with_references: bool = False, is_probe: bool = False) -> Files:
+    def collect(self, target: str, with_references: bool = False, **_options: object) -> Files:
         files = self._files_at(target)
         if not with_references:
             files["host.txt"] = re.sub(rb"(?m)^(reference|(un)?searched)\t.*\n", b"", files["host.txt"])

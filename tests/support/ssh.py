@@ -64,10 +64,10 @@ def key_pair(folder: Path, name: str) -> tuple[str, str]:
     return path.read_text(), path.with_name(f"{name}.pub").read_text()
 
 
-def start_sshd(host: LabHost, keys: Path) -> RunningCommand:
+def start_sshd(host: LabHost, keys: Path, config: str = SSHD) -> RunningCommand:
     """Start the host's sshd, and create the users and files that it needs."""
     host.write_text("/etc/ssh/host_key", key_pair(keys, host.name)[0], 0o600)
-    host.write_text("/etc/ssh/sshd_config", SSHD)
+    host.write_text("/etc/ssh/sshd_config", config)
     users = f"sshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n{ADMIN}:*:1000:1000::/home/{ADMIN}:/bin/bash\n"
     if ADMIN not in host.read_text("/etc/passwd"):
         host.write_text("/etc/passwd", host.read_text("/etc/passwd") + users)

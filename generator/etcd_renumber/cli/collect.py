@@ -11,6 +11,7 @@ from typing import Annotated
 
 import typer
 
+from etcd_renumber.cli.password_prompt import with_password
 from etcd_renumber.cli.terminal import format_count, print_problems, print_text, show_status
 from etcd_renumber.inputs.collect import Files, collect_script_text, fetch, hosts_of, passwords_in, write
 from etcd_renumber.inputs.collected_mapping import Destination, complete_draft, is_host_address, open_draft
@@ -112,7 +113,7 @@ def _refresh_facts(mapping: Path) -> None:
     """Collect the facts of the hosts in an existing mapping."""
     hosts = hosts_of(mapping)
     with show_status(COLLECT_STATUS):
-        files_by_host, problems = fetch(hosts.targets, hosts.members, hosts.workers)
+        files_by_host, problems = with_password(lambda: fetch(hosts.targets, hosts.members, hosts.workers))
     _store_facts(hosts.facts, files_by_host, hosts.workers)
     problems = problems + passwords_in(files_by_host, hosts.facts)
     _print_outcome(problems, f"etcd-renumber plan {mapping}")
@@ -124,7 +125,7 @@ def _create_mapping(folder: Path, targets: list[str], destination: Destination |
         hint = f"to collect its facts again, run `etcd-renumber collect {folder}`. For a new mapping, remove it first"
         raise Refused(Problem("this file already exists", str(folder / FILE), hint=hint, code="file-exists"))
     with show_status(COLLECT_STATUS):
-        cluster, problems, discovered_host_problems = discover(targets)
+        cluster, problems, discovered_host_problems = with_password(lambda: discover(targets))
     if not cluster.members:
         print_problems(problems)
         raise typer.Exit(1)

@@ -13,6 +13,7 @@ from itertools import chain
 
 import typer
 
+from etcd_renumber.cli.password_prompt import with_password
 from etcd_renumber.cli.recover_messages import (
     format_findings,
     format_impact,
@@ -101,7 +102,7 @@ class NodeRepair:
         """Collect the facts, and ask the user for the nodes that are not found. Raises Refused."""
         while True:
             with show_status("collecting facts"):
-                survey, ssh_problems = self._collect_facts()
+                survey, ssh_problems = with_password(self._collect_facts)
             # Without this check, a typing error in --host would make the command work on this machine's cluster.
             reached = {host.target for host in survey.hosts} & set(self.targets)
             if is_first and ssh_problems and reached <= {THIS_MACHINE}:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
 
 import typer
 
+from etcd_renumber.cli.password_prompt import with_password
 from etcd_renumber.cli.terminal import print_text
+from etcd_renumber.inputs.collect import THIS_MACHINE, TIMEOUT_SECONDS, run_at_new_address
 from etcd_renumber.inputs.discovery import as_same_user
 from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.fact_lines import address_or_none
@@ -104,14 +105,11 @@ def has_terminal() -> bool:
 
 
 def authenticate_sudo() -> None:
-    """Let sudo ask for the password now, because the steps cannot. Raises Refused without root access."""
+    """Ask for the password if sudo needs one on this machine. Raises Refused without root access."""
     if os.geteuid() == 0:
         return
     hint = "run this command as root, or as a user who may use sudo. For another machine, add --host"
-    command = ["sudo", "true"] if has_terminal() else ["sudo", "-n", "true"]
     try:
-        status = subprocess.run(command, check=False).returncode
-    except OSError as error:
-        raise Refused(Problem(f"cannot run sudo: {error.strerror}", hint=hint, code="not-root")) from None
-    if status:
-        raise Refused(Problem(f"sudo exited with status {status} on this machine", hint=hint, code="not-root"))
+        with_password(lambda: run_at_new_address(THIS_MACHINE, "", TIMEOUT_SECONDS))
+    except Refused as refused:
+        raise Refused(Problem(refused.problems[0].fact, hint=hint, code="not-root")) from None

@@ -22,6 +22,7 @@ from etcd_renumber.cli.terminal import (
 )
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.inputs.collect import THIS_MACHINE
+from etcd_renumber.inputs.password import supply_password
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery.folders import Recovery, read_recovery
@@ -139,4 +140,5 @@ def _run_steps(recovery: Recovery, survey: RecoverySurvey, first: int, last: int
     """Run the steps from `first` to `last`, and return the exit status of run.sh."""
     sys.stdout.flush()
     options = ["--yes", "--from", str(first), "--to", str(last), "--wait", str(WAIT_SECONDS), *extra_options]
-    return subprocess.run([*run_sh_command(recovery, survey), *options], check=False).returncode
+    with supply_password() as password_pipe:
+        return subprocess.run([*run_sh_command(recovery, survey), *options], check=False, **password_pipe).returncode

@@ -6,15 +6,13 @@ collect.sh runs on each host and sends a tar archive. Only the expected files ar
 from __future__ import annotations
 
 import io
-import os
 import re
-import shlex
 import subprocess
 import tarfile
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from statistics import mode
 
@@ -23,6 +21,8 @@ from etcd_renumber.inputs import limits
 from etcd_renumber.inputs.facts import HOST_FILE, has_private_key
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
 from etcd_renumber.inputs.mapping import read_plain_mapping
+from etcd_renumber.inputs.root_shell import THIS_MACHINE as THIS_MACHINE
+from etcd_renumber.inputs.root_shell import Result, demands_password, run_as_root
 from etcd_renumber.manifests.etcd import environment_flags_of, flags_of_variables, is_etcd, parse_flags, program_flags
 from etcd_renumber.manifests.pod_schema import is_pod
 from etcd_renumber.manifests.secrets import secret_names
@@ -40,13 +40,7 @@ from etcd_renumber.plugins.registry import PLUGIN_DEVICES, PLUGIN_RANGE_QUERIES,
 
 SCRIPT = "collect.sh"
 CA = "pki/etcd/ca.crt"
-# With "LogLevel QUIET" in the user's configuration, ssh would not report a rejected host key.
-SSH = ("ssh", "-T", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes", "-oLogLevel=ERROR")
-CONNECT_TIMEOUT = "-oConnectTimeout=10"
 PROBE_OPTIONS = ("-oConnectTimeout=2",)
-# In place of an SSH target. No target has this form.
-THIS_MACHINE = "(this machine)"
-AS_ROOT = '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s "$SSH_CONNECTION"'
 # Separates the output of login scripts from the archive.
 OUTPUT_MARKER = "-- collect.sh --"
 # For one host. The timeouts of its queries to the API add up to 120 s.
@@ -62,6 +56,7 @@ SSH_HINT = (
     "test the connection with `ssh {} sudo -n true`. If the host cannot be reached over SSH, `etcd-renumber collect "
     "--script` prints a script to run on it"
 )
+PASSWORD_HINT = "run this command in a terminal to type a password, or set ETCD_RENUMBER_PASSWORD_FD"
 REPLACED_KEY_HINT = "cloud-init replaces the keys of a new instance, such as after a change of the address in Proxmox"
 UNKNOWN_KEY_HINT = (
     "collect never accepts a host key. Connect to each of these hosts once with ssh, and accept the fingerprint only "
@@ -227,32 +222,48 @@ def about_of(files: Files) -> HostFacts:
 def _collect_known_host(name: str, target: str, known_as: str) -> Files:
     """Return the files of a host. Its key must be known for `where` or for the target `known_as`. Raises Refused."""
     seconds = TIMEOUT_SECONDS + SEARCH_SECONDS
-    result = _run_script(name, target, [], collect_script_text(), seconds)
+    result = _run_with_key_options(name, target, [], collect_script_text(), seconds)
     if target != known_as and _has_rejected_key(result) and SSH_TARGET.fullmatch(known_as):
-        result = _run_script(name, target, key_alias(known_as), collect_script_text(), seconds)
+        result = _run_with_key_options(name, target, key_alias(known_as), collect_script_text(), seconds)
     return unpack_archive(_archive(result, name, target), name, target)
 
 
-def collect_at_new_address(target: str, with_references: bool = False, is_probe: bool = False) -> Files:
+def collect_at_new_address(
+    target: str, with_references: bool = False, is_probe: bool = False, guessed_for: Sequence[str] | None = None
+) -> Files:
     """Return the files of a host whose key is known under any name, or of THIS_MACHINE. Raises Refused.
 
     A probe gives up sooner, because no host is expected at that address.
     """
     arguments = "" if with_references else 'set -- "${1-}" --no-references\n'
     seconds = TIMEOUT_SECONDS + (SEARCH_SECONDS if with_references else 0)
-    archive = run_at_new_address(target, arguments + collect_script_text(), seconds, PROBE_OPTIONS if is_probe else ())
+    options = PROBE_OPTIONS if is_probe else ()
+    archive = run_at_new_address(target, arguments + collect_script_text(), seconds, options, guessed_for)
     return unpack_archive(archive, _name_of(target), target)
 
 
-def run_at_new_address(target: str, script: str, seconds: int, options: Sequence[str] = ()) -> bytes:
-    """Run a script as root on such a host, and return its output. Raises Refused."""
+def run_at_new_address(
+    target: str, script: str, seconds: int, options: Sequence[str] = (), guessed_for: Sequence[str] | None = None
+) -> bytes:
+    """Run a script as root on such a host, and return its output. Raises Refused.
+
+    Any machine can be at a guessed address. It gets the password only if its key is known for one of `guessed_for`.
+    """
     name = _name_of(target)
-    result = _run_script(name, target, options, script, seconds)
+    try_login = partial(run_at_new_address, target, "", seconds, options) if guessed_for is None else None
+    result = _run_script(name, target, options, script, seconds, try_login)
     if _has_rejected_key(result):
         with any_known_key(target) as key_options:
-            retry = _run_script(name, target, [*options, *key_options], script, seconds)
+            retry = _run_script(name, target, [*options, *key_options], script, seconds, try_login)
         # The first error shows whether the key is unknown or has changed.
         result = result if _has_rejected_key(retry) else retry
+    if guessed_for and demands_password(result):
+        for known_as in guessed_for:
+            # An existing connection would be used without a check of the key.
+            key_options = ["-oControlPath=none", *key_alias(known_as)]
+            result = _run_with_key_options(name, target, [*options, *key_options], script, seconds)
+            if not _has_rejected_key(result):
+                break
     return _archive(result, name, target)
 
 
@@ -260,34 +271,33 @@ def _name_of(target: str) -> str:
     return "this machine" if target == THIS_MACHINE else target
 
 
+def _run_with_key_options(name: str, target: str, options: Sequence[str], script: str, seconds: int) -> Result:
+    """Run a script on a host that may get the password if these options of ssh accept its key."""
+    try_login = partial(_run_with_key_options, name, target, options, "", seconds)
+    return _run_script(name, target, options, script, seconds, try_login)
+
+
 def _run_script(
-    name: str, target: str, options: Sequence[str], script: str, seconds: int
-) -> subprocess.CompletedProcess[bytes]:
-    if target == THIS_MACHINE:
-        command = ["sh", "-c", AS_ROOT]
-    elif SSH_TARGET.fullmatch(target):
-        custom_ssh = shlex.split(os.environ.get("ETCD_RENUMBER_SSH", ""))
-        # ssh uses the first value of each option.
-        command = [*(custom_ssh or [*SSH, *options, CONNECT_TIMEOUT]), target, f"sh -c {shlex.quote(AS_ROOT)}"]
-    else:
+    name: str, target: str, options: Sequence[str], script: str, seconds: int, try_login: Callable[[], object] | None
+) -> Result:
+    if target != THIS_MACHINE and not SSH_TARGET.fullmatch(target):
         fact = f"{target!r} is not a valid SSH target"
         raise Refused(Problem(fact, key=name, hint="write [USER@]HOST", code="invalid-ssh-target"))
-    stdin = f"echo '{OUTPUT_MARKER}'\n{script}".encode()
     try:
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=seconds, check=False)
+        return run_as_root(target, options, f"echo '{OUTPUT_MARKER}'\n{script}".encode(), seconds, try_login)
     except subprocess.TimeoutExpired:
         fact = f"timed out after {seconds} s waiting for {name}"
         raise Refused(Problem(fact, target, name, SSH_HINT.format(target), code="ssh-timeout")) from None
     except OSError as error:
-        fact = f"cannot run {command[0]}: {error.strerror}"
+        fact = f"cannot run {error.filename}: {error.strerror}"
         raise Refused(Problem(fact, target, name, code="ssh-not-runnable")) from None
 
 
-def _has_rejected_key(result: subprocess.CompletedProcess[bytes]) -> bool:
+def _has_rejected_key(result: Result) -> bool:
     return result.returncode != 0 and b"Host key verification failed" in result.stderr
 
 
-def _archive(result: subprocess.CompletedProcess[bytes], name: str, target: str) -> bytes:
+def _archive(result: Result, name: str, target: str) -> bytes:
     """Return the archive in the script's output. Raises Refused if ssh or the script has failed."""
     if _has_rejected_key(result):
         raise Refused(_host_key_problem(name, target, has_changed=b"IDENTIFICATION HAS CHANGED" in result.stderr))
@@ -300,7 +310,8 @@ def _archive(result: subprocess.CompletedProcess[bytes], name: str, target: str)
         # collect.sh puts its name before its own errors. In that case SSH and sudo have worked.
         if reason.startswith(SCRIPT) or target == THIS_MACHINE:
             raise Refused(Problem(fact, target, name, code="collect-script-failed"))
-        raise Refused(Problem(fact, target, name, SSH_HINT.format(target), code="ssh-failed"))
+        hint = PASSWORD_HINT if demands_password(result) else SSH_HINT.format(target)
+        raise Refused(Problem(fact, target, name, hint, code="ssh-failed"))
     return result.stdout.split(f"{OUTPUT_MARKER}\n".encode(), 1)[-1]
 
 

@@ -44,7 +44,7 @@ def survey_cluster(targets: Sequence[str], chosen: Iterable[Address] = ()) -> tu
 def find_hosts_at(survey: RecoverySurvey, addresses: Iterable[Address], is_probe: bool) -> list[SurveyedHost]:
     """Return the nodes of this cluster that answer at these addresses."""
     with ThreadPoolExecutor(CONNECTIONS) as pool:
-        futures = [pool.submit(_collect_node_at, survey, address, is_probe) for address in addresses]
+        futures = [pool.submit(_collect_node_at, survey, address, [address], is_probe) for address in addresses]
     return [host for future in futures if (host := future.result())]
 
 
@@ -138,7 +138,7 @@ def _find_first_member(survey: RecoverySurvey, unreached: Sequence[Problem]) -> 
     listed = dict.fromkeys(address for host in survey.control_plane for address in host.remote_etcd_addresses)
     for address in listed:
         for location in filter(None, (same_host_part(survey, address), address)):
-            if (host := _collect_node_at(survey, location)) and host.is_member:
+            if (host := _collect_node_at(survey, location, [address])) and host.is_member:
                 return host
     message = f"etcd does not run on {survey.control_plane[0].name}, and none of its members was found"
     hint = "add --host USER@NEW-ADDRESS for each host of etcd"
@@ -154,17 +154,24 @@ def _find_missing_nodes(survey: RecoverySurvey, nodes: Sequence[MissingNode]) ->
 
 def _find_missing_node(survey: RecoverySurvey, node: MissingNode) -> SurveyedHost | None:
     for location in _likely_locations(survey, node):
-        host = _collect_node_at(survey, location)
+        host = _collect_node_at(survey, location, [node.address, node.name] if node.address else [node.name])
         if host and node.name in (host.name, host.about.node_name):
             return host
     return None
 
 
-def _collect_node_at(survey: RecoverySurvey, location: Address | str, is_probe: bool = False) -> SurveyedHost | None:
-    """Return the host at this address or name, if it is a supported node of this cluster."""
+def _collect_node_at(
+    survey: RecoverySurvey, location: Address | str, known_as: Sequence[Address | str], is_probe: bool = False
+) -> SurveyedHost | None:
+    """Return the host at this address or name, if it is a supported node of this cluster.
+
+    `known_as` has the former address or the name of the node that is expected there.
+    """
     target = as_same_user(survey.login, location)
     try:
-        host = SurveyedHost(target, collect_at_new_address(target, is_probe=is_probe))
+        host = SurveyedHost(
+            target, collect_at_new_address(target, is_probe=is_probe, guessed_for=[*map(str, known_as)])
+        )
     except Refused:
         return None
     return host if host.belongs_to(survey.control_plane[0]) and not any(_check_support(host)) else None

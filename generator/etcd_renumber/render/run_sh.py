@@ -21,7 +21,8 @@ from etcd_renumber.render.step_text import fill
 # The files of templates/run_sh/, in the order in which they appear in the script.
 PARTS = (
     *("main", "plan", "stages", "batches", "phases", "timers", "manual_steps", "addresses", "cutover"),
-    *("restore", "undo", "folder", "hosts", "jobs", "connections", "remote", "timing", "progress", "ending", "output"),
+    *("restore", "undo", "folder", "hosts", "jobs", "connections", "password", "password_helpers", "remote"),
+    *("timing", "progress", "ending", "output"),
 )
 ADDRESS_INSTRUCTIONS = {"add": "add {new}", "remove": "remove {old}", "replace": "replace {old} with {new}"}
 REVERSE_INSTRUCTIONS = {

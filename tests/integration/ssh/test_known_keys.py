@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.inputs.collect import SSH
 from etcd_renumber.inputs.known_keys import any_known_key, key_alias
+from etcd_renumber.inputs.root_shell import SSH
 from tests.support.ssh import key_pair
 
 OLD, NEW = "192.0.2.1", "198.51.100.1"
