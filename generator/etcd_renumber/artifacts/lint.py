@@ -333,7 +333,8 @@ def _run_shellcheck(text: str, path: str, line_numbers: Sequence[int]) -> list[P
 
 def _run(command: list[str], text: str) -> subprocess.CompletedProcess[str]:
     # BASH_ENV and SHELLCHECK_OPTS would change the result, so the user's environment is not passed on.
-    env = {"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C.UTF-8"}
+    # glibc 2.17 has no C.UTF-8, and bash's warning about that would count as a syntax error.
+    env = {"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C"}
     try:
         return subprocess.run(command, input=text, capture_output=True, encoding="utf-8", env=env, check=False)
     except OSError as error:

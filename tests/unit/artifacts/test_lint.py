@@ -267,3 +267,10 @@ def test_without_the_pinned_shellcheck_syntax_and_values_are_still_checked(monke
         assert codes(unquoted) == []
     assert linting.note_missing_shellcheck() == []
     assert codes(unquoted) == ["shellcheck-finding"], "the weaker result was cached"
+
+
+def test_a_machine_without_a_utf_8_locale_can_lint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "bash").write_text('#!/bin/sh\n[ "$LC_ALL" = C ] || echo "bash: warning: setlocale" >&2\n')
+    (tmp_path / "bash").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    assert codes("#!/usr/bin/env bash\necho é $1\n") == ["shellcheck-finding"]
