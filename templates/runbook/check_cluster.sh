@@ -1,20 +1,7 @@
-#!/usr/bin/env bash
+# shellcheck shell=bash
 # The checks of verify-cluster, for a cluster in which "recover" has found nothing to repair.
 # That command sends this script to a control plane node, with a call of check_cluster at its end.
 # It leaves nothing on the host.
-set -o errexit -o nounset -o pipefail
-export LC_ALL=C
-
-# Unpacks lib/ from standard input, which is a tar archive in base64.
-enter_temporary_folder() {
-  local folder
-
-  folder=$(mktemp -d)
-  # shellcheck disable=SC2064 # The local variable no longer exists when the trap runs.
-  trap "rm -rf $(printf %q "$folder")" EXIT
-  cd "$folder"
-  base64 -d | tar --no-same-owner -xmf -
-}
 
 # check_cluster MEMBER ADDRESS API_PORT API_CA [LEFT_OUT_NODE...]
 # Prints lines of "fault ID TEXT" and "unavailable ID TEXT", and then "checked".

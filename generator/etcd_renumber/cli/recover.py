@@ -10,6 +10,7 @@ from typing import Annotated
 
 import typer
 
+from etcd_renumber.cli.recover_certificates import CertificateRenewal
 from etcd_renumber.cli.recover_nodes import NodeRepair
 from etcd_renumber.cli.recover_questions import Questions, authenticate_sudo
 from etcd_renumber.cli.recover_session import (
@@ -46,6 +47,10 @@ def recover_command(
     verbose: Annotated[bool, typer.Option("--verbose", help="Print the hosts' output. It is always logged.")] = False,
     render_only: Annotated[
         bool, typer.Option("--render-only", help="Write the change folder, and change nothing.")
+    ] = False,
+    renew_certificates: Annotated[
+        bool,
+        typer.Option("--renew-certificates", help="Renew expired certificates without asking. --yes does not do this."),
     ] = False,
     addresses: Annotated[
         list[str] | None,
@@ -101,7 +106,8 @@ def recover_command(
     questions = Questions(assume_yes, [_parse_address(text, "--address") for text in addresses or ()])
     new_api_address = _parse_address(api_address, "--api-address") if api_address else None
     session = Session(questions, out, render_only, overrides, verbose=verbose)
-    NodeRepair(session, Verdict(session, stated), targets, new_api_address, without or []).run()
+    renewal = CertificateRenewal(session, renew_certificates or None)
+    NodeRepair(session, Verdict(session, stated), renewal, targets, new_api_address, without or []).run()
 
 
 def _parse_address(text: str, option: str) -> Address:

@@ -14,6 +14,7 @@ from itertools import chain
 import typer
 
 from etcd_renumber.cli.password_prompt import with_password
+from etcd_renumber.cli.recover_certificates import CertificateRenewal
 from etcd_renumber.cli.recover_messages import (
     format_findings,
     format_impact,
@@ -38,6 +39,7 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import failed_queries, kubeconfig, obstacles
 from etcd_renumber.recovery.addresses import possible_former_addresses
+from etcd_renumber.recovery.cluster_check import check_cluster
 from etcd_renumber.recovery.diagnosis import Diagnosis, diagnose
 from etcd_renumber.recovery.folders import Recovery, write_input
 from etcd_renumber.recovery.hosts import MissingNode, RecoverySurvey
@@ -53,6 +55,8 @@ from etcd_renumber.recovery.unfinished import (
 MAX_RECOVERIES = 3
 # After a repair, the API can fail briefly, for example while the VIP moves. These are the pauses between surveys.
 SURVEY_PAUSE_SECONDS = (2, 4, 8, 16, 30)
+# The pauses while the control plane and the kubelets start with renewed certificates.
+RENEWAL_PAUSE_SECONDS = (5, 10, 10, 15, 20, 30, 30)
 
 
 @dataclass
@@ -61,6 +65,7 @@ class NodeRepair:
 
     session: Session
     verdict: Verdict
+    renewal: CertificateRenewal
     targets: list[str]
     api_address: Address | None
     # The values of --without.
@@ -75,7 +80,7 @@ class NodeRepair:
             self._resume(unfinished, survey)
             survey = self._survey()
         for recovery_count in range(MAX_RECOVERIES + 1):
-            diagnosis = diagnose(survey, self.session.questions.choose_addresses(survey), self.api_address)
+            survey, diagnosis = self._diagnose(survey)
             if not diagnosis.has_former_addresses:
                 break
             self.session.warn([*self.session.unfinished_errors, *failed_queries.find_failed_queries(survey)])
@@ -98,6 +103,27 @@ class NodeRepair:
         self._check_nodes(survey)
         self.verdict.conclude(survey, diagnosis)
 
+    def _diagnose(self, survey: RecoverySurvey) -> tuple[RecoverySurvey, Diagnosis]:
+        """Find the former addresses. If certificates were the only fault, wait until the nodes have started."""
+        pauses = list(RENEWAL_PAUSE_SECONDS) if self.renewal.tried_hosts else []
+        while True:
+            diagnosis = diagnose(survey, self.session.questions.choose_addresses(survey), self.api_address)
+            if diagnosis.has_former_addresses or not pauses or not self._may_be_starting(survey, diagnosis):
+                return survey, diagnosis
+            with show_status("waiting for the nodes to start"):
+                time.sleep(pauses.pop(0))
+            survey = self._survey()
+
+    def _may_be_starting(self, survey: RecoverySurvey, diagnosis: Diagnosis) -> bool:
+        """Return whether the API, a Node or the pod network does not work. A recovery waits for the last itself."""
+        faults = obstacles.find_other_faults(survey)
+        if survey.api.nodes is None or any(fault.code in obstacles.TRANSIENT_CODES for fault in faults):
+            return True
+        if self.session.applied:
+            return False
+        problems = check_cluster(survey, diagnosis.nodes[0], self.session.overrides)
+        return any(problem.severity == "error" for problem in problems)
+
     def _survey(self, is_first: bool = False) -> RecoverySurvey:
         """Collect the facts, and ask the user for the nodes that are not found. Raises Refused."""
         while True:
@@ -109,6 +135,8 @@ class NodeRepair:
                 raise Refused(*ssh_problems)
             is_first = False
             self.session.warn(ssh_problems)
+            if self.renewal.offer(survey):
+                continue
             survey = self._exclude_blocked_workers(survey)
             survey = replace(survey, deferred=frozenset(old for each in self.session.applied for old in each.api_moves))
             # Without the Leases, every node seems to be cut off, and every address of the API seems to be dead.
@@ -122,8 +150,11 @@ class NodeRepair:
 
     def _collect_facts(self) -> tuple[RecoverySurvey, list[Problem]]:
         """Survey the cluster. After a repair, try again while a query to the API or to etcd fails."""
-        for pause in SURVEY_PAUSE_SECONDS if self.session.applied else ():
+        for pause in SURVEY_PAUSE_SECONDS if self.session.applied or self.renewal.tried_hosts else ():
             survey, ssh_problems = survey_cluster(self.targets, self.session.questions.chosen_addresses)
+            # A renewal alone does not bring back an API whose address has changed.
+            if survey.api.nodes is None and not self.session.applied:
+                return survey, ssh_problems
             if survey.api.nodes is not None and not failed_queries.unanswered_cluster_queries(survey):
                 return survey, ssh_problems
             time.sleep(pause)

@@ -41,6 +41,14 @@ class Questions:
             "Writes of all users pass them unchecked until the recovery restores them."
         )
 
+    def consents_to_renew_certificates(self) -> bool:
+        """Return whether the user agrees at the terminal. --yes is not that consent."""
+        return self._can_ask and typer.confirm(
+            "A renewal keeps the keys, saves the old files, and restarts kubelet and the\n"
+            "programs that use the certificates. It also covers nodes that are found later.\n"
+            "Renew the certificates for one year?"
+        )
+
     def choose_addresses(self, survey: RecoverySurvey) -> dict[str, Address]:
         """Return the address that each node will use. Raises Refused with every node for which that is unclear."""
         survey = replace(survey, chosen=frozenset(self.chosen_addresses))

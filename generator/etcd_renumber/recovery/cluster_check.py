@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import io
-import shlex
-import tarfile
 from collections.abc import Iterator, Sequence
 
 from etcd_renumber.assets import template
@@ -15,8 +11,8 @@ from etcd_renumber.phases.recovery import VERIFY_CLUSTER
 from etcd_renumber.planning.host_layout import secure_port_of
 from etcd_renumber.recovery.diagnosis import NodeFinding
 from etcd_renumber.recovery.hosts import RecoverySurvey
+from etcd_renumber.recovery.library_script import library_script
 from etcd_renumber.recovery.overrides import Overrides
-from etcd_renumber.render.library import library_files
 
 TIMEOUT_SECONDS = 600
 
@@ -53,19 +49,7 @@ def check_cluster(survey: RecoverySurvey, member: NodeFinding, overrides: Overri
 
 def script_text(arguments: Sequence[str]) -> str:
     """Return a script that contains the library, and calls `check_cluster` with these arguments."""
-    archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode="w") as tar:
-        for name, text in library_files().items():
-            entry = tarfile.TarInfo(name)
-            entry.size = len(text.encode())
-            tar.addfile(entry, io.BytesIO(text.encode()))
-    lines = (
-        template("runbook/check_cluster.sh"),
-        f"enter_temporary_folder <<'END.'\n{base64.encodebytes(archive.getvalue()).decode()}END.",
-        "source lib/all.sh </dev/null",
-        f"check_cluster {shlex.join(arguments)} </dev/null\n",
-    )
-    return "\n".join(lines)
+    return library_script(["check_cluster", *arguments], template("runbook/check_cluster.sh"))
 
 
 def _not_checked(reason: str) -> Problem:

@@ -16,6 +16,9 @@ import yaml
 from etcd_renumber.model.addresses import Address, renumber, url_of
 from etcd_renumber.model.checksums import fingerprint
 
+# Example: client-certificate-data: LS0t
+CLIENT_CERTIFICATE = re.compile(r"""(client-certificate-data"?: *["']?)([A-Za-z0-9+/=]+)""")
+
 
 def own_kubeconfig() -> Path:
     """Return the path of ~/.kube/config. Under sudo, it is that of the user who ran sudo."""
@@ -48,6 +51,13 @@ def renumber_servers(path: Path, cluster_ca: str, moves: Mapping[Address, Addres
     for start, end in sorted(spans, reverse=True):
         text = text[:start] + renumber(text[start:end], moves) + text[end:]
     return text if spans else None
+
+
+def replace_certificates(path: Path, replacements: Mapping[str, str]) -> str | None:
+    """Return the file's text with the renewed client certificates, or None if it has none of the old ones."""
+    text = path.read_bytes().decode("utf-8") if path.exists() else ""
+    renewed = CLIENT_CERTIFICATE.sub(lambda match: match[1] + replacements.get(match[2], match[2]), text)
+    return renewed if renewed != text else None
 
 
 def replace_with_backup(path: Path, text: str, suffix: str) -> Path:
