@@ -117,6 +117,7 @@ class Apiserver(Section):
 class Contacts(TypedDict, total=False):
     """Free text for the head of RUNBOOK.md."""
 
+    operator: Annotated[FreeText, Field(description="Who runs the steps, with a phone number.")]
     decides: Annotated[FreeText, Field(description="Who decides on a rollback, with a phone number.")]
     on_call: Annotated[FreeText, Field(description="Who is on call, with a phone number.")]
 
@@ -176,6 +177,7 @@ class Mapping(Section):
         "wide: certificates keep the old addresses after the change.\nnarrow: a final phase removes them.", "wide"
     )
     contacts: Contacts = key("The people whom RUNBOOK.md names.", default_factory=dict, hash=False)
+    reason: FreeText = key("Why the change is needed. Free text for RUNBOOK.md.", "", kw_only=True)
     window: FreeText = key("When the change takes place. Free text for RUNBOOK.md.", "")
     notes: FreeText = key("What else the reviewers need to know. Free text for RUNBOOK.md.", "")
     control_plane: tuple[ControlPlaneNode, ...] = key(
@@ -255,6 +257,15 @@ class Mapping(Section):
     def name_server_moves(self) -> dict[Address, Address]:
         """Return the new name server for each old one."""
         return {server.old: server.new for network in self.networks for server in network.name_servers}
+
+    def request_texts(self) -> dict[str, str]:
+        """Return the requester's text for the first sheet of RUNBOOK.md, by key. It is empty if the key is missing."""
+        contacts = {f"contacts.{role}": str(self.contacts.get(role, "")) for role in Contacts.__annotations__}
+        return {"reason": self.reason, "window": self.window, "notes": self.notes, **contacts}
+
+    def missing_request_keys(self) -> list[str]:
+        """Return the keys without which RUNBOOK.md is a draft. A recovery is an emergency, and needs none."""
+        return [] if self.recovers else [name for name, text in self.request_texts().items() if not text]
 
     def is_worker(self, host: str) -> bool:
         """Return whether this host is one of the workers."""

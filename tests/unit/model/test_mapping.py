@@ -44,9 +44,10 @@ batch_size: 5
 tools: /opt/etcd
 address_command: /opt/change --site a
 endpoint: m1
+reason: a new data centre
 window: Saturday
 notes: none
-contacts: {decides: Ann, on_call: Ben}
+contacts: {operator: Cem, decides: Ann, on_call: Ben}
 networks:
   - {old: 10.2.0.0/24, new: 10.3.0.0/24, gateway: 10.3.0.1}
 api_address: {old: 10.2.0.5, new: 10.3.0.5}
@@ -89,7 +90,7 @@ def with_value(path: str, value: Any) -> str:
 
 
 PATHS = [path for path, _, _ in scalars(yaml.safe_load(LARGE))]
-SINGLE_LINES = [path for path in PATHS if not path.startswith(("window", "notes", "contacts"))]
+SINGLE_LINES = [path for path in PATHS if not path.startswith(("reason", "window", "notes", "contacts"))]
 
 
 def test_every_key_survives_change_json(tmp_path: Path) -> None:
