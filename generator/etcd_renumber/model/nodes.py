@@ -91,6 +91,7 @@ class Addons:
     node_port_addresses: tuple[str, ...] = ()  # kube-proxy's setting: subnets, or "primary"
     other_node_addresses: tuple[Address, ...] = ()  # InternalIPs of Nodes that are not in the mapping
     server_tls_bootstrap: bool = False  # kubelets request their serving certificates from the API
+    oldest_kubelet: int | None = None  # its minor version, if those of all nodes are known
     external_endpoint: bool = False  # a load balancer or DNS name that no file on a node configures
     vip_managers: tuple[EndpointKind, ...] = ()  # also those whose VIP stays
     vip_daemon_set: str = ""  # "NAMESPACE/NAME", if it announces the VIP that moves

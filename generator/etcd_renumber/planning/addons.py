@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 from typing import Literal
 
@@ -19,6 +20,8 @@ from etcd_renumber.plugins.record import NetworkPlugin
 from etcd_renumber.plugins.registry import NO_PLUGIN, PLUGINS, PLUGINS_BY_LABEL, UNKNOWN
 
 KUBE_PROXY = "k8s-app=kube-proxy"
+# Example: 1.34.3
+KUBELET_VERSION = re.compile(r"1\.([0-9]{1,3})\.")
 
 ProxyMode = Literal["", "iptables", "ipvs", "nftables"]
 PROXY_MODES: dict[str, ProxyMode] = {"ipvs": "ipvs", "nftables": "nftables"}
@@ -48,6 +51,7 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
         node_port_addresses=api.kube_proxy.node_port_addresses if api.kube_proxy else (),
         other_node_addresses=_other_node_addresses(cluster.mapping, api) if limits_node_ports else (),
         server_tls_bootstrap=any(about.server_tls_bootstrap for about in hosts),
+        oldest_kubelet=_oldest_kubelet(hosts),
         external_endpoint=_has_external_endpoint(cluster.mapping, hosts, api),
         vip_managers=vip_managers_of(hosts, api),
         vip_daemon_set=moving_daemon_set(cluster.mapping, api),
@@ -70,6 +74,11 @@ def _plugin_by_cni(cni_types: Collection[str]) -> NetworkPlugin:
         if plugin.recognised_by_cni and any(cni_type in cni_types for cni_type in plugin.labels.values()):
             return plugin
     return UNKNOWN if cni_types else NO_PLUGIN
+
+
+def _oldest_kubelet(hosts: Collection[HostFacts]) -> int | None:
+    minors = [int(version[1]) for about in hosts if (version := KUBELET_VERSION.match(about.kubelet))]
+    return min(minors, default=None) if len(minors) == len(hosts) else None
 
 
 def _proxy_mode(api: ClusterFacts, proxy: DaemonSet | None) -> ProxyMode:
