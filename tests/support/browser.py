@@ -51,19 +51,30 @@ class Layout:
 
 def measure_layout(page: Path, scratch: Path, width: int, dark: bool = False) -> tuple[Layout, list[str]]:
     """Return the layout of a page and the lines of the browser's console. The test fails without chromium."""
-    browser = shutil.which("chromium")
-    if not browser:
-        pytest.fail("chromium is not on this machine: on Debian, apt-get install chromium", pytrace=False)
     frame = scratch / f"frame-{width}-{dark}.html"
     frame.write_text(FRAME.format(width=width, page=escape(page.read_text(encoding="utf-8"))), encoding="utf-8")
-    options = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--enable-logging=stderr"]
-    options += ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
-    options += [f"--user-data-dir={scratch / 'browser'}", "--window-size=1280,900", "--dump-dom"]
+    options = ["--window-size=1280,900", "--dump-dom"]
     options += ["--blink-settings=preferredColorScheme=0"] if dark else []
-    result = subprocess.run(
-        [browser, *options, frame.as_uri()], capture_output=True, text=True, timeout=120, check=False
-    )
+    result = _run_browser(frame, scratch, options)
     match = re.search(r'data-layout="([^"]*)"', result.stdout)
     assert match, f"chromium: exit {result.returncode}\n{result.stderr[-3000:]}"
     console = [line for line in result.stderr.splitlines() if ":CONSOLE" in line]
     return Layout(**json.loads(unescape(match[1]))), console
+
+
+def count_sheets(html: str, scratch: Path) -> int:
+    """Return the number of sheets on which this page prints. They are US Letter, which is shorter than A4."""
+    page, pdf = scratch / "printed.html", scratch / "printed.pdf"
+    page.write_text(html, encoding="utf-8")
+    _run_browser(page, scratch, [f"--print-to-pdf={pdf}"]).check_returncode()
+    return len(re.findall(rb"/Type /Page\b", pdf.read_bytes()))
+
+
+def _run_browser(page: Path, scratch: Path, more_options: list[str]) -> subprocess.CompletedProcess[str]:
+    browser = shutil.which("chromium")
+    if not browser:
+        pytest.fail("chromium is not on this machine: on Debian, apt-get install chromium", pytrace=False)
+    options = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--enable-logging=stderr"]
+    options += ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run"]
+    options += [f"--user-data-dir={scratch / 'browser'}", *more_options]
+    return subprocess.run([browser, *options, page.as_uri()], capture_output=True, text=True, timeout=120, check=False)

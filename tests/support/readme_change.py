@@ -59,6 +59,7 @@ def follow_readme(lab, operator: Callable[..., str], address_command: str, tmp: 
 
     mapping = tmp / "prod/mapping.yaml"
     text = re.sub(r"(\d+), new: ", r"\1, new: 192.168.110.\1", mapping.read_text())
+    text += "reason: a new subnet\nwindow: now\nnotes: none\ncontacts: {operator: Cem, decides: Ann, on_call: Ben}\n"
     mapping.write_text(text.replace("\nchange: ", "\nchange: CHG-7") + f"address_command: {address_command}\n")
     assert "warning" not in operator("etcd-renumber", "render", "prod")
     for command in commands:

@@ -26,7 +26,7 @@ from etcd_renumber.cli.options import JobsOption, MappingsArgument, MethodOption
 from etcd_renumber.cli.terminal import print_problems, print_text, show_status
 from etcd_renumber.cli.validated_change import load_validated_change
 from etcd_renumber.model.change import Change
-from etcd_renumber.model.problem import Refused
+from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.render.change_folder import render
 
 LINT_STATUS = "running ShellCheck on the scripts (the first run takes a few seconds)"
@@ -58,9 +58,19 @@ def render_command(
         files = _render_and_lint(change)
     signature_warnings = check_voided_signatures(folder, files[SHA256SUMS].encode())
     written = write_folder(folder, files, change.digest)
-    print_problems(signature_warnings)
+    print_problems([*signature_warnings, *_check_request(change, mappings[0])])
     print_text(f"{folder}: {_format_file_counts(written)}; plan {change.digest}")
     print_text(f"next: etcd-renumber review {folder}, then read {folder}/RUNBOOK.md")
+
+
+def _check_request(change: Change, path: Path) -> list[Problem]:
+    """Return a warning if the first sheet of RUNBOOK.md lacks a text that only the requester can give."""
+    missing = change.cluster.mapping.missing_request_keys()
+    if not missing:
+        return []
+    fact = f"RUNBOOK.md is marked as a draft, because the mapping lacks {', '.join(missing)}"
+    hint = "if the change needs an approval, add these keys and render again. The scripts work without them"
+    return [Problem(fact, str(path), hint=hint, severity="warning", code="page-is-draft")]
 
 
 def _render_and_lint(change: Change) -> dict[str, str]:
@@ -109,6 +119,7 @@ def _render_many_clusters(paths: Sequence[Path], out: Path, method: str | None, 
 def _draft_cluster(method: str | None, drafts: Path, out: Path, result: ClusterResult) -> ClusterResult:
     """Write the draft of one cluster's change folder."""
     change, warnings = load_validated_change(result.path, method)
+    warnings += _check_request(change, result.path)
     result = result.with_change(change, warnings)
     try:
         write_draft(drafts / str(result.number), out / result.cluster, _render_and_lint(change), change.digest)

@@ -24,10 +24,12 @@ WIDTH = 120
 # These keys are written even if they have their default, so that the user sees the choice.
 ALWAYS_WRITTEN = ("method", "addresses", "snapshots", "facts")
 FREE_TEXT = """\
-# Optional free text for RUNBOOK.md, which the reviewers sign.
+# Free text for the first sheet of RUNBOOK.md. Without it, the page is marked as a draft.
+# reason: why the addresses must change
 # window: Saturday, 22:00 to 23:00 UTC
-# notes: the gateway of the new network, the network plugin, and the workloads on these hosts
+# notes: the workloads, and what outside the cluster depends on these addresses
 # contacts:
+#   operator: name and phone number of the person who runs the steps
 #   decides: name and phone number of the person who decides on a rollback
 #   on_call: name and phone number of the person on call"""
 HINTS = {

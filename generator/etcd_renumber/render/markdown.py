@@ -51,8 +51,13 @@ def join_names(names: Sequence[str], most: int = MAX_NAMES_SHOWN) -> str:
 
 
 def escape_cells(rows: Iterable[Iterable[object]]) -> list[list[str]]:
-    """Return the rows for a Markdown table, in which a pipe would end a cell and a line break would end a row."""
-    return [[" ".join(str(cell).split()).replace("|", "\\|") for cell in row] for row in rows]
+    """Return the rows for a Markdown table."""
+    return [[escape_cell(cell) for cell in row] for row in rows]
+
+
+def escape_cell(cell: object) -> str:
+    """Return Markdown for a table, in which a pipe would end a cell and a line break would end a row."""
+    return " ".join(str(cell).split()).replace("|", "\\|")
 
 
 def _escape(match: re.Match[str]) -> str:

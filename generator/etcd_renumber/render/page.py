@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from ipaddress import ip_network
 
+from etcd_renumber import __version__
 from etcd_renumber.methods.rolling import RESTART_DURATION
-from etcd_renumber.model.addresses import Address, url_of
+from etcd_renumber.model.addresses import Address, is_loopback, url_of
 from etcd_renumber.model.change import Change, UnchangedValue
 from etcd_renumber.model.checksums import sha256
-from etcd_renumber.model.mapping import Mapping, Member
+from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.quorum import describe_write_pause, quorum_and_tolerance_of
 from etcd_renumber.render.environment import environment
 from etcd_renumber.render.library import release_checksum
-from etcd_renumber.render.markdown import code, escape_cells, escape_text, join_names, shell_word
-from etcd_renumber.render.page_batches import batch_rows
+from etcd_renumber.render.markdown import code, escape_cell, escape_cells, escape_text, join_names, shell_word
+from etcd_renumber.render.page_actions import sensitive_actions
 from etcd_renumber.render.page_cluster import cluster_move
-from etcd_renumber.render.page_steps import step_rows
+from etcd_renumber.render.page_stages import shown_stages
+from etcd_renumber.render.page_steps import takes_snapshot
 from etcd_renumber.render.references import references_page
-from etcd_renumber.render.runbooks import PHASES_BEGIN, PHASES_END, path_of
+from etcd_renumber.render.runbooks import path_of
 
 # Estimates in seconds for a slow machine. `python -m bench change` measures the steps of a member.
 DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_down": 3, "api_down": 17, "write_gap": 0.3}
@@ -27,15 +28,19 @@ DURATIONS = {"member": 70, "worker": 15, "api_server": 40, "undo": 30, "etcd_dow
 # The shortest prefix that an address must share with an old address to count as being in its network.
 NEIGHBOUR_PREFIX = {4: 24, 6: 64}
 
+HTTPS_PORT = 443
+
 FIRST_POD_DELAY_SECONDS = 11
 # Matches: kube-apiserver:v1.20.2
 UP_TO_1_20 = re.compile(r"kube-apiserver.*:v1\.(1[0-9]|20)\..*")
+# A kubelet is at most three minor versions older than the API server. Matches: kube-apiserver:v1.34.3
+EXCLUDES_KUBELET_1_30 = re.compile(r"kube-apiserver.*:v1\.(3[4-9]|[4-9][0-9])\..*")
 # Matches: image: k8s.gcr.io/etcd:3.4.13-0
 IMAGE = re.compile(r"""(?m)^[ -]*image: *["']?(?:\S*/)?((?:etcd|kube-apiserver)[\w-]*:[\w.+-]+)""")
 
 
 def render_page(change: Change, files: dict[str, str]) -> str:
-    """Return the Markdown. `files` are the other rendered files, for their checksums and their phases."""
+    """Return the Markdown. `files` are the other rendered files, for their checksums and their differences."""
     mapping = change.cluster.mapping
     moving = [server for server in mapping.servers if not server.stays]
     example = (moving or mapping.members)[0]
@@ -45,6 +50,7 @@ def render_page(change: Change, files: dict[str, str]) -> str:
     certificates = [
         paths for host in moving or [example] for paths in change.server_plans[host.name].layout.certificates
     ]
+    actions = sensitive_actions(change)
     durations = _durations(change)
     steps: dict[str, list[int]] = {}
     for line in change.order:
@@ -70,16 +76,19 @@ def render_page(change: Change, files: dict[str, str]) -> str:
             images=[escape_text(image) for image in _images(change)],
             servers=[escape_text(server) for server in _servers(change)],
             manifest_diff=_changed_lines(files[f"hosts/{example.name}/manifests.diff"]),
-            contacts=dict(escape_cells(_contacts(mapping))),
+            request=_request(mapping),
+            actions=actions,
+            certificate_count=_certificate_count(change, actions.get("sign", [])),
+            takes_snapshot=any(takes_snapshot(change, member.name) for member in mapping.members),
             durations=durations,
-            notes=escape_cells([[escape_text(mapping.notes)]])[0][0],
             minutes=_minutes(mapping, len(moving), durations),
             write_pause=describe_write_pause(RESTART_DURATION, change.cluster.election_timeouts),
-            rows=escape_cells(batch_rows(change) if mapping.moves_cluster else step_rows(change)),
+            stages=shown_stages(change),
             whole=cluster_move(change, durations) if mapping.moves_cluster else None,
             references=references_page(change, steps),
             stranded_endpoints=_stranded_endpoints(change),
             endpoint_names=_endpoint_names(change),
+            endpoint_ports=_endpoint_ports(change),
             steps=steps,
             manual_count=sum(line.manual or line.kind == "address" for line in change.order),
             knows_links=all(change.cluster.network(member.name).old_link for member in moving),
@@ -88,11 +97,13 @@ def render_page(change: Change, files: dict[str, str]) -> str:
             ),
             has_reconnect="reconnect.sh" in files,
             needs_etcd_upgrade_note=_needs_etcd_upgrade_note(change),
-            listings=_listings(change, files),
+            may_have_kubelet_1_30=not any(map(EXCLUDES_KUBELET_1_30.fullmatch, _images(change))),
+            version=__version__,
             bootstrap_members=_bootstrap_members(change),
             kept=escape_cells(map(_unchanged_value_row, change.unchanged_values)),
             library_sha256=release_checksum(),
             checksums=_checksums(files),
+            escape_cell=escape_cell,
             code=code,
             shell_word=shell_word,
         )
@@ -104,14 +115,16 @@ def _unchanged_value_row(unchanged: UnchangedValue) -> tuple[str, str, str]:
     return escape_text(f"{unchanged.name} {unchanged.value}"), escape_text(unchanged.locations), escape_text(reason)
 
 
-def _contacts(mapping: Mapping) -> Iterable[tuple[str, str]]:
-    given = {
-        "window": mapping.window,
-        "contacts.decides": mapping.contacts.get("decides", ""),
-        "contacts.on_call": mapping.contacts.get("on_call", ""),
-    }
-    for key, text in given.items():
-        yield key.rpartition(".")[2], escape_text(text) or f"*Not given. Set `{key}` in mapping.yaml and render again.*"
+def _request(mapping: Mapping) -> dict[str, str]:
+    """Return the cell for each of the requester's keys. It is empty if the page leaves that row out."""
+    given = {key: escape_cell(escape_text(text)) for key, text in mapping.request_texts().items()}
+    return given | {key: f"*Not given:* `{key}`" for key in mapping.missing_request_keys()}
+
+
+def _certificate_count(change: Change, signing_phases: list[str]) -> int:
+    """Return the most certificates that these phases can reissue."""
+    hosts = {line.host for line in change.order if line.phase in signing_phases}
+    return sum(len(plan.layout.certificates) for host, plan in change.server_plans.items() if host in hosts)
 
 
 def _images(change: Change) -> list[str]:
@@ -129,6 +142,13 @@ def _endpoint_names(change: Change) -> list[str]:
     """Return the host names under which the members' kubeconfigs reach the API."""
     urls = (url_of(server) for server in _servers(change))
     return sorted({escape_text(url.host) for url in urls if url.host and not url.address and url.host != "localhost"})
+
+
+def _endpoint_ports(change: Change) -> list[int]:
+    """Return the ports under which the kubeconfigs reach the API through a VIP, a load balancer or a name."""
+    own = {address for server in change.cluster.mapping.servers for address in (server.old, server.new)}
+    urls = (url_of(server) for server in _servers(change))
+    return sorted({url.port or HTTPS_PORT for url in urls if url.address not in own and not is_loopback(url.host)})
 
 
 def _stranded_endpoints(change: Change) -> list[Address]:
@@ -174,37 +194,8 @@ def _bootstrap_members(change: Change) -> list[str]:
     return [name for name, etcd in etcds if etcd and etcd.flags.get("initial-cluster-state", "new") == "new"]
 
 
-def _listings(change: Change, files: dict[str, str]) -> list[tuple[str, list[str], list[str]]]:
-    """Return each distinct set of phases: its folder, the other members that have it too, and its lines."""
-    distinct: list[tuple[str, list[str], list[str]]] = []
-    seen: list[set[str]] = []
-    for member in change.cluster.mapping.servers:
-        folder = change.folder_of(member.name)
-        text = _phases_in(files[f"{folder}/runbook.sh"])
-        functions = _functions(text, member)
-        same = next((number for number, known in enumerate(seen) if functions == known), None)
-        if same is None:
-            seen.append(functions)
-            distinct.append((folder, [], text.splitlines()))
-        else:
-            distinct[same][1].append(member.name)
-    shared = (folder for folder in ("workers", "apiservers") if f"{folder}/runbook.sh" in files)
-    return distinct + [(folder, [], _phases_in(files[f"{folder}/runbook.sh"]).splitlines()) for folder in shared]
-
-
-def _phases_in(runbook: str) -> str:
-    return runbook.partition(PHASES_BEGIN)[2].partition(PHASES_END)[0].strip("\n")
-
-
-def _functions(text: str, member: Member) -> set[str]:
-    """Return the bash functions without comments, and with placeholders for the member's own two addresses."""
-    placeholders = {str(member.old): "OLD", str(member.new): "NEW"}
-    lines = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith("#"))
-    bash = "\n".join(" ".join(placeholders.get(word.rstrip(";"), word) for word in line.split()) for line in lines)
-    return {function.strip() for function in bash.split("\n}")}
-
-
 def _checksums(files: dict[str, str]) -> list[tuple[str, str]]:
-    """Return the checksums of change.json, run.sh, each runbook.sh and each SHA256SUMS."""
-    names = ["change.json", "run.sh", *(name for name in files if name.endswith(("/runbook.sh", "/SHA256SUMS")))]
+    """Return the checksums of change.json, the scripts and each SHA256SUMS."""
+    names: list[str] = [name for name in ("change.json", "run.sh", "reconnect.sh") if name in files]
+    names += [name for name in files if name.endswith(("/runbook.sh", "/SHA256SUMS"))]
     return [(name, sha256(files[name])) for name in names]

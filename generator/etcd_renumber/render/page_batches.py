@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
+from itertools import chain, groupby
 
+from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
 from etcd_renumber.model.change import Change, PlanStep
 from etcd_renumber.model.method import Action, InBatches, Step
 from etcd_renumber.phases.prepare import PREPARE
 from etcd_renumber.render.markdown import BREAK, code
-from etcd_renumber.render.page_steps import SNAPSHOT_NOTE, describe_manual_step, takes_snapshot
+from etcd_renumber.render.page_steps import SNAPSHOT_NOTE, describe_manual_step, step_range, takes_snapshot
 from etcd_renumber.render.step_text import fill_for_nodes
 
 # A larger batch is shown as its first and its last node.
@@ -23,33 +24,36 @@ Batch = list[PlanStep]
 Round = list[Batch]
 
 
-def batches_of(change: Change) -> list[Batch]:
-    """Return the steps of the plan, grouped by batch."""
-    return [list(lines) for _, lines in groupby(change.order, lambda line: line.batch or line.line)]
+def batches_of(steps: Sequence[PlanStep]) -> list[Batch]:
+    """Return the steps, grouped by batch."""
+    return [list(lines) for _, lines in groupby(steps, lambda line: line.batch or line.line)]
 
 
-def batch_rows(change: Change) -> Iterator[list[str]]:
+def batch_rows(change: Change, stage: Sequence[PlanStep]) -> Iterator[list[str]]:
     """Yield the cells of each row: steps, hosts, description, command and rollback."""
     servers = change.server_plans.keys()
     steps = {step.name: step for step in change.method.steps(change.topology)}
-    for rounds in _stages(change):
+    described: dict[str, int] = {}
+    for rounds in _rounds_by_entry(change, stage):
         for has_server, group in groupby(rounds, lambda round_: any(host in servers for host in _hosts_in(round_))):
             similar = list(group)
             shown = similar if has_server or len(similar) <= MAX_BATCHES else similar[:1]
-            yield from (_row(change, steps[_name(batch)], batch) for round_ in shown for batch in round_)
+            for batch in chain.from_iterable(shown):
+                step = steps[_name(batch)]
+                yield _row(change, step, batch, _describe_once(change, step, batch, described))
             if others := similar[len(shown) :]:
                 yield _summary_row(change, steps, others)
 
 
-def _stages(change: Change) -> Iterator[list[Round]]:
+def _rounds_by_entry(change: Change, stage: Sequence[PlanStep]) -> Iterator[list[Round]]:
     """Yield the rounds of each entry in the method's order."""
     places = {
-        step.name: (stage, position)
-        for stage, entry in enumerate(change.method.order)
+        step.name: (index, position)
+        for index, entry in enumerate(change.method.order)
         if isinstance(entry, InBatches)
         for position, step in enumerate(entry.steps)
     }
-    for _, batches in groupby(batches_of(change), lambda batch: places.get(_name(batch), (-1, 0))[0]):
+    for _, batches in groupby(batches_of(stage), lambda batch: places.get(_name(batch), (-1, 0))[0]):
         rounds: list[Round] = []
         previous = -1
         for batch in batches:
@@ -61,14 +65,28 @@ def _stages(change: Change) -> Iterator[list[Round]]:
         yield rounds
 
 
-def _row(change: Change, step: Step, batch: Batch) -> list[str]:
+def _describe_once(change: Change, step: Step, batch: Batch, described: dict[str, int]) -> str:
+    """Return the description, or refer to an earlier step that differs only in the host's own addresses.
+
+    `described` has the first step number for each description so far. This function adds to it.
+    """
     hosts = [line.host for line in batch]
-    description = fill_for_nodes(step.description, change, hosts, by_name=len(hosts) == 1)
+    text = step.description
     if step.name == PREPARE.name and takes_snapshot(change, hosts[0]):
-        description += SNAPSHOT_NOTE
+        text += SNAPSHOT_NOTE
+    first = described.setdefault(fill_for_nodes(text, change, hosts, by_name=False), batch[0].line)
+    if first == batch[0].line or isinstance(step, Action) or step.manual:
+        return fill_for_nodes(text, change, hosts, by_name=len(hosts) == 1)
+    reference = f"Like step {first}, for {'this host' if len(hosts) == 1 else 'these hosts'}."
+    stops_timer = change.topology.automates_network and step.name in CONFIRMING_PHASE.values()
+    return f"{reference} Use a new ssh session." if stops_timer else reference
+
+
+def _row(change: Change, step: Step, batch: Batch, description: str) -> list[str]:
+    hosts = [line.host for line in batch]
     names = ", ".join(hosts) if len(hosts) <= MAX_NAMES else f"{len(hosts):,} nodes: {hosts[0]} to {hosts[-1]}"
     return [
-        _numbers(batch[0], batch[-1]),
+        step_range(batch),
         names,
         _with_link(step, description),
         _command(change, step, batch),
@@ -88,7 +106,7 @@ def _summary_row(change: Change, steps: dict[str, Step], rounds: Sequence[Round]
     )
     rollbacks = (fill_for_nodes(steps[name].rollback, change, hosts, by_name=False) for name in reversed(by_step))
     return [
-        _numbers(lines[0], lines[-1]),
+        step_range(lines),
         f"{len(hosts):,} workers: {hosts[0]} to {hosts[-1]}",
         description,
         BREAK.join(_command(change, steps[name], own) for name, own in by_step.items()),
@@ -121,10 +139,6 @@ def _for_each_host(text: str, change: Change, hosts: Sequence[str]) -> str:
     if len(set(texts.values())) == 1:
         return texts[hosts[0]]
     return BREAK.join(f"{host}: {own}" for host, own in texts.items())
-
-
-def _numbers(first: PlanStep, last: PlanStep) -> str:
-    return str(first.line) if first is last else f"{first.line} to {last.line}"
 
 
 def _name(batch: Batch) -> str:

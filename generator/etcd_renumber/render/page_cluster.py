@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -15,14 +15,14 @@ from etcd_renumber.model.name_servers import NameServerUse, affected_name_server
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
 from etcd_renumber.render.markdown import join_names
-from etcd_renumber.render.page_batches import batches_of
+from etcd_renumber.render.page_batches import Batch, batches_of
 from etcd_renumber.render.page_files import ShownFile, shown_files
 
 MAX_WORKERS = 20  # in the table of addresses
 MAX_PODS = 20
 
 # Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
-SECONDS = {"switch": 15, "release": 10}
+SECONDS = {"switch": 15, "release": 10, "verify-cluster": 45}
 SECONDS_OF_OTHER_STEPS = 5
 
 
@@ -51,7 +51,10 @@ class ClusterMove:
     files: list[ShownFile]
     files_left_out: int
     switch_batch: int  # the most nodes that restart kubelet at once
-    minutes: int
+    network_reload: str  # such as "restarts systemd-networkd"; empty if no network manager is reloaded
+    reload_batch: int  # the most nodes that do so at once
+    shared_interfaces: str  # those that have a node's old and its new address at the same time
+    minutes: dict[str, int]  # by stage
 
 
 def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
@@ -62,7 +65,7 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
     nodes = list(change.cluster.nodes.values())
     size = len(mapping.servers)
     moving = [node for node in nodes if node.moves]
-    batches = batches_of(change)
+    batches = batches_of(change.order)
     seconds = {**SECONDS, "move": durations["member"]}
     gateways = Counter((node.old_gateway, node.new_gateway) for node in nodes if node.new_gateway)
     files, files_left_out = shown_files(change)
@@ -87,8 +90,11 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         router_id=change.new_vip.router_id,
         files=files,
         files_left_out=files_left_out,
-        switch_batch=max((len(batch) for batch in batches if batch[0].phase == "switch"), default=0),
-        minutes=math.ceil(sum(seconds.get(batch[0].phase, SECONDS_OF_OTHER_STEPS) for batch in batches) / 60),
+        switch_batch=_largest_batch(batches, "switch"),
+        network_reload=_network_reload(moving) if change.topology.automates_network else "",
+        reload_batch=min(_largest_batch(batches, "finish"), len(moving)),
+        shared_interfaces=_shared_interfaces(moving),
+        minutes=_minutes_by_stage(batches, seconds),
     )
 
 
@@ -100,6 +106,28 @@ def nodes_by_kind(change: Change) -> dict[str, list[Node]]:
         noun = "control plane node" if roles.control_plane else "worker" if roles.node else "etcd host"
         kinds.setdefault(noun, []).append(node)
     return kinds
+
+
+def _minutes_by_stage(batches: list[Batch], seconds: Mapping[str, float]) -> dict[str, int]:
+    totals: dict[str, float] = defaultdict(float)
+    for first, *_ in batches:
+        totals[first.stage] += seconds.get(first.phase, SECONDS_OF_OTHER_STEPS)
+    return {stage: math.ceil(total / 60) for stage, total in totals.items()}
+
+
+def _largest_batch(batches: list[Batch], phase: str) -> int:
+    return max((len(batch) for batch in batches if batch[0].phase == phase), default=0)
+
+
+def _network_reload(nodes: list[Node]) -> str:
+    """Describe how the nodes' network managers are reloaded. netplan can use either one, and ifupdown has no daemon."""
+    reloads = {"networkd": "restarts systemd-networkd", "networkmanager": "has NetworkManager reapply its profile"}
+    return " or ".join(text for kind, text in reloads.items() if any(node.files_of(kind, "netplan") for node in nodes))
+
+
+def _shared_interfaces(nodes: list[Node]) -> str:
+    links = ((node.old_link, node.new_link) for node in nodes)
+    return join_names(sorted({old.interface for old, new in links if old and new and old.interface == new.interface}))
 
 
 def _title(change: Change, moving: list[Node]) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from etcd_renumber.model.change import Change, PlanStep
@@ -16,17 +16,22 @@ MAX_WORKER_ROWS = 3  # more consecutive workers than this share one row
 SNAPSHOT_NOTE = " Also takes an etcd snapshot. **Copy `before.db` from the state directory to a safe place.**"
 
 
-def step_rows(change: Change) -> Iterator[list[str]]:
+def step_rows(change: Change, stage: Sequence[PlanStep]) -> Iterator[list[str]]:
     """Yield the cells of each row: step, host, description, command and rollback."""
     workers = {worker.name: worker for worker in change.cluster.mapping.workers}
-    for (is_worker, _), group in groupby(change.order, lambda line: (line.host in workers, line.phase)):
+    for (is_worker, _), group in groupby(stage, lambda line: (line.host in workers, line.phase)):
         lines = list(group)
         if is_worker and len(lines) > MAX_WORKER_ROWS:
             members = {workers[line.host].calls for line in lines}
             hosts = f"each of the {len(lines)} workers" + (f" of {members.pop()}" if len(members) == 1 else "")
-            yield [f"{lines[0].line} to {lines[-1].line}", hosts, *_cells(change, lines[0])]
+            yield [step_range(lines), hosts, *_cells(change, lines[0])]
         else:
             yield from ([str(line.line), line.host, *_cells(change, line)] for line in lines)
+
+
+def step_range(lines: Sequence[PlanStep]) -> str:
+    """Return the numbers of consecutive steps, such as "6" or "9 to 13"."""
+    return str(lines[0].line) if len(lines) == 1 else f"{lines[0].line} to {lines[-1].line}"
 
 
 def _cells(change: Change, line: PlanStep) -> list[str]:

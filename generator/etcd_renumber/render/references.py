@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -10,7 +11,9 @@ from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.reference_rules import FILE, INSTALLER_FILE, MOUNT, rules_text
 from etcd_renumber.model.references import Edit, Reference
-from etcd_renumber.render.markdown import code, escape_cells, escape_text, join_names, verbatim
+from etcd_renumber.render.markdown import code, escape_cell, escape_cells, escape_text, join_names, verbatim
+
+MAX_NAMES_ON_FIRST_SHEET = 3
 
 
 @dataclass(frozen=True)
@@ -32,8 +35,10 @@ class ReferencesPage:
     """The values of pages/runbook/references.md.j2."""
 
     tasks: list[Task]
+    task_names: str
     rewritten: list[list[str]]
     services: list[list[str]]
+    service_names: str
     owned: list[tuple[str, str]]
     installer_files: list[str]
     installer_advice: str
@@ -85,8 +90,10 @@ def references_page(change: Change, steps: dict[str, list[int]]) -> ReferencesPa
     unchanged = [*references.treated_as("accepted"), *references.treated_as("information")]
     return ReferencesPage(
         tasks=_tasks(references.treated_as("manual"), steps, _service_addresses(change)),
+        task_names=_first_names(reference.place for reference in references.treated_as("manual")),
         rewritten=escape_cells(rows),
         services=escape_cells(map(escape_text, (edit.name, edit.old, edit.new)) for edit in references.moved_services),
+        service_names=_first_names(edit.name for edit in references.moved_services),
         owned=list(dict.fromkeys((_place(entry), escape_text(entry.owner)) for entry in changed if entry.owner)),
         installer_files=[code(path) for path in references.installer_files],
         installer_advice=escape_text(INSTALLER_FILE.advice),
@@ -98,6 +105,10 @@ def references_page(change: Change, steps: dict[str, list[int]]) -> ReferencesPa
         ),
         unchecked=[escape_text(text) for text in references.unchecked],
     )
+
+
+def _first_names(names: Iterable[str]) -> str:
+    return escape_cell(join_names(list(dict.fromkeys(names)), MAX_NAMES_ON_FIRST_SHEET))
 
 
 def _service_addresses(change: Change) -> list[Address]:

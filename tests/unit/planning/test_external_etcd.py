@@ -101,7 +101,7 @@ def test_review_detects_an_edited_address_in_an_api_server_manifest(tmp_path: Pa
 def test_the_pages_and_run_sh_include_the_apiservers(tmp_path: Path) -> None:
     scenario = external_etcd_scenario(tmp_path)
     page, run_sh = ((scenario.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
-    for text in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "| apiservers/SHA256SUMS |"):
+    for text in ("`--etcd-servers`", "`bash runbook.sh undo widen`", "(apiservers/SHA256SUMS) |"):
         assert text in page
     assert re.findall(r"^  '(\S+) apiservers \S+ - - - - (.*)'$", run_sh, re.M) == [
         ("master1", "192.168.100.30"),

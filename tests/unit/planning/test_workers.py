@@ -72,7 +72,7 @@ def test_the_pages_and_run_sh_include_the_workers(tmp_path: Path) -> None:
     page, run_sh = ((scenario.folder / name).read_text() for name in ("RUNBOOK.md", "run.sh"))
     row = next(row for row in page.splitlines() if row.startswith(f"| {step_number(scenario, 'worker2', 'move')} |"))
     assert "| worker2 |" in row and "| `bash runbook.sh apply move` |" in row
-    assert "| workers/SHA256SUMS |" in page
+    assert "(workers/SHA256SUMS) |" in page
     assert re.findall(r"^  '(worker\d) workers \S+ - - - - (.*)'$", run_sh, re.M) == [
         ("worker1", "worker1"),
         ("worker2", "admin@worker2.mgmt 10.0.0.7"),

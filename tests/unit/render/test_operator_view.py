@@ -13,33 +13,24 @@ from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from harness.paths import EXAMPLE
 from harness.scenario import hosts, make_scenario
-from tests.support.markdown_tables import table, tables
+from tests.support.markdown_tables import step_rows, titled_rows
 from tests.support.topologies import TOPOLOGIES, files_of
-
-
-def steps(page: str) -> list[list[str]]:
-    """Return the cells of each numbered step: number, host, description, command, rollback and signature."""
-    return table(page, "Step", "Host")
-
-
-def summary(page: str) -> dict[str, str]:
-    return {title.strip("*"): text for title, text in tables(page)[0]}
 
 
 def test_the_page_counts_the_workers_and_their_time_and_names_their_folder(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(3), workers=[{"name": f"worker{n}"} for n in range(40)])
     page, without_workers = (scenario.folder / "RUNBOOK.md").read_text(), files_of("rolling")["RUNBOOK.md"]
     assert "40 workers" in page.partition("## Before you begin")[0]
-    assert "NotReady" in summary(page)["Impact on workers"]
+    assert "NotReady" in titled_rows(page)["Impact on workers"]
     assert "`workers/`" in page.partition("## Steps")[0] and "workers/" not in without_workers
     minutes, minutes_without = (
-        int(re.findall(r"\d+", summary(text)["Duration"])[0]) for text in (page, without_workers)
+        int(re.findall(r"\d+", titled_rows(text)["Duration"])[0]) for text in (page, without_workers)
     )
     assert minutes >= minutes_without + 5
 
 
 def test_load_balancers_and_references_are_rows_before_the_steps_that_depend_on_them() -> None:
-    rows = steps(files_of("rolling")["RUNBOOK.md"])
+    rows = step_rows(files_of("rolling")["RUNBOOK.md"])
 
     def number(host: str, command: str) -> int:
         return next(int(row[0]) for row in rows if row[1] == host and command in row[3])
@@ -53,14 +44,14 @@ def test_load_balancers_and_references_are_rows_before_the_steps_that_depend_on_
 def test_the_page_shows_the_address_command_and_has_a_place_to_sign(tmp_path: Path) -> None:
     scenario = make_scenario(tmp_path, hosts(3), address_command="/opt/ipam --vlan 0110")
     page = (scenario.folder / "RUNBOOK.md").read_text()
-    commands = {int(row[0]): row[3] for row in steps(page)}
+    commands = {int(row[0]): row[3] for row in step_rows(page)}
     members = {member.name: member for member in scenario.members}
     address_steps = [line for line in scenario.change.order if line.kind == "address"]
     assert len(address_steps) == 6
     for line in address_steps:
         host = members[line.host]
         assert f"/opt/ipam --vlan 0110 {host.name} {line.action} {host.old} {host.new}" in commands[line.line]
-    assert "etcd-renumber sign" in summary(page)["Approved by, date"]
+    assert "etcd-renumber sign" in titled_rows(page)["Approved by, date"]
 
 
 @pytest.mark.parametrize("method", ["rolling", "bridge", "restore"])
@@ -75,7 +66,7 @@ def test_the_help_of_a_runbook_has_the_options_of_its_method(tmp_path: Path, met
 
 def test_prefix_and_interface_come_from_the_facts() -> None:
     page = render(plan(load(EXAMPLE / "mapping.yaml")))["RUNBOOK.md"]
-    commands = " ".join(row[3] + row[4] for row in steps(page))
+    commands = " ".join(row[3] + row[4] for row in step_rows(page))
     assert "ip address add 192.168.110.10/24 dev eth0" in commands and "PREFIX" not in commands
 
 

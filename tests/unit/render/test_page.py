@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import textwrap
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,7 @@ from etcd_renumber.artifacts.review import review
 from etcd_renumber.model.checksums import sha256
 from harness.paths import ROOT
 from harness.scenario import Host, Scenario, hosts, make_scenario
-from tests.support.markdown_tables import table, tables
+from tests.support.markdown_tables import step_rows, table, tables, titled_rows
 
 STAYS = Host("master3", "192.168.100.12", "192.168.100.12")
 VARIANTS = {
@@ -46,7 +45,7 @@ def test_every_table_is_complete_and_no_template_syntax_remains(scenarios: dict[
 def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
     scenarios: dict[str, Scenario], name: str
 ) -> None:
-    order, rows = scenarios[name].change.order, table(page_of(scenarios[name]), "Step", "Host")
+    order, rows = scenarios[name].change.order, step_rows(page_of(scenarios[name]))
     assert [(int(row[0]), row[1]) for row in rows] == [(line.line, line.host) for line in order]
     for row, line in zip(rows, order, strict=True):
         member = next(m for m in scenarios[name].members if m.name == line.host)
@@ -59,7 +58,8 @@ def test_every_step_has_a_row_with_its_command_and_an_empty_signature_cell(
 
 @for_each_variant
 def test_the_checksums_match_the_files(scenarios: dict[str, Scenario], name: str) -> None:
-    for file, sha in table(page_of(scenarios[name]), "File", "SHA-256")[1:]:
+    for link, sha in table(page_of(scenarios[name]), "File", "SHA-256")[1:]:
+        file = link.removesuffix(")").partition("](")[2]
         assert sha == f"`{sha256((scenarios[name].folder / file).read_text(encoding='utf-8'))}`", file
 
 
@@ -72,10 +72,13 @@ def test_the_summary_has_an_api_outage_in_bold(scenarios: dict[str, Scenario], n
     assert re.search(r"\d s\b", impact)
 
 
-def test_the_page_shows_the_phases_of_the_script(scenarios: dict[str, Scenario]) -> None:
-    script = (scenarios["three hosts"].host_folder("master1") / "runbook.sh").read_text()
-    move = script[script.index("\nmove() {") : script.index("\nundo_move")]
-    assert textwrap.indent(move, "    ") in page_of(scenarios["three hosts"])
+def test_the_page_links_to_the_scripts_and_does_not_print_them(scenarios: dict[str, Scenario]) -> None:
+    folder = scenarios["three hosts"].folder
+    page = (folder / "RUNBOOK.html").read_text()
+    links = set(re.findall(r'href="([^#"]+)"', page))
+    assert links >= {"run.sh", "reconnect.sh", "hosts/diff.txt", "hosts/master3/runbook.sh", "hosts/master1/lib/"}
+    assert [link for link in links if not (folder / link).exists()] == []
+    assert "move() {" not in page
 
 
 def test_the_ports_of_kubelet_the_network_plugin_and_ssh_are_listed(scenarios: dict[str, Scenario]) -> None:
@@ -93,14 +96,14 @@ def test_the_notes_and_the_endpoint_are_on_the_page_and_survive_a_review(tmp_pat
     host_txt.parent.mkdir(parents=True)
     host_txt.write_text("server\t/etc/kubernetes/admin.conf\thttps://api.example.com:6443\n")
     scenario = make_scenario(tmp_path, hosts(1), notes="gateway | <b>10.0.0.1</b>")
-    rows = dict(tables(page_of(scenario))[2])
-    assert rows["**Notes by the requester**"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
-    assert rows["**API servers in the kubeconfigs**"] == "https://api.example.com:6443"
+    rows = titled_rows(page_of(scenario))
+    assert rows["Notes"] == "gateway \\| &lt;b&gt;10.0.0.1&lt;/b&gt;"
+    assert rows["API servers in the kubeconfigs"] == "https://api.example.com:6443"
     assert [problem for problem in review(scenario.folder) if problem.severity == "error"] == []
 
 
 def test_a_host_that_stays_has_no_address_to_add(scenarios: dict[str, Scenario]) -> None:
-    rows = [row for row in table(page_of(scenarios["one of three stays"]), "Step", "Host") if row[1] == "master3"]
+    rows = [row for row in step_rows(page_of(scenarios["one of three stays"])) if row[1] == "master3"]
     assert [row[3] for row in rows] == ["`bash runbook.sh apply preflight`", "`bash runbook.sh apply finish`"]
     assert ["master3", "192.168.100.12", "unchanged"] in table(
         page_of(scenarios["one of three stays"]), "Host", "Old address"

@@ -22,18 +22,18 @@ from harness.paths import ROOT
 from harness.scenario import hosts, make_scenario
 from tests.support.cluster_facts import write_cluster
 from tests.support.cluster_moves import PLANS
-from tests.support.markdown_tables import table, tables
+from tests.support.markdown_tables import first_sheet, step_rows, tables, titled_rows
 from tests.support.topologies import files_of
 from tests.support.whole_cluster import CHECKSUM, LINK, masters, node, plan_move
 
 
 def page_of(topology: str) -> str:
-    """Return the page without the listings of its appendix."""
+    """Return the page without its appendix."""
     return files_of(topology)["RUNBOOK.md"].partition("\n## Appendix")[0]
 
 
 def summary(topology: str) -> dict[str, str]:
-    return {title.strip("*"): text for title, text in tables(page_of(topology))[0]}
+    return titled_rows(page_of(topology))
 
 
 def step_numbers(row: list[str]) -> range:
@@ -55,6 +55,7 @@ def test_the_page_is_complete_markdown_whose_links_work(topology: str) -> None:
     page, html = page_of(topology), files_of(topology)["RUNBOOK.html"]
     assert all(len({len(row) for row in rows}) == 1 for rows in tables(page))
     assert html.count("<table>") == len(tables(files_of(topology)["RUNBOOK.md"]))
+    assert "**" not in html
     assert re.findall(r"None|\{\w*\}|\n\n\n|TODO", page) == []
     assert set(re.findall(r'href="#([^"]+)"', html)) <= set(re.findall(r' id="([^"]+)"', html))
 
@@ -62,7 +63,7 @@ def test_the_page_is_complete_markdown_whose_links_work(topology: str) -> None:
 @pytest.mark.parametrize("topology", PLANS)
 def test_the_table_has_one_row_for_each_batch(tmp_path: Path, topology: str) -> None:
     change = PLANS[topology](tmp_path)
-    rows = table(page_of(topology), "Step", "Host")
+    rows = step_rows(page_of(topology))
     assert [number for row in rows for number in step_numbers(row)] == [line.line for line in change.order]
     assert len(rows) == len({line.batch or line.line for line in change.order})
     for row in rows:
@@ -89,7 +90,7 @@ def test_the_page_names_only_phases_and_manual_steps_of_this_change(tmp_path: Pa
 
 def test_the_page_does_not_grow_with_the_workers(tmp_path: Path) -> None:
     small, large = (with_many_workers(tmp_path / str(count), count) for count in (200, 400))
-    rows = list(batch_rows(large))
+    rows = list(batch_rows(large, large.order))
     assert [number for row in rows for number in step_numbers(row)] == [line.line for line in large.order]
     assert all(large.order[number - 1].command in row[3] for row in rows for number in step_numbers(row))
     assert len({render(change)["RUNBOOK.md"].count("\n") for change in (small, large)}) == 1
@@ -139,7 +140,8 @@ def page_with_server(tmp: Path, server: str, **keys: object) -> str:
     ("server", "warns"), [("192.168.100.5", True), ("192.168.100.10", False), ("10.9.9.9", False), ("127.0.0.1", False)]
 )
 def test_a_vip_that_stays_in_the_old_network_is_in_the_summary(tmp_path: Path, server: str, warns: bool) -> None:
-    assert (server in page_with_server(tmp_path, server, method="bridge").partition("\n## ")[0]) == warns
+    sheet = first_sheet(page_with_server(tmp_path, server, method="bridge"))
+    assert any(server in bold for bold in sheet.split("**")[1::2]) == warns
 
 
 def test_kube_proxy_is_restarted_if_the_api_has_a_name(tmp_path: Path) -> None:
@@ -155,7 +157,7 @@ def test_the_name_of_a_member_under_systemd_is_not_given_as_that_of_its_node() -
 def test_one_address_at_a_time_needs_routes_and_restores_the_default_route() -> None:
     page = page_of("one address at a time")
     assert "`method: bridge`" in page.partition("\n## ")[0]
-    commands = [row[3] for row in table(page, "Step", "Host") if "ip address del" in row[3]]
+    commands = [row[3] for row in step_rows(page) if "ip address del" in row[3]]
     assert len(commands) == 3 and all("ip route replace default" in command for command in commands)
 
 
