@@ -288,6 +288,14 @@ def test_members_that_are_not_named_like_their_nodes_count_once(environment: Fak
     assert environment.recover(MASTER) == 0
 
 
+def test_a_moved_worker_that_still_reaches_the_api_is_found(environment: FakeEnvironment) -> None:
+    """Its kubelet follows a name in DNS, and renews its Lease although its Node has the old address."""
+    stale_worker = replace(recovered(), configured={name: moved(NODES[name]) for name in NODES if name != "worker1"})
+    environment.states = [MovedCluster(), stale_worker, recovered()]
+    assert environment.recover(MASTER, "--yes") == 0
+    assert "worker1" in environment.runs[1][0]
+
+
 def test_a_kubelet_is_not_moved_into_etcds_network(environment: FakeEnvironment) -> None:
     lines = ("configured-node-ip | 10.0.0.5", "address | 10.0.0.9/24 | eth1 | stays")
     environment.states = [recovered(("master1",), extra_facts={"master1": lines})]

@@ -181,9 +181,9 @@ def _likely_locations(survey: RecoverySurvey, node: MissingNode) -> list[Address
     """Return the same host part in the members' new subnet, the node's last address, and its name."""
     locations: list[Address | str] = []
     if node.address:
-        if not node.is_connected and (shifted := same_host_part(survey, node.address)):
-            locations.append(shifted)
-        locations.append(node.address)
+        shifted = same_host_part(survey, node.address)
+        # A connected node may have moved too: kubelet still reaches an API that has a name, or whose address stays.
+        locations += filter(None, (node.address, shifted) if node.is_connected else (shifted, node.address))
     if NODE_NAME.fullmatch(node.name):
         locations.append(node.name)
     return locations
