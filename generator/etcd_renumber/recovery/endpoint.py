@@ -11,7 +11,13 @@ from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.planning.node_files import virtual_addresses_of
 from etcd_renumber.recovery.addresses import is_in_member_subnet, is_private, same_host_part
 from etcd_renumber.recovery.hosts import RecoverySurvey
-from etcd_renumber.recovery.references import failing_servers, internal_servers, server_references, working_servers
+from etcd_renumber.recovery.references import (
+    failing_servers,
+    hosts_file_references,
+    internal_servers,
+    server_references,
+    working_servers,
+)
 from etcd_renumber.validation.entries import format_list
 
 OPTION = "--api-address"
@@ -43,10 +49,19 @@ def find_api_address_move(
             return ApiAddress(old, shifted)
         message = f"the API's address {old} is in the network that the nodes have left"
         hint = f"add {OPTION} with its new address. If it still works, add {OPTION} {old}"
+        if names := format_list(_dns_names_of(survey, old)):
+            hint = f"point {names} to its new address in DNS. Then {hint}"
         if managers := format_list(_unknown_vip_managers(survey)):
             hint = f"no step can edit {managers}, so first change the VIP there. Then {hint}"
         raise Refused(Problem(message, hint=hint, code="api-address-unknown"))
     return None
+
+
+def _dns_names_of(survey: RecoverySurvey, address: Address) -> list[str]:
+    """Return the API's names that lead to this address. Those in /etc/hosts do not count: a recovery updates them."""
+    names = {name for host in survey.hosts for name, addresses in host.about.server_names if address in addresses}
+    in_hosts_file = hosts_file_references(survey)
+    return sorted(name for name in names if name.lower() not in in_hosts_file)
 
 
 def _unknown_vip_managers(survey: RecoverySurvey) -> Iterator[str]:

@@ -68,6 +68,14 @@ def test_the_vip_is_not_proposed_if_a_node_has_that_address() -> None:
     assert [problem.code for problem in refused.value.problems] == ["api-address-unknown"]
 
 
+def test_the_dns_name_of_a_load_balancer_in_the_old_subnet_is_in_the_hint() -> None:
+    lines = ("server | /etc/kubernetes/admin.conf | https://lb.local:6443", "server-name | lb.local | 192.168.100.200")
+    with pytest.raises(Refused) as refused:
+        MovedCluster(ONE_MEMBER, extra_facts={"master1": lines}).diagnosis()
+    (problem,) = refused.value.problems
+    assert problem.code == "api-address-unknown" and "lb.local" in problem.hint
+
+
 @pytest.mark.parametrize(("api_address", "moves"), [("192.168.110.200", True), ("192.168.100.200", False)])
 def test_an_external_load_balancer_in_the_old_subnet_needs_the_option(api_address: str, moves: bool) -> None:
     cluster = MovedCluster(
