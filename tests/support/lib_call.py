@@ -35,3 +35,18 @@ def call(
     (root / "state").mkdir(exist_ok=True)
     script = SCRIPT.format(folder=folder, root=root, new=new, verb=verb, code=code)
     return command_coverage.run_bash(root, "-c", script, seconds=60)
+
+
+def call_in_empty_network(root: Path, code: str) -> subprocess.CompletedProcess[str]:
+    """Run this code in a network namespace of its own, and require that it succeeds."""
+    (root / "state").mkdir()
+    script = SCRIPT.format(folder=TEMPLATES, root=root, new="192.168.110.10", verb="apply", code=code)
+    command = ["unshare", "--map-root-user", "--net", "bash", "-c", script]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result
+
+
+def shown(result: subprocess.CompletedProcess[str]) -> list[str]:
+    """Return the text after "= " in each line that starts with that."""
+    return [line[2:] for line in result.stdout.splitlines() if line.startswith("= ")]

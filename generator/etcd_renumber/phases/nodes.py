@@ -9,8 +9,10 @@ from etcd_renumber.model.method import Phase
 from etcd_renumber.phases import cluster, finish, host_network, move, name_servers, preflight, prepare
 from etcd_renumber.phases.endpoint import HAND_OVER_VIPS, RELOAD
 from etcd_renumber.phases.shared_commands import (
+    ADD_ROUTES,
     DELETE_ENDPOINT_CHAIN,
     DELETE_KUBE_PROXY_POD,
+    REMOVE_ROUTE,
     STAGE_HOST_ENTRIES,
     STOP_PROCESSES,
     UNSTAGE_HOST_ENTRIES,
@@ -104,7 +106,7 @@ SWITCH = Phase(
     description="{switches}",
     rollback="`bash runbook.sh undo switch`",
     commands=(*SWITCH_COMMANDS, *STAGE_HOST_ENTRIES, *stage_and_install("sed -E ADD_NODE_IP DIR/FILE")),
-    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES, *name_servers.IN_UNDO_SWITCH),
+    undo_commands=(*SWITCH_COMMANDS, *UNSTAGE_HOST_ENTRIES, *name_servers.IN_UNDO_SWITCH, REMOVE_ROUTE),
     undo_swaps_addresses=True,
 )
 
@@ -128,6 +130,7 @@ RELEASE = Phase(
     rollback="Continue with the step before this one.",
     commands=(
         Command("ss -Kt state established src {at_old}"),
+        *ADD_ROUTES,
         *STOP_PROCESSES,
         Command("systemctl restart kubelet", servers_only=True),
         *host_network.CONFIRM_REMOVAL,
@@ -141,7 +144,8 @@ FINISH = replace(
     hosts="all nodes",
     description="Removes what was temporary, and checks that the node works and will work after a reboot.",
     commands=(
-        *(replace(command, servers_only=True) for command in finish.FINISH.commands),
+        *(replace(command, servers_only=True) for command in finish.FINISH.commands if command != REMOVE_ROUTE),
+        REMOVE_ROUTE,
         *hook_commands("finish"),
         Command("ss -Kt state established dst {at_departing}"),
         *host_network.RELOAD_MANAGER,

@@ -9,6 +9,7 @@ from etcd_renumber.model.cluster_facts import DaemonSet
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.nodes import PluginSetup
 from etcd_renumber.model.problem import Problem
+from etcd_renumber.plugins.flannel_interfaces import unmatched_selectors
 from etcd_renumber.plugins.record import NetworkPlugin, annotate_node
 
 FIRST_VERSION_WITH_ANNOTATION = (0, 25, 3)
@@ -18,6 +19,7 @@ VERSION = re.compile(r"flannel[^/:]*:v?(\d{1,4})\.(\d{1,4})\.(\d{1,4})[^/]*$")
 ADDRESS_SETTING = re.compile(r"--?(?:iface|public-ip)|FLANNELD_(?:IFACE|PUBLIC_IP)")
 # Examples: --public-ip=203.0.113.7 and FLANNELD_PUBLIC_IP
 PUBLIC_ADDRESS_SETTING = re.compile(r"--?public-ip(=.+)?|FLANNELD_PUBLIC_IP")
+DEVICE = ("DEVICE", r"flannel[^\t/]*")
 ANNOTATION = r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)"
 
 SWITCHES_LATE = Problem(
@@ -50,7 +52,8 @@ FLANNEL = NetworkPlugin(
         "check_node": (),
         "switch": (
             annotate_node(ANNOTATION, '"{new}"'),
-            Command("ip link set DEVICE type vxlan local {new}", placeholders=(("DEVICE", r"flannel[^\t/]*"),)),
+            Command("ip link set DEVICE type vxlan local {new}", placeholders=(DEVICE,)),
+            Command("ip link set DEVICE type vxlan local {new} dev INTERFACE", placeholders=(DEVICE,)),
         ),
         "require_paths": (),
         "finish": (annotate_node(ANNOTATION, "null"),),
@@ -62,4 +65,5 @@ FLANNEL = NetworkPlugin(
     is_tested=lambda setup: True,
     warnings=lambda setup: (SWITCHES_LATE,) if setup.switches_late else (),
     sets_public_address=lambda daemon_set: any(map(PUBLIC_ADDRESS_SETTING.fullmatch, _settings(daemon_set))),
+    unmatched_selectors=unmatched_selectors,
 )

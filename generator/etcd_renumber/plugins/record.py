@@ -6,11 +6,14 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
+from etcd_renumber.model.addresses import Address
 from etcd_renumber.model.cluster_facts import DaemonSet
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.nodes import PluginSetup
 from etcd_renumber.model.problem import Problem
 
+# A node's addresses, each with the name of its interface.
+Interfaces = Collection[tuple[Address, str]]
 Hook = Literal[
     "check_node",
     "check_cluster",
@@ -70,6 +73,8 @@ class NetworkPlugin:
     warnings: Callable[[PluginSetup], tuple[Problem, ...]] = lambda setup: ()
     # Whether a DaemonSet makes it publish an address that the node may not have, such as that of a NAT.
     sets_public_address: Callable[[DaemonSet], bool] = lambda daemon_set: False
+    # The settings of its DaemonSet that keep it from starting on a node with these interfaces.
+    unmatched_selectors: Callable[[DaemonSet, Interfaces], list[str]] = lambda agent, interfaces: []
 
     def describe(self, setup: PluginSetup) -> str:
         """Return a name for people, such as "Calico (VXLAN, operator)"."""

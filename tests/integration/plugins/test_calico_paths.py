@@ -8,10 +8,9 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.planning.command_values import is_allowed
-from harness.paths import TEMPLATES
-from tests.support import lib_call
 from tests.support.addon_phases import FakeCluster, commands_of, plan_with
 from tests.support.cluster_moves import CALICO
+from tests.support.lib_call import call_in_empty_network, shown
 
 NODE = """
 ip link set lo up
@@ -33,16 +32,7 @@ bridge fdb add 66:00:00:00:00:01 dev vxlan.calico dst 192.168.100.11
 
 
 def on_node(root: Path, code: str) -> subprocess.CompletedProcess[str]:
-    (root / "state").mkdir()
-    script = lib_call.SCRIPT.format(folder=TEMPLATES, root=root, new="192.168.110.10", verb="apply", code=NODE + code)
-    command = ["unshare", "--map-root-user", "--net", "bash", "-c", script]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result
-
-
-def shown(result: subprocess.CompletedProcess[str]) -> list[str]:
-    return [line[2:] for line in result.stdout.splitlines() if line.startswith("= ")]
+    return call_in_empty_network(root, NODE + code)
 
 
 def test_a_copy_carries_the_packets_only_until_calico_has_a_route_again(tmp_path: Path) -> None:

@@ -334,6 +334,30 @@ def test_a_warning_or_note_does_not_stop_the_plan(case: str, tmp_path: Path) -> 
     assert change is not None
 
 
+@pytest.mark.parametrize(
+    ("arguments", "new_interface", "is_refused"),
+    [
+        ("--iface=eth0", "eth0", False),
+        ("--iface=eth0", "eth1", True),
+        ("--iface=eth0 --iface=eth1", "eth1", False),
+        ("--iface=eth0 --iface-can-reach=10.0.0.1", "eth1", False),
+        ("--iface=$(POD_IP)", "eth1", False),
+        ("--iface=unknown0", "eth1", False),
+        ("--iface", "eth1", False),
+        (r"--iface-regex=^192\\.168\\.100\\.[0-9]+", "eth0", True),
+        ("--iface-regex=192.168.100.* --iface-regex=192.168.110.*", "eth0", False),
+        ("--iface-regex=eth.*", "eth1", False),
+        ("--iface-regex=(", "eth0", False),
+        ("--iface-regex=(((.*)*)*)*x", "eth0", False),
+    ],
+)
+def test_flannel_must_find_an_interface(arguments: str, new_interface: str, is_refused: bool, tmp_path: Path) -> None:
+    edits = [fact(f"argument|{FLANNEL}|{argument}", *MEMBERS) for argument in arguments.split()]
+    new_address = fact(f"address|192.168.110.20/24|{new_interface}|stays", "worker1")
+    _, problems = plan_with(tmp_path, MANUAL, new_address, *edits)
+    assert codes(problems, "error") == ({"plugin-interface-lost"} if is_refused else set())
+
+
 def test_a_vip_in_a_daemon_set_gets_its_own_steps(tmp_path: Path) -> None:
     name = "kube-system/kube-vip-ds"
     lines = (f"daemonset|{name}|kube-vip", f"image|{name}|kube-vip:v1.2.3", f"variable|{name}|address|{VIP}")

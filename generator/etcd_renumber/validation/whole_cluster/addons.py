@@ -23,6 +23,7 @@ def check_addons(survey: NodeSurvey) -> Iterator[Problem]:
         yield from _check_cloud_provider(survey, moving)
         yield from _check_pods(survey, moving)
         yield from _check_network_plugin(survey)
+        yield from _check_plugin_interfaces(survey)
 
 
 def api_facts_path(survey: NodeSurvey) -> str:
@@ -99,6 +100,33 @@ def _check_network_plugin(survey: NodeSurvey) -> Iterator[Problem]:
             fact = "the network plugin is not known, so the runbook cannot restart it"
             hint = f"restart its pod on each node after that node's `switch`, and {hint}"
         yield Problem(fact, place, "", hint, "warning", code="network-plugin-untested")
+
+
+def _check_plugin_interfaces(survey: NodeSurvey) -> Iterator[Problem]:
+    """Report settings that select an interface now, and none after the change."""
+    plugin = PLUGINS_BY_NAME[survey.addons.plugin]
+    agents = [agent for agent in survey.api.daemon_sets or () if agent.label == survey.addons.plugin_selector]
+    for agent in agents:
+        names, selectors = [], []
+        for node, about in survey.hosts:
+            if not (about.is_kubernetes_node and node.loses_address and node.new_link):
+                continue
+            before = [(own.ip, name) for own, name in about.interfaces if own.version == node.old.version]
+            after = [(address, name) for address, name in before if address not in survey.departing]
+            unmatched = plugin.unmatched_selectors(agent, [*after, (node.new, node.new_link.interface)])
+            if unmatched and not plugin.unmatched_selectors(agent, before):
+                names.append(node.name)
+                selectors = unmatched
+        if names:
+            fact = (
+                f"{plugin.title} would not start on {format_list(names)} without the old address, because no "
+                f"interface with an address would match {format_list(selectors)}"
+            )
+            hint = (
+                f"in the DaemonSet {agent.name}, add such an option for the new interface or subnet after the "
+                "present one. Then collect the facts again"
+            )
+            yield Problem(fact, api_facts_path(survey), "", hint, code="plugin-interface-lost")
 
 
 def _check_daemon_sets(survey: NodeSurvey) -> Iterator[Problem]:
