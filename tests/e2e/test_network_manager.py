@@ -9,19 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.debian_packages import unpack_package, use_network_manager_of_debian_13
+from tests.support.debian_packages import use_network_manager_of_debian_13
+from tests.support.host_setups import send_router_advertisements
 from tests.support.network_node import IPV4, SAME_SUBNET, Addresses, BootedWorker, booted_worker, no_packet_lost
 
-RADVD = "interface eth0 { AdvSendAdvert on; MinRtrAdvInterval 3; MaxRtrAdvInterval 4; prefix fd00:7::/64 {}; };\n"
 BEFORE_GATEWAY = ("preflight", "add-address", "test-paths")
 
 
 @contextmanager
 def worker_with_advertisements(manager: str, addresses: Addresses, tmp: Path) -> Iterator[BootedWorker]:
     with booted_worker(manager, addresses, tmp) as worker:
-        unpack_package(worker.router, "bookworm", "radvd", "/")
-        worker.router.write_text("/etc/radvd.conf", RADVD)
-        worker.router.run_or_fail(["systemd-run", "radvd", "--nodaemon"])
+        send_router_advertisements(worker.router)
         use_network_manager_of_debian_13(worker.node)
         worker.reboot()
         show = ["ip", "address", "show", "to", "fd00:7::/64"]
