@@ -22,6 +22,8 @@ def follow_procedures(cluster: LabCluster, folder: Path, backwards: bool = False
     editor = "sed -i s/192.168.100.51/192.168.110.51/"
     if backwards:
         section, editor = _with_subnets_swapped(section), _with_subnets_swapped(editor)
+        # In the rollback of a cut-over, the old addresses answer only later.
+        section = re.sub(r".* rollout status .*\n", "", section)
     for commands in re.findall(r"(?m)(?:^    .*\n)+", section.partition("\n#")[0]):
         environment = ["env", "--chdir=/tmp", f"KUBECONFIG={ADMIN_CONF}", f"KUBE_EDITOR={editor}"]
         print(cluster["master1"].run_or_fail([*environment, "bash", "-ec", commands], timeout=180))

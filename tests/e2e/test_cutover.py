@@ -32,6 +32,19 @@ from harness.lab_recovery import assert_recovered
 from tests.support.lab_cluster import lab_cluster
 
 
+def carry_back(move: Move) -> None:
+    """Roll back a complete cut-over, and check that it keeps what was written since."""
+    cluster = move.cluster
+    cluster.kubectl_or_fail("create", "configmap", "written-at-the-new-site")
+    follow_procedures(cluster, move.folder, backwards=True)
+    running = run_until_shutdown(move, "undo", "--confirm", "check-references")
+    carry_nodes(cluster, OLD_LINK)
+    wait_for_success(running)
+    assert_cluster_is_on(cluster, "old")
+    cluster.get("configmap", "written-at-the-new-site")
+    acceptance.check(cluster)
+
+
 def test_five_nodes_are_cut_over_and_carried_back(tmp_path: Path) -> None:
     with lab_cluster(WHOLE_WITH_APPLICATIONS) as cluster:
         objects = rewritable_objects(cluster)
@@ -49,15 +62,8 @@ def test_five_nodes_are_cut_over_and_carried_back(tmp_path: Path) -> None:
         move.report()
         assert_recovered(cluster)
 
-        cluster.kubectl_or_fail("create", "configmap", "written-at-the-new-site")
-        follow_procedures(cluster, move.folder, backwards=True)
-        running = run_until_shutdown(move, "undo", "--confirm", "check-references")
-        carry_nodes(cluster, OLD_LINK)
-        wait_for_success(running)
-        assert_cluster_is_on(cluster, "old")
+        carry_back(move)
         assert rewritable_objects(cluster) == objects
-        cluster.get("configmap", "written-at-the-new-site")
-        acceptance.check(cluster)
 
 
 def test_a_cutover_is_called_off_then_killed_and_finished_with_a_late_worker(tmp_path: Path) -> None:
@@ -86,4 +92,7 @@ def test_a_cutover_is_called_off_then_killed_and_finished_with_a_late_worker(tmp
         follow_procedures(cluster, move.folder)
         move.run_sh("apply")
         move.report()
-        assert_recovered(cluster)
+        acceptance.check(cluster)
+
+        carry_back(move)
+        assert (file_checksums(cluster), rewritable_objects(cluster)) == before
