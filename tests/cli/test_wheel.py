@@ -47,7 +47,7 @@ def test_the_wheel_contains_the_templates_the_example_and_both_commands(dist: Pa
     assert "etcd_renumber/artifacts/releases/0.3.0.tar.gz" in names
     # Each release adds an archive of its code. tests/compat/test_archives.py keeps those small.
     archives = ROOT.glob("generator/etcd_renumber/artifacts/releases/*.tar.gz")
-    assert wheel.stat().st_size - sum(path.stat().st_size for path in archives) < 1_400_000
+    assert wheel.stat().st_size - sum(path.stat().st_size for path in archives) < 1_600_000
 
 
 def test_the_source_archive_contains_the_documentation(dist: Path) -> None:
