@@ -1152,7 +1152,9 @@ name_if_expired() {
   if [[ ! -f $file ]]; then
     return 0
   fi
-  result=$(certificate_in "$file" | openssl x509 -noout -enddate -checkend 0 2>&1) || true
+  # OpenSSL 1.0.2 prints no verdict, and reports it only in its exit status.
+  result=$(openssl x509 -noout -enddate -checkend 0 2>&1 < <(certificate_in "$file")) ||
+    result+=$'\nwill expire'
   if [[ $result =~ $expired_pattern ]]; then
     printf ' %s (%s)' "$file" "${BASH_REMATCH[1]}"
   fi

@@ -8,8 +8,11 @@
 #         bash run.sh collect    copy the journals and outputs of the hosts to evidence/
 #
 # Options:
-#   --yes                   do not ask before each step
+#   --yes                   do not ask at the start, or before a stage
+#   --step                  ask before each step or batch
+#   --verbose               print the hosts' output; it is always in evidence/DIGEST/trace.log
 #   --from N, --to N        run only these steps; repeating a completed step changes nothing.
+#                           N is a number, or the name of a stage, which is then included.
 #                           With undo, --to N is the last step that is rolled back
 #   --only HOST             run only the steps of this host
 #   --local HOST            this machine is HOST: run its steps here, with sudo and without ssh
@@ -23,6 +26,8 @@
 #   --snapshot HOST:/FILE   restore this snapshot file; only for the method "restore"
 #
 # If ETCD_RENUMBER_SSH='WORDS' is set, "WORDS ADDRESS COMMAND" is run instead of ssh.
+# If ssh or sudo needs a password, run.sh asks for it once. With ETCD_RENUMBER_PASSWORD_FD=N, it
+# reads the password from that file descriptor.
 #
 # Exit status:
 #   0    Success.
@@ -39,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bcadb42a8ada
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6cd7f8cea527
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -48,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 afabe189262b4c76c95fddb5fcf49ef06c27b1014980c73597b11f3afea6c76d /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 802850b782f1a6722088cdce7fe8a84b196d4a758843da1a96abae5fcb8d0ea5 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 811dbb729eecec94d7586b51c2b833a58f62d13a647d51a26b1bfe5ef7040bc3 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 12eac2a08de90fdc583ccbf0176bfa26159fa22eda892bb51de26f425f72dfbd /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 51d337e2485f92a103892ea20a267faa4cf14f2913d4152a3d68ebf5a7a7574e /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 d4349899a6fb97f3294444020973ba0adc07956be1961810df69366280e14551 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -103,12 +108,33 @@ readonly -a MANUAL_PHASES=(
   check-nodes
   check-references
 )
+# NAME|FIRST_STEP|LAST_STEP|TITLE|QUESTION|STATE
+readonly -a STAGES=(
+  'prepare|1|10|Check the cluster and prepare the members||No member has moved yet.'
+  'move|11|25|Move one member at a time|Move the members?|Some members may have moved.'
+  'verify|26|28|Clean up and check the cluster||The members have moved.'
+)
+# Texts for the operator.
+readonly API_MOVE=''
+readonly ROLLBACK_IMPACT='A rollback must be done manually.'
+readonly -a HOLD_NOTES=(
+)
+readonly -a NEXT_TASKS=(
+  'Check that the new addresses and routes survive a reboot.'
+  'Update inventories and firewalls: "After the change" in RUNBOOK.md.'
+  'When the change is closed, delete its snapshots and copies of etcd'"'"'s data. They contain every Secret.'
+)
 # --- end values ---
 
 HERE=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 OPERATOR=$(printf '%s@%s' "${SUDO_USER:-$(id -un)}" "$(uname -n)" | tr -c 'A-Za-z0-9@._-' _)
 readonly HERE OPERATOR
 readonly EVIDENCE=$HERE/evidence/$DIGEST
+# For messages: these paths are valid in the operator's directory, like those in the options.
+SHOWN_FOLDER=$(dirname -- "${BASH_SOURCE[0]}")
+printf -v RUN_SH 'bash %q' "${BASH_SOURCE[0]}"
+readonly SHOWN_FOLDER RUN_SH
+readonly SHOWN_LOG=$SHOWN_FOLDER/evidence/$DIGEST/trace.log
 # The directory in which this change keeps its files on every host.
 readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST
 
@@ -117,6 +143,9 @@ readonly STATE=/var/lib/etcd-renumber/$CLUSTER/$CHANGE-$DIGEST
 # The verb and the options. Lists of words have a space before and after each word.
 VERB=''
 assume_yes=no
+asks_for_each_batch=no
+is_verbose=no
+is_embedded=no
 accept_outage=no
 from_step=''
 to_step=''
@@ -129,7 +158,7 @@ known_hosts_file=''
 retry_seconds=600
 operator_seconds=3600
 
-# All options except --from, for the command that continues after a failure.
+# All options except --from and --to, for the command that continues this run.
 repeated_options=''
 
 main() {
@@ -139,15 +168,18 @@ main() {
   fi
   load_hosts
   load_steps
+  load_stages
   parse_options "$@"
   reassign_single_steps
 
+  read_supplied_password
   # Answers are read from file descriptor 3, because ssh would consume standard input.
   exec 3<&0 </dev/null
   trap clean_up EXIT
   trap 'on_signal 130' INT
   trap 'on_signal 143' TERM HUP
   create_work_directory
+  create_askpass_program
 
   case $VERB in
     '') list_steps ;;
@@ -164,6 +196,8 @@ on_signal() {
 
   trap - EXIT
   trap '' INT TERM HUP
+  # The terminal may be gone.
+  print_new_notices || true
   clean_up
   if [[ -z $current_step ]]; then
     problem interrupted 'interrupted before any step had started'
@@ -173,6 +207,9 @@ on_signal() {
       'A phase that has started continues on its host'
     hint "To wait for it and continue, run: $(resume_command "$current_step")"
   fi
+  if [[ $is_embedded == yes ]]; then
+    hint 'Run the same command again.'
+  fi
   fail "$status"
 }
 
@@ -180,6 +217,7 @@ clean_up() {
   if [[ -n $WORK ]]; then
     stop_jobs
     close_all_connections
+    remove_askpass_program
     rm -rf "$WORK"
   fi
 }
@@ -195,6 +233,16 @@ parse_options() {
         assume_yes=yes
         repeated_options+=" $1"
         ;;
+      --step)
+        asks_for_each_batch=yes
+        repeated_options+=" $1"
+        ;;
+      --verbose)
+        is_verbose=yes
+        repeated_options+=" $1"
+        ;;
+      # Only for "etcd-renumber recover", which runs this script several times.
+      --embedded) is_embedded=yes ;;
       --accept-outage)
         accept_outage=yes
         repeated_options+=" $1"
@@ -208,6 +256,9 @@ parse_options() {
     esac
     shift
   done
+  if [[ $assume_yes == yes && $asks_for_each_batch == yes ]]; then
+    usage_error '--yes and --step cannot be combined'
+  fi
 }
 
 # set_option OPTION VALUE
@@ -215,7 +266,8 @@ set_option() {
   local option=$1 value=$2
 
   case $option in
-    --from | --to | --wait) require_number "$option" "$value" ;;
+    --from | --to) require_step_or_stage "$option" "$value" ;;
+    --wait) require_number "$option" "$value" ;;
     --only | --without | --local) require_host_name "$option" "$value" ;;
     --confirm) require_confirmable_step "$value" ;;
     --allow-reference) require_reference_id "$value" ;;
@@ -224,8 +276,8 @@ set_option() {
   esac
 
   case $option in
-    --from) from_step=$value ;;
-    --to) to_step=$value ;;
+    --from) from_step=$(step_of_option "$option" "$value") ;;
+    --to) to_step=$(step_of_option "$option" "$value") ;;
     --wait)
       retry_seconds=$value
       operator_seconds=$value
@@ -239,8 +291,17 @@ set_option() {
     --known-hosts) known_hosts_file=$value ;;
   esac
 
-  if [[ $option != --from ]]; then
+  if [[ $option != --from && $option != --to ]]; then
     repeated_options+=" $option $(printf '%q' "$value")"
+  fi
+}
+
+# require_step_or_stage OPTION VALUE
+require_step_or_stage() {
+  if [[ $2 == [0-9]* ]]; then
+    require_number "$@"
+  elif ! contains_word "$2" "${STAGE_NAMES[@]}"; then
+    usage_error "$1 needs the number of a step or a stage (${STAGE_NAMES[*]}), not '$2'"
   fi
 }
 
@@ -315,7 +376,7 @@ require_snapshot_location() {
 
 usage_error() {
   problem usage "$@"
-  hint 'Run: bash run.sh --help'
+  hint "Run: $RUN_SH --help"
   fail 2
 }
 
@@ -424,13 +485,17 @@ find_open_steps() {
 }
 
 list_steps() {
-  local step next state
+  local step next state stage=''
 
   for_each_host show_target || true
   find_open_steps
   read -r next _ <<<"$open_steps"
 
   for step in $(selected_steps); do
+    if [[ ${STEP_STAGE[step]} != "$stage" ]]; then
+      stage=${STEP_STAGE[step]}
+      print_stage_heading "$stage"
+    fi
     if [[ $step == "$next" ]]; then
       state='open  <- next'
     elif [[ $open_steps == *" $step "* ]]; then
@@ -443,7 +508,7 @@ list_steps() {
   done
 
   if [[ -n $next ]]; then
-    printf '\nTo continue, run: bash run.sh apply%s\n' "$repeated_options"
+    printf '\nTo continue, run: %s\n' "$RUN_SH apply$repeated_options${to_step:+ --to $to_step}"
   else
     printf '\nAll steps are done.\n'
   fi
@@ -475,17 +540,18 @@ apply() {
     require_manual_steps_before "${steps[0]}"
     run_in_batches "${steps[@]}"
   fi
-  printf '\nAll selected steps are done.\n'
+  print_apply_result ${steps[@]+"${steps[@]}"}
 }
 
 # What apply and undo do first.
 begin_run() {
+  start_log
   require_reviewed_folder
   require_signatures
   if [[ $CUTS_OVER == yes ]]; then
     wait_for_absent_hosts
   fi
-  for_each_host show_target || fail_for_hosts
+  for_each_host trace_target || fail_for_hosts
   trap end_run EXIT
 }
 
@@ -522,12 +588,172 @@ apply_step() {
 # resume_command STEP
 resume_command() {
   local step=$1
+  local options=$repeated_options${to_step:+ --to $to_step}
 
   if [[ $VERB == undo ]]; then
-    printf 'bash run.sh undo%s\n' "$repeated_options"
+    printf '%s\n' "$RUN_SH undo$options"
   else
-    printf 'bash run.sh apply --from %s%s\n' "${ARMING_STEP[step]-$step}" "$repeated_options"
+    printf '%s\n' "$RUN_SH apply --from ${ARMING_STEP[step]-$step}$options"
   fi
+}
+
+# ------------------------------------------------------------------------------------------- stages
+# A stage is a range of steps. Without --yes, run.sh asks at the start and before some stages.
+
+# The columns of STAGES, by stage name.
+STAGE_NAMES=()
+declare -A STAGE_NUMBER=() STAGE_FIRST=() STAGE_LAST=()
+declare -A STAGE_TITLE=() STAGE_QUESTION=() STAGE_STATE=()
+
+# The name of each step's stage, by step number.
+STEP_STAGE=()
+
+# Empty until the first batch is announced.
+current_stage=''
+
+load_stages() {
+  local row stage first last title question state step
+
+  for row in "${STAGES[@]}"; do
+    IFS='|' read -r stage first last title question state <<<"$row"
+    STAGE_NAMES+=("$stage")
+    STAGE_NUMBER[$stage]=${#STAGE_NAMES[@]}
+    STAGE_FIRST[$stage]=$first
+    STAGE_LAST[$stage]=$last
+    STAGE_TITLE[$stage]=$title
+    STAGE_QUESTION[$stage]=$question
+    STAGE_STATE[$stage]=$state
+    for ((step = first; step <= last; step++)); do
+      STEP_STAGE[step]=$stage
+    done
+  done
+}
+
+# step_of_option --from|--to NUMBER|STAGE
+# Both options include the whole stage.
+step_of_option() {
+  local option=$1 value=$2
+
+  if ! contains_word "$value" "${STAGE_NAMES[@]}"; then
+    echo "$value"
+  elif [[ $option == --to && $VERB != undo ]]; then
+    echo "${STAGE_LAST[$value]}"
+  else
+    echo "${STAGE_FIRST[$value]}"
+  fi
+}
+
+# print_opening STEP...
+print_opening() {
+  local step stage=''
+
+  if [[ $is_embedded == yes ]]; then
+    return 0
+  fi
+  print_line "$CHANGE on $CLUSTER: $VERB, steps $(step_range "$@")"
+  print_line "Log: $SHOWN_LOG"
+  if [[ $VERB == undo ]]; then
+    print_field Impact "$ROLLBACK_IMPACT"
+  elif [[ $assume_yes == no ]]; then
+    print_line ''
+    for step in "$@"; do
+      if [[ ${STEP_STAGE[step]} != "$stage" ]]; then
+        stage=${STEP_STAGE[step]}
+        print_field "$stage" "${STAGE_TITLE[$stage]}${STAGE_QUESTION[$stage]:+ (asks first)}"
+      fi
+    done
+  fi
+}
+
+# enter_stage_of STEP
+enter_stage_of() {
+  local step=$1
+  local stage=${STEP_STAGE[step]}
+
+  if [[ $stage == "$current_stage" ]]; then
+    return 0
+  fi
+  # With --step, the question about the batch follows.
+  if [[ $asks_for_each_batch == no ]]; then
+    if [[ $VERB == apply && -n ${STAGE_QUESTION[$stage]} ]]; then
+      require_consent "$step" "${STAGE_QUESTION[$stage]}"
+    elif [[ -z $current_stage ]]; then
+      require_consent "$step" 'Start?'
+    fi
+  fi
+  if [[ $is_embedded == no ]] || begins_stage "$step"; then
+    print_stage_heading "$stage"
+  fi
+  current_stage=$stage
+}
+
+# Succeeds if no selected step of the same stage comes before this one.
+begins_stage() {
+  local step=$1
+  local earlier
+
+  for ((earlier = ${STAGE_FIRST[${STEP_STAGE[step]}]}; earlier < step; earlier++)); do
+    if is_selected "${STEP_HOST[earlier]}"; then
+      return 1
+    fi
+  done
+}
+
+print_stage_heading() {
+  local stage=$1
+  local position="${STAGE_NUMBER[$stage]} of ${#STAGE_NAMES[@]}"
+
+  print_line ''
+  if [[ $VERB == undo ]]; then
+    print_styled "$BOLD" "== Roll back stage $position, $stage"
+  elif [[ $is_embedded == yes ]]; then
+    print_styled "$BOLD" "== Stage $stage: ${STAGE_TITLE[$stage]}"
+  else
+    print_styled "$BOLD" "== Stage $position, $stage: ${STAGE_TITLE[$stage]}"
+  fi
+}
+
+# Succeeds if this is the first step after the hold.
+follows_hold() {
+  [[ $VERB == apply && ${STEP_STAGE[${STAGE_FIRST[${STEP_STAGE[$1]}]} - 1]-} == hold ]] &&
+    begins_stage "$1"
+}
+
+# print_hold_before STEP
+# With --yes too, the output must show what no host has checked.
+print_hold_before() {
+  if follows_hold "$1"; then
+    print_line ''
+    print_field HOLD "${HOLD_NOTES[@]}"
+  fi
+}
+
+# require_consent STEP QUESTION
+require_consent() {
+  local step=$1 question=$2
+
+  if [[ $assume_yes == no ]] && ! operator_agrees "$question"; then
+    problem stopped "stopped before step $step"
+    hint "To continue, run: $(resume_command "$(step_after_pause "$step")")"
+    fail 3
+  fi
+}
+
+# After a pause, the findings of the hold are out of date.
+step_after_pause() {
+  if follows_hold "$1"; then
+    echo "${STAGE_FIRST[hold]}"
+  else
+    echo "$1"
+  fi
+}
+
+operator_agrees() {
+  local answer=''
+
+  read -r -u 3 -p $'\n'"$1 [y/N] " answer || true
+  log_line "$1 Answer: $answer"
+  [[ $answer == y ]]
 }
 
 # ------------------------------------------------------------------------------------------ batches
@@ -539,10 +765,12 @@ current_step=''
 # The steps that have asked for a confirmation, and so run a second time.
 asking_steps=' '
 
+batch_started=0
+
 # run_in_batches STEP...
 run_in_batches() {
-  local step batch started
-  local previous='' number=0
+  local step batch
+  local previous=''
   local -a batches=()
 
   for step in "$@"; do
@@ -553,75 +781,76 @@ run_in_batches() {
     batches[${#batches[@]} - 1]+=" $step"
   done
 
+  print_opening "$@"
+  # shellcheck disable=SC2086 # One step per word.
   for batch in "${batches[@]}"; do
-    number=$((number + 1))
-    # shellcheck disable=SC2086 # One step per word.
-    announce_batch "$number of ${#batches[@]}" $batch
-    started=$(uptime_tenths)
-    # shellcheck disable=SC2086
+    announce_batch $batch
+    keep_log
+    batch_started=$(uptime_tenths)
     run_batch $batch
-    add_to_summary "$(($(uptime_tenths) - started))" "${batch##* }"
+    print_batch_result ok $batch
+    add_to_summary "$(($(uptime_tenths) - batch_started))" "${batch##* }"
   done
-  print_summary
+  trace_summary
 }
 
-# announce_batch PROGRESS STEP...
-# Prints the steps, and asks before they run.
+# announce_batch STEP...
 announce_batch() {
-  local progress=$1 first=$2
+  local first=$1
   local step question='Run this step?'
 
   current_step=$first
-  printf '\n== Batch %s, %s elapsed\n' "$progress" "$(time_since "$RUN_STARTED")"
-  for step in "${@:2}"; do
+  print_hold_before "$first"
+  enter_stage_of "$first"
+  for step in "$@"; do
     if [[ $VERB == undo ]]; then
-      print_heading "$step" "$(describe_undo "$step")"
+      announce_step "$step" "$(describe_undo "$step")"
       continue
     fi
-    print_heading "$step" "$(describe_step "$step")"
+    announce_step "$step" "$(describe_step "$step")"
     if [[ -n ${CONFIRMING_STEP[step]-} ]]; then
-      print_heading "${CONFIRMING_STEP[step]}" "$(describe_step "${CONFIRMING_STEP[step]}")"
+      announce_step "${CONFIRMING_STEP[step]}" "$(describe_step "${CONFIRMING_STEP[step]}")"
       question='Run these steps?'
     fi
   done
-  if (($# > 2)); then
+  if (($# > 1)); then
     question='Run these steps? The hosts work at the same time.'
   fi
-
-  if [[ $assume_yes == no ]] && ! operator_agrees "$question"; then
-    problem stopped "stopped before step $first"
-    hint "To continue, run: $(resume_command "$first")"
-    fail 3
+  if [[ $asks_for_each_batch == yes ]]; then
+    require_consent "$first" "$question"
   fi
 }
 
-# print_heading STEP DESCRIPTION
-print_heading() {
-  printf '== Step %s of %s, %s: %s\n' "$1" "${#STEPS[@]}" "${STEP_HOST[$1]}" "$2"
-}
+# announce_step STEP DESCRIPTION
+announce_step() {
+  local heading="== Step $1 of ${#STEPS[@]}, ${STEP_HOST[$1]}: $2"
 
-operator_agrees() {
-  local answer=''
-
-  read -r -u 3 -p "   $1 Type y; anything else stops run.sh: " answer || true
-  [[ $answer == y ]]
+  if [[ $asks_for_each_batch == yes ]]; then
+    print_line "$heading"
+  else
+    trace print_line "$heading"
+  fi
 }
 
 # run_batch STEP...
 # Waits for all hosts, and exits if any of them has failed.
 run_batch() {
-  local step
+  local step result=stop
   local -a failed=() unconfirmed=()
 
   for step in "$@"; do
+    set_activity "${STEP_HOST[step]}" ''
     start_job "${STEP_HOST[step]}" "${VERB}_step" "$step"
   done
-  wait_for_jobs
+  watch_jobs "$@"
 
   for step in "$@"; do
     load_job_result "${STEP_HOST[step]}"
     if ((job_status != 0)); then
       failed+=("$step")
+    fi
+    if ((job_status != 0 && job_status != 3)); then
+      result=FAIL
     fi
     if ((job_status == 3)) && [[ $problem_code == confirmation-required ]]; then
       unconfirmed+=("$step")
@@ -641,51 +870,8 @@ run_batch() {
   for step in ${unconfirmed[@]+"${unconfirmed[@]}"}; do
     record_event end "$step" 3
   done
+  print_batch_result "$result" "${failed[@]}"
   fail_for_batch "${failed[@]}"
-}
-
-# fail_for_batch FAILED_STEP...
-# Reports the most serious failure in full, and names the other hosts.
-fail_for_batch() {
-  local worst_status=0 first=999999
-  local step worst_host
-  local -a hosts=() to_confirm=()
-
-  for step in "$@"; do
-    hosts+=("${STEP_HOST[step]}")
-    first=$((step < first ? step : first))
-    load_job_result "${STEP_HOST[step]}"
-    if is_more_serious "$job_status" "$worst_status"; then
-      worst_status=$job_status
-      worst_host=${STEP_HOST[step]}
-    fi
-    if [[ $problem_code == confirmation-required ]]; then
-      to_confirm+=(--confirm "$step")
-    fi
-    if (($# > 1)); then
-      print_for "${STEP_HOST[step]}" "FAILED with status $job_status: $problem_text [$problem_code]"
-    fi
-  done
-
-  load_job_result "$worst_host"
-  if (($# > 1)); then
-    problem_text="$# hosts have failed: ${hosts[*]}. The most serious failure: $problem_text"
-  fi
-  if [[ $problem_code == confirmation-required ]]; then
-    hint "Do the step as RUNBOOK.md describes it. Then run: $(resume_command "$first")" \
-      "${to_confirm[*]}"
-  elif [[ -z $problem_hint ]]; then
-    hint "Fix the cause, then run: $(resume_command "$first"). $(rollback_hint "$worst_host")"
-  fi
-  fail "$worst_status"
-}
-
-rollback_hint() {
-  if [[ $MOVES_CLUSTER == yes && $VERB == apply ]]; then
-    echo 'To roll back instead, run: bash run.sh undo'
-  else
-    echo "To roll back, see RUNBOOK.md, and run its commands on $1 in $STATE/folder"
-  fi
 }
 
 # --------------------------------------------------------------------------------- a step in a job
@@ -708,7 +894,7 @@ end_step() {
     result='has failed'
   fi
   record_event end "$current_step" "$status"
-  print_for "${STEP_HOST[current_step]}" \
+  trace print_for "${STEP_HOST[current_step]}" \
     "Step $current_step $result after $(time_since "$step_started")."
 }
 
@@ -752,6 +938,10 @@ run_until_ready() {
       return 0
     fi
     if [[ $runbook_code == confirmation-required && ${#confirmation[@]} == 0 ]]; then
+      if [[ $assume_yes == no ]] && ! is_confirmed "$current_step"; then
+        print_for "$host" "Step $current_step needs your confirmation: $runbook_error"
+        print_runbook_hint "$host"
+      fi
       require_confirmation "$current_step" "$runbook_error"
       confirmation=(--confirm)
       continue
@@ -763,11 +953,18 @@ run_until_ready() {
       reported=$runbook_error
       print_for "$host" "Not ready: $runbook_error [$runbook_code]." \
         "Retrying for up to $((deadline - $(uptime_seconds))) s."
+      print_runbook_hint "$host"
     fi
     output=progress
     sleep "$pause"
     pause=$((pause < 5 ? pause * 2 : 10))
   done
+}
+
+print_runbook_hint() {
+  if [[ -n $runbook_hint ]]; then
+    print_for "$1" "     Hint: $runbook_hint"
+  fi
 }
 
 # is_not_ready VERB STATUS
@@ -776,6 +973,10 @@ is_not_ready() {
 }
 
 fail_for_runbook() {
+  # After an error that the runbook did not expect, only its output shows the cause.
+  if [[ $is_verbose == no && $runbook_code == step-failed ]]; then
+    tail -n 8 "$WORK/$JOB_HOST.lines" | print_stream_for "$JOB_HOST"
+  fi
   if [[ $runbook_code == rolled-back && -n ${ARMING_STEP[current_step]-} ]]; then
     print_for "${STEP_HOST[current_step]}" \
       "The host has rolled back step ${ARMING_STEP[current_step]} by itself."
@@ -813,9 +1014,9 @@ run_runbook() {
 }
 
 # follow_runbook HOST all|progress VERB PHASE [ARGUMENT...]
-# Starts the runbook and prints its output. The run does not depend on the connection: if that
+# Starts the runbook and traces its output. The run does not depend on the connection: if that
 # breaks, this function connects again and continues at the same line of the output.
-# With "progress", the output is printed only if the run gets further than "not ready".
+# With "progress", the output is traced only if the run gets further than "not ready".
 follow_runbook() {
   local host=$1 output=$2 verb=$3 phase=$4
   local next_line=1 held_back=''
@@ -825,6 +1026,7 @@ follow_runbook() {
 
   run=$(timestamp | tr -dc 0-9)-$verb-$phase
   runbook_status='' runbook_code=step-failed runbook_error='' runbook_hint=''
+  : >"$WORK/$host.lines"
 
   while true; do
     while IFS= read -r line; do
@@ -840,14 +1042,13 @@ follow_runbook() {
           ;;
       esac
       parse_runbook_error "$line"
-      if [[ $line == '    WARNING: '* ]]; then
-        print_for "$host" "${line#    }" >>"$WORK/warnings"
-      fi
+      observe_runbook_line "$host" "$line"
+      printf '%s\n' "$line" >>"$WORK/$host.lines"
       held_back+=$line$'\n'
       # The runbook prints each command that it runs with this prefix.
       if [[ $output == all || $line == '    # '* ]]; then
         output=all
-        print_lines_for "$host" "$held_back"
+        trace print_lines_for "$host" "$held_back"
         held_back=''
       fi
     done < <(on_host "$host" check_and_follow "${identity[@]}" "$run" "$next_line" "$OPERATOR" \
@@ -862,7 +1063,7 @@ follow_runbook() {
 
   runbook_error=${runbook_error:-"runbook.sh exited with status $runbook_status"}
   if ! is_not_ready "$verb" "$runbook_status"; then
-    print_lines_for "$host" "$held_back"
+    trace print_lines_for "$host" "$held_back"
   fi
 }
 
@@ -991,9 +1192,7 @@ print_manual_step() {
 
   print_for "$host" "NOW: manual step $step, ${STEP_NAME[step]}: ${STEP_INSTRUCTION[step]}"
   print_for "$host" "     Found: $runbook_error"
-  if [[ -n $runbook_hint ]]; then
-    print_for "$host" "     Hint: $runbook_hint"
-  fi
+  print_runbook_hint "$host"
 }
 
 is_confirmed() {
@@ -1022,6 +1221,7 @@ operator_confirms() {
   for step in "$@"; do
     names+=" ${STEP_HOST[step]}"
   done
+  print_new_notices
   [[ $assume_yes == no ]] && operator_agrees "Do you confirm what is described above, for$names?"
 }
 
@@ -1357,7 +1557,7 @@ undo() {
     mapfile -t steps < <(in_rollback_order "${steps[@]}")
     run_in_batches "${steps[@]}"
   fi
-  printf '\nAll selected steps are rolled back.\n'
+  print_undo_result ${steps[@]+"${steps[@]}"}
 }
 
 require_undo_options() {
@@ -1534,7 +1734,7 @@ copy_folder() {
   if has_reviewed_copy "$host"; then
     return 0
   fi
-  print_for "$host" "Copying $folder to $STATE/folder"
+  trace print_for "$host" "Copying $folder to $STATE/folder"
   # The checksums decide whether the copy has succeeded.
   pack_listed_files "$HERE/$folder" | on_host "$host" unpack_folder 2>/dev/null || true
   refresh "$host" || wait_for_host "$host"
@@ -1681,6 +1881,10 @@ for_each_host() {
     fi
   done
   wait_for_jobs
+  if ask_for_password ${hosts[@]+"${hosts[@]}"}; then
+    for_each_host "$@"
+    return
+  fi
 
   failed_hosts='' failed_hosts_code='' failed_hosts_status=0
   for host in ${hosts[@]+"${hosts[@]}"}; do
@@ -1722,6 +1926,10 @@ show_target() {
   else
     print_for "$1" "answers on ${target_of[$1]}"
   fi
+}
+
+trace_target() {
+  trace show_target "$1"
 }
 
 show_status() {
@@ -1768,6 +1976,7 @@ start_job() {
   # This result remains only if the job is killed, or if one of its commands fails unexpectedly.
   problem job-failed "$host: run.sh has failed on this machine; see the messages above"
   hint ''
+  runbook_hint=''
   save_job_result "$host" 1
   run_job "$@" &
   job_ids+=("$!")
@@ -1787,7 +1996,8 @@ exit_job() {
 
 # save_job_result HOST STATUS
 save_job_result() {
-  printf '%s\0' "$2" "$problem_code" "$problem_text" "$problem_hint" >"$WORK/$1.result"
+  printf '%s\0' "$2" "$problem_code" "$problem_text" "$problem_hint" "$runbook_hint" \
+    >"$WORK/$1.result"
 }
 
 # Sets job_status and the latest problem, and takes over the connection that the job has made.
@@ -1796,7 +2006,7 @@ load_job_result() {
   local name
 
   job_status=1
-  for name in job_status problem_code problem_text problem_hint; do
+  for name in job_status problem_code problem_text problem_hint runbook_hint; do
     IFS= read -r -d '' "${name?}"
   done <"$WORK/$host.result"
   load_connection "$host"
@@ -1880,7 +2090,7 @@ retry_connection() {
   print_for "$host" "No connection: $connection_error [$connection_code]." \
     "$note Retrying for up to $seconds s."
   until "${@:4}"; do
-    if (($(uptime_seconds) >= deadline)); then
+    if (($(uptime_seconds) >= deadline)) || has_rejected_password "$host"; then
       problem "$connection_code" "cannot connect to $host: $connection_error"
       fail_step "$connection_status"
     fi
@@ -1922,11 +2132,16 @@ connect() {
 
   connection_error='' connection_code=unreachable connection_status=255
   for target in $targets; do
-    if try_target "$host" "$target"; then
+    # More attempts with a rejected password could lock the account.
+    if ! has_rejected_password "$host" && try_target "$host" "$target"; then
       connection_error='' connection_status=255
       return 0
     fi
   done
+  if has_rejected_password "$host"; then
+    connection_error='the password was rejected, or this user may not run bash with sudo'
+    connection_code='password-rejected' connection_status=2
+  fi
   return 1
 }
 
@@ -1961,6 +2176,10 @@ try_target() {
     fi
     close_socket "$socket"
     output=$(<"$WORK/$host.answer")
+    if should_retry_with_password "$host" "$target" "$output"; then
+      try_target "$host" "$target"
+      return
+    fi
     if [[ $output != *'Host key verification failed'* ]]; then
       error=$output
       break
@@ -2081,9 +2300,12 @@ add_connection_error() {
     *sudo*)
       connection_code='not-root'
       connection_status=2
-      reason="this user must be allowed to run bash as root without a password: $reason"
+      reason="this user must be allowed to run bash as root: $reason"
       ;;
   esac
+  if [[ -z $password ]] && has_demanded_password "$target"; then
+    reason+=' (type the password in a terminal, or set ETCD_RENUMBER_PASSWORD_FD)'
+  fi
   connection_error+="${connection_error:+; }$target: $reason"
 }
 
@@ -2123,17 +2345,22 @@ on_host_within() {
 run_over_ssh() {
   local seconds=$1 socket=$2 target=$3 alias=$4
   # shellcheck disable=SC2016 # The host's shell expands this.
-  local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'
+  local as_root='[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; export LC_ALL=C; exec "$@"'
   local command
-  local -a ssh
+  local -a ssh=(ssh -o BatchMode=yes)
 
+  if gets_password "$target"; then
+    as_root=$(script_that_calls sudo_with_password)
+    # Before OpenSSH 8.4, ssh uses SSH_ASKPASS only if it has no terminal.
+    ssh=(setsid ssh -x -o BatchMode=no -o NumberOfPasswordPrompts=1)
+  fi
   if [[ $target == "$THIS_MACHINE" ]]; then
     # shellcheck disable=SC2016 # Like ssh, this gets the target and the command as arguments.
     ssh=(sh -c 'exec sh -c "$2"' sh)
   elif [[ -n ${ETCD_RENUMBER_SSH-} ]]; then
     read -ra ssh <<<"$ETCD_RENUMBER_SSH"
   else
-    ssh=(ssh -T -o BatchMode=yes -o StrictHostKeyChecking=yes)
+    ssh+=(-T -o StrictHostKeyChecking=yes)
     # With "LogLevel QUIET" in the user's configuration, ssh would not print why it has failed.
     ssh+=(-o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=5)
     ssh+=(-o ControlMaster=auto -o "ControlPath=$socket" -o ControlPersist=120)
@@ -2146,7 +2373,8 @@ run_over_ssh() {
     ssh+=(--)
   fi
   command=$(quote_words sh -c "$as_root" sh bash -c "$(script_for_host)" run.sh "${@:5}")
-  timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" | skip_login_messages
+  with_password "$target" timeout --foreground "$seconds" "${ssh[@]}" "$target" "$command" |
+    skip_login_messages
 }
 
 # Prints the script that is sent to a host. Its first argument selects the function.
@@ -2184,6 +2412,199 @@ quote_words() {
   for word in "$@"; do
     printf "'%s' " "${word//$quote/$escaped_quote}"
   done
+}
+
+# ------------------------------------------------------------------------------------- the password
+# One password serves ssh and sudo. Only a target that has demanded it gets it. It must never be in
+# a file or among the arguments of a program. A here-string is a file too.
+
+unset password
+password=''
+
+# The program from which ssh gets the password. It does not contain the password.
+askpass_program=''
+
+# Matches what sudo, sudo-rs and ssh print if a password is missing.
+readonly SUDO_NEEDS_PASSWORD='sudo.*(password|authentication|interaction) is required'
+readonly SSH_NEEDS_PASSWORD='Permission denied \([^)]*(password|keyboard-interactive)'
+
+read_supplied_password() {
+  if [[ -z ${ETCD_RENUMBER_PASSWORD_FD-} ]]; then
+    return 0
+  fi
+  if ! read_password -u "$ETCD_RENUMBER_PASSWORD_FD" 2>/dev/null; then
+    problem password-unreadable 'ETCD_RENUMBER_PASSWORD_FD names no file descriptor with a password'
+    hint 'Run: ETCD_RENUMBER_PASSWORD_FD=4 bash run.sh ... 4< <(COMMAND THAT PRINTS IT)'
+    fail 2
+  fi
+  unset ETCD_RENUMBER_PASSWORD_FD
+}
+
+# read_password OPTION...
+read_password() {
+  set +o xtrace +o allexport
+  export -n password
+  IFS= read -r "$@" password || true
+  [[ -n $password ]]
+}
+
+# A hardened machine mounts /tmp with noexec.
+create_askpass_program() {
+  local directory
+
+  if [[ -z $password ]]; then
+    return 0
+  fi
+  for directory in "$WORK" "${XDG_RUNTIME_DIR-}" "${HOME-}"; do
+    if [[ ! -x $askpass_program && -w $directory ]]; then
+      remove_askpass_program
+      askpass_program=$(mktemp "$directory/.etcd-renumber-askpass.XXXXXX") || continue
+      printf '#!/bin/sh\n%s\n' "$(script_that_calls answer_ssh_prompt)" >"$askpass_program"
+      chmod 700 "$askpass_program"
+    fi
+  done
+}
+
+remove_askpass_program() {
+  rm -f -- "$askpass_program"
+}
+
+# script_that_calls FUNCTION
+script_that_calls() {
+  declare -f "$1"
+  printf '%s "$@"\n' "$1"
+}
+
+# ask_for_password HOST...
+# Succeeds if one of these hosts has lacked a password, and the operator has now typed it.
+ask_for_password() {
+  local host target
+
+  if [[ -n $password || ! -t 3 ]]; then
+    return 1
+  fi
+  for host in "$@"; do
+    for target in ${SSH_TARGETS[$host]}; do
+      if [[ ! -e $WORK/$host.connection ]] && has_demanded_password "$target"; then
+        ask_until_accepted "$host" "$target"
+        return
+      fi
+    done
+  done
+  return 1
+}
+
+# ask_until_accepted HOST TARGET
+# One host tests the password, so that a typing error does not count as a failed login on all.
+ask_until_accepted() {
+  local host=$1 target=$2
+  local prompt="Password for ssh and sudo on $host (${target/#$THIS_MACHINE/this machine}): "
+
+  for _ in 1 2 3; do
+    read_password -s -p "$prompt" <&3 || true
+    echo >&2
+    if [[ -z $password ]]; then
+      return 1
+    fi
+    create_askpass_program
+    if connect "$host" "$target" || ! has_rejected_password "$host"; then
+      return 0
+    fi
+    rm "$WORK/$host.rejected-password"
+    print_for "$host" "$connection_error" >&2
+  done
+  problem password-rejected "$host has rejected the password three times"
+  hint 'Check the password, and that this user may run bash with sudo.'
+  fail 2
+}
+
+# should_retry_with_password HOST TARGET OUTPUT
+# Records what a failed login shows about the password. The records are files, which jobs share.
+should_retry_with_password() {
+  local host=$1 target=$2 output=$3
+
+  if gets_password "$target"; then
+    if [[ $output == *'[password-rejected]'* || $output =~ $SSH_NEEDS_PASSWORD ]]; then
+      touch "$WORK/$host.rejected-password"
+    fi
+    return 1
+  fi
+  if [[ $output =~ $SUDO_NEEDS_PASSWORD || $output =~ $SSH_NEEDS_PASSWORD ]]; then
+    touch "$WORK/${target//\//%}.demanded-password"
+  fi
+  gets_password "$target"
+}
+
+# gets_password TARGET
+gets_password() {
+  [[ -n $password ]] && has_demanded_password "$1"
+}
+
+# has_demanded_password TARGET
+has_demanded_password() {
+  [[ -e $WORK/${1//\//%}.demanded-password ]]
+}
+
+# has_rejected_password HOST
+has_rejected_password() {
+  [[ -e $WORK/$1.rejected-password ]]
+}
+
+# with_password TARGET COMMAND...
+# Runs the command that connects to this target, with the password if the target gets it.
+with_password() {
+  if ! gets_password "$1"; then
+    "${@:2}"
+    return
+  fi
+  (
+    if [[ $1 != "$THIS_MACHINE" && -z ${ETCD_RENUMBER_SSH-} ]]; then
+      unset SSH_ASKPASS_REQUIRE
+      export DISPLAY=none SSH_ASKPASS=$askpass_program ETCD_RENUMBER_ASKPASS_ANSWER=$password
+    fi
+    # Only the command's exit status counts, even if it does not read all of its input.
+    set +o pipefail
+    {
+      printf '%s\n' "$password"
+      cat
+    } 2>/dev/null | "${@:2}"
+  )
+}
+
+# ------------------------------------------------------------------ a password for sudo and for ssh
+# These functions run in a POSIX shell of their own. collect and recover use them too.
+
+# sudo_with_password COMMAND...
+# Runs on a host. The first line of standard input is the password, and the command gets the rest.
+sudo_with_password() {
+  set +a +x
+  unset password
+  IFS= read -r password
+  if [ "$(id -u)" = 0 ]; then
+    exec "$@"
+  fi
+  if sudo -n bash -c true </dev/null 2>/dev/null; then
+    exec sudo -n "$@"
+  fi
+  # sudo would take the lines after a wrong password for more attempts, which can lock the account.
+  if ! printf '%s\n' "$password" | sudo -S -p '' bash -c true; then
+    echo 'sudo: the password is wrong, or this user may not run bash [password-rejected]' >&2
+    exit 1
+  fi
+  # A PAM module can admit the user without reading the password. The command must never get it.
+  {
+    printf '%s\n\n' "$password"
+    cat
+  } | sudo -k -S -p '' bash -c 'while IFS= read -r && [[ $REPLY ]]; do :; done; exec "$@"' sh "$@"
+}
+
+# answer_ssh_prompt PROMPT
+# ssh runs this as SSH_ASKPASS. It also asks for passphrases and one-time codes, which get nothing.
+answer_ssh_prompt() {
+  case $1 in
+    *[Pp]assword:* | *'Password for '*) printenv ETCD_RENUMBER_ASKPASS_ANSWER ;;
+    *) return 1 ;;
+  esac
 }
 
 # ----------------------------------------------------------------- functions that run on the hosts
@@ -2491,21 +2912,324 @@ add_to_summary() {
   summary_tenths[$name]=$((${summary_tenths[$name]-0} + tenths))
 }
 
-print_summary() {
-  local name
+trace_summary() {
+  local name line
 
-  printf '\n== Summary: %s elapsed\n' "$(time_since "$RUN_STARTED")"
+  trace print_line "== Summary: $(time_since "$RUN_STARTED") elapsed"
   for name in "${summary_names[@]}"; do
-    printf '   %-26s %12s\n' "$name" "$(format_time "${summary_tenths[$name]}")"
+    printf -v line '   %-26s %12s' "$name" "$(format_time "${summary_tenths[$name]}")"
+    trace print_line "$line"
   done
-  # Among the output of many hosts, a warning is easily missed.
-  if [[ -e $WORK/warnings ]]; then
-    printf '\n== Warnings of this run\n'
-    sort -u "$WORK/warnings"
+}
+
+# ----------------------------------------------------------------------------------------- progress
+# The terminal gets one line for each batch, and the hosts' warnings and notes.
+
+# The lines of $WORK/notices that have been printed.
+printed_notices=0
+
+# print_batch_result ok|stop|FAIL STEP...
+print_batch_result() {
+  local result=$1 first=$2
+  local line style=''
+
+  if [[ $result != ok ]]; then
+    style=$RED
+  fi
+  printf -v line '%(%T)T %-4s %9s  %-20s %11s  %s' -1 "$result" "$(step_range "${@:2}")" \
+    "${STEP_NAME[first]}" "$(time_since "$batch_started")" "$(hosts_of_steps "${@:2}")"
+  print_styled "$style" "$line"
+  print_new_notices
+}
+
+# step_range STEP...
+# Prints "7/64" or "7-9/64".
+step_range() {
+  local first=$1 last=${*: -1}
+
+  if [[ $VERB == apply ]]; then
+    last=${CONFIRMING_STEP[last]-$last}
+  fi
+  if ((first == last)); then
+    echo "$first/${#STEPS[@]}"
+  else
+    echo "$first-$last/${#STEPS[@]}"
+  fi
+}
+
+# hosts_of_steps STEP...
+hosts_of_steps() {
+  local step list=''
+
+  for step in "$@"; do
+    list+=${list:+, }${STEP_HOST[step]}
+  done
+  if (($# > 1 && ${#list} > 20)); then
+    list="$# hosts"
+  fi
+  echo "$list"
+}
+
+# watch_jobs STEP...
+# Waits for the jobs of these steps. A terminal gets a status line. A pipe gets a line after
+# 30 s, and then at growing intervals.
+watch_jobs() {
+  local started=$SECONDS due=30 index=0
+  local step seconds activity
+
+  if [[ $HAS_TERMINAL == yes ]]; then
+    due=0
+  fi
+  for step in "$@"; do
+    while kill -0 "${job_ids[index]}" 2>/dev/null; do
+      sleep 0.1
+      seconds=$((SECONDS - started))
+      if ((seconds < due)); then
+        continue
+      fi
+      activity=$(<"$WORK/${STEP_HOST[step]}.activity")
+      activity="... ${STEP_NAME[step]} on ${STEP_HOST[step]}, $seconds s${activity:+: $activity}"
+      if [[ $HAS_TERMINAL == yes ]]; then
+        show_status_line "$activity"
+        due=$((seconds + 1))
+      else
+        print_line "$activity"
+        due=$((seconds < 300 ? seconds * 2 : seconds + 300))
+      fi
+    done
+    index=$((index + 1))
+  done
+  wait_for_jobs
+  show_status_line ''
+}
+
+# set_activity HOST TEXT
+set_activity() {
+  printf '%s\n' "$2" >"$WORK/$1.activity"
+}
+
+# observe_runbook_line HOST LINE
+# The library marks the kind of each line with a prefix.
+observe_runbook_line() {
+  local host=$1 line=$2
+
+  case $line in
+    '==> '*) set_activity "$host" "${line#==> }" ;;
+    '    waiting: '*)
+      # The parentheses contain a raw error, which is normal while a server starts.
+      line=${line%% (*}
+      set_activity "$host" "${line#    }"
+      ;;
+    '    ok: '*) set_activity "$host" '' ;;
+    '    WARNING: '* | '    NOTE: '*) add_notice "$host" "${line#    }" ;;
+    'runbook.sh: WARNING: '*) add_notice "$host" "${line#runbook.sh: }" ;;
+  esac
+}
+
+# add_notice HOST TEXT
+add_notice() {
+  printf '%s %s\n' "$1" "$2" >>"$WORK/notices"
+}
+
+print_new_notices() {
+  if [[ -s $WORK/notices ]]; then
+    print_notices "$printed_notices" <"$WORK/notices"
+    printed_notices=$(wc -l <"$WORK/notices")
+  fi
+}
+
+# print_notices COUNT
+# Reads lines of "HOST TEXT", of which the first COUNT have been printed. Prints each other text
+# once, with its hosts.
+print_notices() {
+  local label text
+
+  awk -v printed="$1" '
+    seen[$0]++ || NR <= printed + 0 { next }
+    { text = substr($0, length($1) + 2) }
+    ++count[text] == 1 { order[++total] = text; hosts[text] = $1; next }
+    { hosts[text] = count[text] > 3 ? count[text] " hosts" : hosts[text] ", " $1 }
+    END { for (i = 1; i <= total; i++) print hosts[order[i]] "|" order[i] }
+  ' | while IFS='|' read -r label text; do
+    print_for "$label" "$text"
+  done
+}
+
+# -------------------------------------------------------------------------------- the end of a run
+# With --embedded, "etcd-renumber recover" prints the result and the next command instead.
+
+readonly MAX_HOSTS_SHOWN=10
+
+# print_apply_result [STEP...]
+# These steps have just run.
+print_apply_result() {
+  local next
+
+  if [[ $is_embedded == yes ]]; then
+    return 0
+  fi
+  next=$(first_open_step_except "$@")
+  repeat_warnings
+  if [[ -n $next ]]; then
+    print_hold_before "$next"
+    print_result "PAUSED before step $next of ${#STEPS[@]}. All selected steps are done."
+    print_unwrapped_field Continue \
+      "$RUN_SH apply --from $(step_after_pause "${ARMING_STEP[next]-$next}")$repeated_options"
+  elif [[ -n $only_host ]]; then
+    print_result "All steps of $only_host are done. The other hosts were not checked."
+  elif (($# == 0)); then
+    print_result 'All steps were already done. This run has not checked the cluster.'
+  else
+    print_result "DONE in $(time_since "$RUN_STARTED"). All steps of $CHANGE have passed."
+    print_addresses
+    print_field Next "${NEXT_TASKS[@]}"
+    print_unwrapped_field Report "etcd-renumber report $(printf '%q' "$SHOWN_FOLDER")"
+  fi
+}
+
+# print_undo_result [STEP...]
+print_undo_result() {
+  repeat_warnings
+  if (($# == 0)); then
+    print_result 'None of the selected steps needs a rollback.'
+  elif ((${to_step:-1} > 1)); then
+    print_result "ROLLED BACK to before step $to_step in $(time_since "$RUN_STARTED")."
+    print_unwrapped_field Continue "$RUN_SH undo$repeated_options"
+  else
+    print_result "ROLLED BACK in $(time_since "$RUN_STARTED"). All steps of $CHANGE are undone."
+    print_field Next 'See "Rollback" in RUNBOOK.md for what remains on the hosts.'
+  fi
+}
+
+print_result() {
+  print_line ''
+  print_styled "$BOLD" "$1"
+}
+
+# first_open_step_except [STEP...]
+first_open_step_except() {
+  local step
+  local -a has_run=()
+
+  for step in "$@"; do
+    has_run[step]=yes
+    has_run[${CONFIRMING_STEP[step]-$step}]=yes
+  done
+  for step in $open_steps; do
+    if [[ -z ${has_run[step]-} ]]; then
+      echo "$step"
+      return 0
+    fi
+  done
+}
+
+repeat_warnings() {
+  local warnings
+
+  if warnings=$(grep -s '^[^ ]* WARNING: ' "$WORK/notices"); then
+    print_result '== Warnings of this run'
+    print_notices 0 <<<"$warnings"
+  fi
+}
+
+print_addresses() {
+  local host
+  local -a rows=()
+
+  for host in "${HOST_NAMES[@]}"; do
+    if is_selected "$host" && [[ ${OLD_ADDRESS[$host]} != "${NEW_ADDRESS[$host]}" ]]; then
+      rows+=("$host: ${OLD_ADDRESS[$host]} -> ${NEW_ADDRESS[$host]}")
+    fi
+  done
+  if ((${#rows[@]} > MAX_HOSTS_SHOWN)); then
+    rows=("${rows[@]:0:MAX_HOSTS_SHOWN}" "and $((${#rows[@]} - MAX_HOSTS_SHOWN)) more")
+  fi
+  print_field Moved ${rows[@]+"${rows[@]}"} ${API_MOVE:+"the API: $API_MOVE"}
+  if [[ $left_out != ' ' ]]; then
+    print_field 'Left out' "${left_out# }"
+  fi
+}
+
+# fail_for_batch FAILED_STEP...
+# Reports the most serious failure in full, and the others only if their codes differ.
+fail_for_batch() {
+  local worst_status=0 first=999999 confirmations='' next_command=''
+  local step worst_host worst_code
+  local -a similar=()
+
+  for step in "$@"; do
+    first=$((step < first ? step : first))
+    load_job_result "${STEP_HOST[step]}"
+    if is_more_serious "$job_status" "$worst_status"; then
+      worst_status=$job_status
+      worst_code=$problem_code
+      worst_host=${STEP_HOST[step]}
+    fi
+  done
+  for step in "$@"; do
+    load_job_result "${STEP_HOST[step]}"
+    if [[ $problem_code != "$worst_code" ]]; then
+      print_for "${STEP_HOST[step]}" "$problem_text [$problem_code]" >&2
+      continue
+    fi
+    if [[ ${STEP_HOST[step]} != "$worst_host" ]]; then
+      similar+=("${STEP_HOST[step]}")
+    fi
+    if [[ $problem_code == confirmation-required ]]; then
+      confirmations+=" --confirm $step"
+    fi
+  done
+
+  load_job_result "$worst_host"
+  # A hint of run.sh itself already has the way to continue.
+  if [[ -z $problem_hint ]]; then
+    hint "${runbook_hint:-See step $first in RUNBOOK.md.}"
+    next_command=$(resume_command "$first")$confirmations
+  fi
+  print_problem
+  if ((${#similar[@]} > 0)); then
+    print_line "The step has stopped with the same code on: ${similar[*]}" >&2
+  fi
+  if [[ $is_embedded == no ]]; then
+    print_choices "$worst_host" "$next_command" >&2
+  fi
+  exit "$worst_status"
+}
+
+# print_choices FAILED_HOST COMMAND
+print_choices() {
+  local host=$1 next_command=$2
+
+  print_line ''
+  if [[ $VERB == undo ]]; then
+    print_field State "The rollback has stopped in the stage $current_stage."
+  else
+    print_field State "Stopped in the stage $current_stage. ${STAGE_STATE[$current_stage]}"
+    print_field Rollback "$ROLLBACK_IMPACT See \"Rollback\" in RUNBOOK.md."
+  fi
+  if [[ $MOVES_CLUSTER == no ]]; then
+    print_unwrapped_field Runbook "on $host in $STATE/folder"
+  fi
+  print_unwrapped_field Log "$SHOWN_LOG"
+  if [[ -n $next_command ]]; then
+    print_unwrapped_field Continue "$next_command"
   fi
 }
 
 # ------------------------------------------------------------------------------- output and errors
+
+# Matches any character that is neither printable nor a tab, such as ESC.
+readonly CONTROL_CHARACTER=$'[^[:print:]\t]'
+readonly BOLD=$'\e[1m' RED=$'\e[31m' PLAIN=$'\e[0m'
+readonly ERASE_LINE=$'\r\e[K' WRAP_OFF=$'\e[?7l' WRAP_ON=$'\e[?7h'
+
+HAS_TERMINAL=no
+if [[ -t 1 && ${TERM:-dumb} != dumb ]]; then
+  HAS_TERMINAL=yes
+fi
+readonly HAS_TERMINAL
+
+log_file=/dev/null
 
 # The latest problem. The code is stable across releases; the words are not.
 problem_code='' problem_text='' problem_hint=''
@@ -2525,18 +3249,90 @@ hint() {
 # fail STATUS
 # Prints the latest problem and exits.
 fail() {
-  print_line '' >&2
-  print_line "run.sh: $problem_text [$problem_code]" >&2
-  print_line "run.sh: hint: $problem_hint" >&2
+  print_problem
   exit "$1"
 }
 
-# Control characters are replaced, because text from a host could clear the screen.
-print_line() {
-  # Matches any character that is neither printable nor a tab, such as ESC.
-  local control_character=$'[^[:print:]\t]'
+print_problem() {
+  print_line '' >&2
+  print_styled "$RED" "run.sh: $problem_text [$problem_code]" >&2
+  print_line "run.sh: hint: $problem_hint" >&2
+}
 
-  printf '%s\n' "${1//$control_character/?}"
+# print_line WORDS...
+print_line() {
+  print_styled '' "$*"
+}
+
+# print_styled STYLE TEXT
+# Control characters are replaced, because text from a host could clear the screen.
+print_styled() {
+  local style=$1 text=${2//$CONTROL_CHARACTER/?}
+
+  log_line "$text"
+  if [[ $HAS_TERMINAL == yes && -t 1 ]]; then
+    if [[ -n $style && -z ${NO_COLOR-} ]]; then
+      text=$style$text$PLAIN
+    fi
+    text=$ERASE_LINE$text
+  fi
+  printf '%s\n' "$text"
+}
+
+# The next line replaces this one. That would fail if it had wrapped.
+show_status_line() {
+  if [[ $HAS_TERMINAL == yes ]]; then
+    printf '%s' "$ERASE_LINE$WRAP_OFF${1//$CONTROL_CHARACTER/?} $WRAP_ON"$'\r'
+  fi
+}
+
+# trace PRINT_FUNCTION ARGUMENT...
+# Without --verbose, the output goes only to the log.
+trace() {
+  if [[ $is_verbose == yes ]]; then
+    "$@"
+  else
+    "$@" >/dev/null
+  fi
+}
+
+# A log that cannot be written must not stop a step.
+log_line() {
+  printf '%(%FT%T%z)T %s\n' -1 "$1" 2>/dev/null >>"$log_file" || true
+}
+
+# Until a step runs, the log is temporary, because evidence would mark the change as begun.
+start_log() {
+  log_file=$WORK/trace.log
+  log_line "== $VERB$repeated_options, by $OPERATOR"
+}
+
+keep_log() {
+  if [[ $log_file != "$EVIDENCE/trace.log" ]]; then
+    mkdir -p "$EVIDENCE"
+    cat "$log_file" >>"$EVIDENCE/trace.log" || true
+    log_file=$EVIDENCE/trace.log
+  fi
+}
+
+# print_field LABEL PARAGRAPH...
+# Wraps the text to 80 columns.
+print_field() {
+  local label=$1
+  local paragraph line
+
+  for paragraph in "${@:2}"; do
+    while read -r line; do
+      print_unwrapped_field "$label" "$line"
+      label=''
+    done < <(fold -s -w 70 <<<"$paragraph")
+  done
+}
+
+# print_unwrapped_field LABEL TEXT
+# A command or a path stays on one line, so that it can be copied.
+print_unwrapped_field() {
+  print_line "$(printf '%-9s %s' "$1" "$2")"
 }
 
 # print_for HOST WORDS...

@@ -147,7 +147,7 @@ set_active_members() {
     return 0
   fi
   if ! is_majority "${#active_members[@]}"; then
-    problem no-majority "--without $*: the rest is no majority of ${#MEMBERS[@]} members"
+    problem no-majority "--without $*: the rest is not a majority of ${#MEMBERS[@]} members"
     hint 'Without a majority, etcd cannot register a new address. Use method: restore.'
     fail 2
   fi

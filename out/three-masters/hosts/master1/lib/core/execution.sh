@@ -150,7 +150,7 @@ wait_for_stable() {
 wait_for_passes() {
   local needed=$1 seconds=$2 description=$3
   local passes=0 reported=''
-  local deadline
+  local deadline cause
 
   if [[ $VERB == plan ]]; then
     return 0
@@ -171,7 +171,8 @@ wait_for_passes() {
       fi
     elif (($(uptime_seconds) >= deadline)); then
       problem_text="timed out after $seconds s waiting until $description: $problem_text"
-      problem_hint+=' To roll back instead, see "Rollback" in RUNBOOK.md.'
+      cause=$("${problem_explainer[@]}") || cause='Its cause could not be read'
+      problem_text+=${cause:+. $cause}
       refuse 5
       return 0
     else

@@ -5,6 +5,7 @@ PROGRAM=runbook.sh
 
 # The latest problem that a check has found.
 problem_code='' problem_text='' problem_hint=''
+problem_explainer=(true)
 
 # The status with which the script has decided to exit.
 exit_status=''
@@ -39,12 +40,19 @@ problem() {
   problem_code=$1
   problem_text=${*:2}
   problem_hint='Fix the cause, then run the same command again.'
+  problem_explainer=(true)
 }
 
 # hint WORDS...
 # Records what the operator should do about the latest problem.
 hint() {
   problem_hint=$*
+}
+
+# explain_with COMMAND...
+# Records a query that prints the cause of the latest problem. It runs only if a wait times out.
+explain_with() {
+  problem_explainer=("$@")
 }
 
 # fail STATUS

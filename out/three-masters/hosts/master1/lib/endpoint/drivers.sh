@@ -23,6 +23,7 @@
 readonly -a BALANCER_KINDS=(haproxy nginx lvscare)
 readonly -a VIP_KINDS=(keepalived kube-vip)
 readonly -a RELOADING_KINDS=(haproxy nginx keepalived)
+readonly -a KINDS_WITH_KUBECONFIG=(kube-vip)
 readonly -a ENDPOINT_KINDS=("${BALANCER_KINDS[@]}" "${VIP_KINDS[@]}")
 
 # endpoint_hook KIND HOOK [ARGUMENT...]

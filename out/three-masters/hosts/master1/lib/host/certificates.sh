@@ -184,7 +184,9 @@ extensions_like() {
   if [[ $extensions == *"$ALTERNATIVE_NAMES critical "* ]]; then
     names=critical,$names
   fi
-  printf 'subjectAltName=%s\n' "$names"
+  if [[ -n $names ]]; then
+    printf 'subjectAltName=%s\n' "$names"
+  fi
 }
 
 # extensions_of CERTIFICATE
@@ -252,7 +254,7 @@ has_openssl_3() {
   [[ $(openssl version) != 'OpenSSL '[01].* ]]
 }
 
-# sign_request DIRECTORY CERTIFICATE
+# sign_request DIRECTORY CERTIFICATE [END_DATE]
 # The certificate is valid from the CA's start date. A host whose clock is late would reject "now".
 sign_request() {
   local directory=$1 certificate=$2
@@ -260,7 +262,7 @@ sign_request() {
 
   run openssl ca -batch -notext -preserveDN -config "$directory/cnf" \
     -cert "$ca" -keyfile "${CA_KEY_OF[$certificate]}" -in "$directory/csr" \
-    -startdate "$(date_of "$ca" -startdate)" -enddate "$(date_of "$certificate" -enddate)" \
+    -startdate "$(date_of "$ca" -startdate)" -enddate "${3:-$(date_of "$certificate" -enddate)}" \
     -out "$directory/issued"
 
   # The file may continue with a chain of CA certificates.
@@ -322,10 +324,10 @@ is_signed_like() {
   fi
 }
 
-# verifies CERTIFICATE CA
+# verifies CERTIFICATE CA [OPTION...]
 # The exit status of OpenSSL 1.0.2 is 0 after some errors, so its output is compared instead.
 verifies() {
-  [[ $(openssl verify -partial_chain -CAfile "$2" -untrusted "$1" "$1" 2>&1) == "$1: OK" ]]
+  [[ $(openssl verify "${@:3}" -partial_chain -CAfile "$2" -untrusted "$1" "$1" 2>&1) == "$1: OK" ]]
 }
 
 # has_wanted_ips CERTIFICATE WANTED_ADDRESSES UNWANTED_PATTERN

@@ -75,7 +75,7 @@ without_comments() {
   query sed 's/#.*//' "$1" | tr -d '\0'
 }
 
-# kubelet runs a backup inside its own directory, so that is no harmless copy.
+# kubelet runs a backup inside its own directory, so that is not a harmless copy.
 is_backup_file() {
   # Examples: haproxy.cfg_bak, haproxy.cfg.20250314 and 10-node.yaml.original
   local copy='[.](cfg|conf|ya?ml|network)[-._]?(ba?c?k(up)?|old|orig(inal)?|copy|[0-9])[-._:0-9]*$'

@@ -38,6 +38,7 @@ stop_listed_processes() {
   if ! is_changing || processes_exit_within "$grace" "${list_command[@]}"; then
     return 0
   fi
+  heading "Kill what is still running $grace s after SIGTERM: $description"
   signal_processes KILL "${list_command[@]}"
   if ! processes_exit_within 30 "${list_command[@]}"; then
     problem process-stuck "still running 30 s after SIGKILL: $description ($("${list_command[@]}"))"

@@ -19,6 +19,13 @@ show_references() {
 
   read_references "$@"
   findings=$(list_findings "$@" 9>&- | tr -c '[:print:]\n\t' '?' | sort -V | uniq) || true
+  # run.sh shows notes. What preflight finds is not due yet.
+  if [[ $VERB == apply && $PHASE != preflight ]]; then
+    note_findings now '' "$findings"
+    note_findings unchecked 'NOT CHECKED: ' "$findings"
+    print_findings later 'Update these when convenient:' "$findings"
+    return 0
+  fi
   print_findings now 'Update these before the old address is removed:' "$findings"
   print_findings later 'Update these when convenient:' "$findings"
   if [[ $'\n'$findings == *$'\nunchecked\t'* ]]; then
@@ -36,6 +43,18 @@ print_findings() {
       print "        " $3
     }
     END { if (category == "") print "    nothing" }
+  ' <<<"$3" || true
+}
+
+# note_findings URGENCY PREFIX FINDINGS
+# Prints one line for each category.
+note_findings() {
+  awk -F '\t' -v urgency="$1" -v prefix="$2" '
+    $1 != urgency { next }
+    $2 == category { line = line "; " $3; next }
+    line != "" { print line }
+    { category = $2; line = "    NOTE: " prefix category ": " $3 }
+    END { if (line != "") print line }
   ' <<<"$3" || true
 }
 
@@ -68,7 +87,12 @@ list_findings() {
     if ! has_own_phase remove-address && ! has_own_phase next-boot; then
       search_routes
     fi
-    search_clients
+    if [[ $MOVES_CLUSTER == no ]]; then
+      search_clients "$OLD" "$NEW" "$CLIENT_PORT" "$API_PORT"
+    fi
+  fi
+  if [[ $MOVES_CLUSTER == yes ]]; then
+    search_clients_of_node
   fi
 }
 
@@ -196,19 +220,40 @@ search_routes() {
   done < <(routes_that_need_old_address)
 }
 
-search_clients() {
-  local ports="sport = :$CLIENT_PORT${API_PORT:+ or sport = :$API_PORT}"
-  local found client
+# Covers every server on this host, and the VIP. Port 22 would list the operator.
+search_clients_of_node() {
+  local address ports
 
-  if ! found=$(connections "( $ports ) and src $(url_host "$OLD")"); then
-    finding unchecked "Clients of $OLD" 'ss has failed'
+  if ! ports=$(ss -Hltn | awk '{ sub(/.*:/, "", $4) } $4 != 22 { print $4 }'); then
+    finding unchecked 'Clients of this host' 'ss has failed'
     return
   fi
-  for client in $(awk '{ print $4 }' <<<"$found" | without_ports | sort -u); do
-    if ! contains_word "$client" "${OLD_ADDRESS[@]}" "${NEW_ADDRESS[@]}"; then
-      finding now "Clients of $OLD. Pods reconnect by themselves; others must use $NEW" "$client"
+  # shellcheck disable=SC2046,SC2086 # One address or port per word.
+  for address in $OLD $OLD_API_ADDRESS; do
+    if contains_word "$address" $(departing_addresses) && has_address "$address"; then
+      search_clients "$address" "$(switched_address new "$address")" $ports
     fi
-  done | sed -n 1,20p
+  done
+}
+
+# search_clients ADDRESS NEW_ADDRESS PORT...
+search_clients() {
+  local address=$1 new=$2 ports=" ${*:3} "
+  local category="Clients of $address. Pods reconnect by themselves; others must use $new"
+  local found client port
+
+  if ! found=$(connections src "$(url_host "$address")"); then
+    finding unchecked "Clients of $address" 'ss has failed'
+    return
+  fi
+  awk -v ports="$ports" '
+    { sub(/.*:/, "", $3); gsub(/^\[|\]?:[0-9]+$/, "", $4) }
+    $4 != "" && index(ports, " " $3 " ") { print $4, $3 }
+  ' <<<"$found" | sort -u | while read -r client port; do
+    if ! contains_word "$client" "$address" "${OLD_ADDRESS[@]}" "${NEW_ADDRESS[@]}"; then
+      finding now "$category" "$client (to port $port)"
+    fi
+  done | sed -n '1,20p; 21s/[^\t]*$/and more/p'
 }
 
 # -------------------------------------------------------------------------- what the runbook edits

@@ -159,6 +159,7 @@ new_dns_pod_is_ready() {
     problem pod-not-ready 'the new DNS pod is not ready'
     hint 'See why: kubectl describe pod -n kube-system -l k8s-app=kube-dns'
   fi
+  explain_with describe_latest_warning kube-system coredns
   return 1
 }
 

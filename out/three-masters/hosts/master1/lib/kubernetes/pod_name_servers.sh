@@ -59,7 +59,7 @@ require_new_name_servers() {
   require_new_name_servers_on_host
 }
 
-# This is all that applies to a host that is no Kubernetes node.
+# This is all that applies to a host that is not a Kubernetes node.
 require_new_name_servers_on_host() {
   # shellcheck disable=SC2046 # One address per word.
   find_old_name_servers 'this host' $(active_name_servers)

@@ -112,6 +112,11 @@ node_with_address() {
   done
 }
 
+# interface_with ADDRESS
+interface_with() {
+  address_lines "$1" | awk 'NR == 1 { print $2 }'
+}
+
 is_only_in_old_subnet() {
   is_in_subnet_of "$1" "$OLD" && ! is_in_subnet_of "$1" "$NEW"
 }

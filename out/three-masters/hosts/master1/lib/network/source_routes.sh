@@ -36,7 +36,7 @@ add_route_to_self() {
   if uses_source "$address" "$address"; then
     return 0
   fi
-  interface=$(address_lines "$address" | cut -d ' ' -f 2)
+  interface=$(interface_with "$address")
 
   # "prepend" keeps the kernel's own route. Without it, the host would continue to answer on the
   # address after the address is deleted.

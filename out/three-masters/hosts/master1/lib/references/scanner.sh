@@ -129,7 +129,7 @@ readonly AWK_SCANNER=$AWK_SPANS$AWK_RULES'
         span = substr(rest, RSTART, RLENGTH)
         # The first number can be the end of a label: s3.192.0.2.1.nip.io
         if (substr(" " rest, RSTART, 1) ~ /[A-Za-z]/ && !parse_span(span)) sub(/^[0-9]+./, "", span)
-        # The end of a longer IPv6 address is no address: 1:fd00::1
+        # The end of a longer IPv6 address is not an address: 1:fd00::1
         if (span ~ /:/ && substr(rest, 1, RSTART - 1) ~ /^[0-9a-fA-F:]+$/) span = ""
         rest = substr(rest, RSTART + RLENGTH)
         if (span ~ /\/.*[.]/) span = with_prefix_length(span)

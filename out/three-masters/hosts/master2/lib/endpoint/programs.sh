@@ -109,31 +109,53 @@ require_valid_staged_files() {
 }
 
 # require_accepted_by KIND PID
-# The messages stay on this host, because they can quote a secret.
 require_accepted_by() {
   local kind=$1 pid=$2
   local log=$STATE/$kind-check
-  local staged=0 current=0
+  local -a files
 
-  check_configuration "$kind" "$pid" staged >"$log.staged" 2>&1 || staged=$?
-  if ((staged != 0)); then
-    check_configuration "$kind" "$pid" current >"$log.current" 2>&1 || current=$?
+  mapfile -t files < <(staged_files_of "$kind")
+  case $(judge_configuration "$kind" "$pid" staged_path "${files[@]}") in
+    accepted) note "ok: $kind accepts the new configuration" ;;
+    as-before)
+      note "ok: $kind has the same warnings for the new configuration as for the current one"
+      ;;
+    rejected)
+      discard_staged_files
+      problem invalid-configuration "$kind rejects the new configuration. Nothing was installed"
+      hint "Its messages are in $log.new. The rejected files are $STATE/config/*.written."
+      refuse 3
+      ;;
+    *)
+      problem not-checked "$kind fails to check even its current configuration"
+      hint "Its messages are in $log.current. If the configuration is fine, add --confirm."
+      refuse_unless_confirmed
+      ;;
+  esac
+}
+
+# judge_configuration KIND PID PATH_FUNCTION FILE...
+# Prints "accepted", "as-before", "rejected" or "unknown" for the new versions of these files.
+# The program's messages stay on this host, because they can quote a secret.
+judge_configuration() {
+  local kind=$1 pid=$2
+  local log=$STATE/$kind-check
+  local new=0 current=0
+
+  check_configuration "$@" >"$log.new" 2>&1 || new=$?
+  if ((new != 0)); then
+    check_configuration "$kind" "$pid" echo "${@:4}" >"$log.current" 2>&1 || current=$?
   fi
 
-  if ((staged == 0)); then
-    note "ok: $kind accepts the new configuration"
-  elif ((staged == current)) && endpoint_hook "$kind" runs_despite "$staged" &&
-    [[ -z $(comm -23 <(message_kinds "$log.staged") <(message_kinds "$log.current")) ]]; then
-    note "ok: $kind has the same warnings for the new configuration as for the current one"
+  if ((new == 0)); then
+    echo accepted
+  elif ((new == current)) && endpoint_hook "$kind" runs_despite "$new" &&
+    [[ -z $(comm -23 <(message_kinds "$log.new") <(message_kinds "$log.current")) ]]; then
+    echo as-before
   elif ((current == 0)) || endpoint_hook "$kind" runs_despite "$current"; then
-    discard_staged_files
-    problem invalid-configuration "$kind rejects the new configuration. Nothing was installed"
-    hint "Its messages are in $log.staged. The rejected files are $STATE/config/*.written."
-    refuse 3
+    echo rejected
   else
-    problem not-checked "$kind fails to check even its current configuration"
-    hint "Its messages are in $log.current. If the configuration is fine, add --confirm."
-    refuse_unless_confirmed
+    echo unknown
   fi
 }
 
@@ -143,26 +165,21 @@ message_kinds() {
   sed -E 's/\([^)]*\)//g; s/_new\b//g; s/[0-9]+//g' "$1" | sort -u
 }
 
-# check_configuration KIND PID VERSION
-# Runs the process's own program with its own files. VERSION is "current" or "staged".
+# check_configuration KIND PID PATH_FUNCTION FILE...
+# Runs the process's own program. "PATH_FUNCTION FILE" prints the version to read in place of FILE.
 check_configuration() {
-  local kind=$1 pid=$2 version=$3
+  local kind=$1 pid=$2 path_of=$3
   local program file
-  local -a words checker files=() replacements=()
+  local -a words checker replacements=()
 
   program=$(readlink "/proc/$pid/exe")
   # nginx joins its arguments with spaces.
   read -ra words <<<"$(tr '\0' ' ' <"/proc/$pid/cmdline")"
   mapfile -t checker < <(endpoint_hook "$kind" check_options "$pid" "${words[@]}")
   checker=("${program% (deleted)}" "${checker[@]}")
-  mapfile -t files < <(staged_files_of "$kind")
 
-  for file in "${files[@]}"; do
-    if [[ $version == staged ]]; then
-      replacements+=("$(staged_path "$file")" "$file")
-    else
-      replacements+=("$file" "$file")
-    fi
+  for file in "${@:4}"; do
+    replacements+=("$("$path_of" "$file")" "$file")
   done
   if is_in_container "$pid"; then
     check_in_container "$pid" "${replacements[@]}" -- "${checker[@]}"

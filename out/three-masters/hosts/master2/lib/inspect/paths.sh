@@ -42,6 +42,50 @@ test_path_to() {
   fi
 }
 
+# A firewall may allow the tunnel's UDP port only for the old subnet.
+require_tunnels_to_new_addresses() {
+  local device results name unchecked
+
+  if [[ $FAMILY == 6 ]]; then
+    return 0
+  fi
+  for device in $(run_hooks testable_tunnels); do
+    results=$(
+      vxlan_tunnels "^$device\$" | of_active_nodes |
+        awk -v device="$device" '{ print device, $1 }' | for_each_line test_tunnel_to | sort
+    )
+    unchecked=$(sed -n 's/^unchecked //p' <<<"$results" | paste -sd ' ')
+    if [[ -n $unchecked ]]; then
+      note "WARNING: the UDP port of $device was not checked, because the old address does not" \
+        "answer the test either: $unchecked [not-checked]"
+    elif [[ -n $results && $results != *'blocked '* ]]; then
+      note "ok: the UDP port of $device is open on the new addresses"
+    fi
+    while read -r name; do
+      blocking_reference "tunnel:$name" "$name accepts $device's packets only on its old address"
+    done < <(sed -n 's/^blocked //p' <<<"$results")
+    refuse_blocking_references \
+      "Allow its UDP port between all old and new addresses. 'ip -d link' shows it as dstport."
+  done
+}
+
+# test_tunnel_to DEVICE CURRENT_ADDRESS
+test_tunnel_to() {
+  local device=$1 current=$2
+  local name
+
+  name=$(node_with_address "$current" | tail -n 1)
+  if [[ $current == "${NEW_ADDRESS[$name]}" ]]; then
+    return 0
+  elif vxlan_answers_at "$device" "${NEW_ADDRESS[$name]}"; then
+    echo "open $name"
+  elif vxlan_answers_at "$device" "$current"; then
+    echo "blocked $name"
+  else
+    echo "unchecked $name"
+  fi
+}
+
 # Pods reach the API servers directly, through the Service "kubernetes".
 require_api_servers_on_new_addresses() {
   local name address

@@ -158,6 +158,7 @@ api_table() {
 # Reads a list as the API prints it with pretty=true: one value per line, indented by its depth.
 # A field is a path such as metadata.name. An entry of an array that has a "type" is named by it,
 # as in status.conditions.Ready.status. Commas join several values, and "-" stands for none.
+# Only a field named "message" keeps its spaces, so it must be the last one.
 json_table() {
   awk -v fields="$*" '
     function print_object(  line, i) {
@@ -185,7 +186,7 @@ json_table() {
       }
       if (depth < 3 || value ~ /^[]}]/) next
       gsub(/^"|"?,?$/, "", value)
-      gsub(/[ \t]/, "_", value)
+      if (key != "message") gsub(/[ \t]/, "_", value)
       if (key == "type" && path[depth - 1] == "") path[depth - 1] = value "."
 
       name = ""

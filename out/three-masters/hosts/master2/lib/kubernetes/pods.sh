@@ -58,6 +58,7 @@ own_pod_is() {
 
   problem pod-not-ready "no pod with the label $label is $state on $(node_name)"
   hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$(node_name)"
+  explain_with describe_own_addon_pod "$label"
   return 1
 }
 
@@ -108,7 +109,7 @@ wait_for_ready_pods() {
 
 pods_are_ready_again() {
   local pods uid namespace name phase deleted ready
-  local unready=''
+  local unready='' unready_uid=''
 
   if ! pods=$(own_pods '' metadata.uid metadata.namespace metadata.name status.phase \
     metadata.deletionTimestamp status.conditions.Ready.status); then
@@ -118,11 +119,57 @@ pods_are_ready_again() {
   while read -r uid namespace name phase deleted ready; do
     if [[ $ready_pods == *" $uid "* && $phase == Running && $deleted == - && $ready != True ]]; then
       unready+=" $namespace/$name"
+      unready_uid=$uid
     fi
   done <<<"$pods"
   if [[ -n $unready ]]; then
     problem pod-not-ready "these pods were ready before kubelet restarted:$unready"
     hint 'See why with kubectl describe pod. To continue without them, run this step again.'
+    explain_with describe_own_pod "$unready_uid"
     return 1
   fi
+}
+
+# describe_own_addon_pod LABEL
+# Prints why the pod does not run, if that is known.
+describe_own_addon_pod() {
+  local label=$1
+  local selector=reason%3DFailedCreate,involvedObject.kind%3DDaemonSet
+  local uids event
+
+  uids=$(own_addon_pods "$label" metadata.uid) || return
+  if [[ -n $uids ]]; then
+    describe_own_pod "${uids%%$'\n'*}"
+    return
+  fi
+  # kubelet's credential may not read events.
+  if runs_api_server; then
+    event=$(describe_latest_event "/api/v1/events?fieldSelector=$selector")
+  fi
+  printf '%s\n' "This node has no such pod${event:+. $event}"
+}
+
+# describe_own_pod UID
+describe_own_pod() {
+  local uid=$1
+  local kind row name reason exit_code message
+  local -a keys=(state.waiting.reason lastState.terminated.exitCode state.waiting.message)
+
+  # While an init container fails, the others report only PodInitializing.
+  for kind in initContainer container; do
+    row=$(own_pods '' metadata.{uid,name} "${keys[@]/#/status.${kind}Statuses.}" |
+      grep "^$uid ") || return
+    read -r _ name reason exit_code message <<<"$row"
+    if [[ $reason == - ]]; then
+      continue
+    fi
+    if [[ $exit_code != - ]]; then
+      reason+=" after exit status $exit_code"
+    fi
+    if [[ $message != - ]]; then
+      reason+=": ${message//\\\"/\"}"
+    fi
+    printf '%s\n' "The pod $name reports $reason"
+    return 0
+  done
 }

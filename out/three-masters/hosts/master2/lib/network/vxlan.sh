@@ -25,7 +25,7 @@ vxlan_tunnels() {
     query bridge fdb show
   } | awk -v devices="$1" '
     # Matches: 10.244.1.0 dev flannel.1 lladdr 5e:01:02:03:04:05 PERMANENT
-    $3 ~ devices && $4 == "lladdr" { inner[$5] = $1 }
+    $3 ~ devices && $4 == "lladdr" && /PERMANENT/ { inner[$5] = $1 }
     # Matches: 5e:01:02:03:04:05 dev flannel.1 dst 192.0.2.1 self permanent
     $3 ~ devices && $4 == "dst" && $1 in inner { print $5, inner[$1] }
   '

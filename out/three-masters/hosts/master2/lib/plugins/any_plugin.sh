@@ -10,6 +10,34 @@ restart_network_plugin() {
   fi
 }
 
+# A plugin that cannot be told its address sends to the old address of each node that still has it.
+# The subnets may have no router between them, so these routes use that node's new address.
+add_routes_to_old_addresses() {
+  local name old new
+
+  if is_applied finish; then
+    return 0
+  fi
+  for name in "${NODES[@]}"; do
+    old=${OLD_ADDRESS[$name]}
+    new=${NEW_ADDRESS[$name]}
+    if [[ $new != "$NEW" && $(path_to "$old" "$NEW") != "via $new "* ]] &&
+      is_in_subnet_of "$new" "$NEW" && ! is_in_subnet_of "$old" "$NEW"; then
+      put_route "$old" via "$new" dev "$(interface_with "$NEW")" onlink src "$NEW"
+    fi
+  done
+}
+
+remove_routes_to_old_addresses() {
+  local -a route
+
+  while read -ra route; do
+    if [[ ${route[1]} == via && ${route[2]} == "$(switched_address new "${route[0]}")" ]]; then
+      run ip route del "${route[@]}" proto "$OUR_ROUTES"
+    fi
+  done < <(our_routes_from "$NEW")
+}
+
 # restart_network_plugin_if_on ADDRESS
 # For a plugin that cannot be told its address. It finds the new one only if the old one is gone.
 restart_network_plugin_if_on() {

@@ -6,6 +6,7 @@ readonly FLANNEL_DEVICES='^flannel'
 register_hook published_annotation flannel_published_annotation
 register_hook configured_annotations flannel_configured_annotations
 register_hook faults flannel_faults
+register_hook testable_tunnels flannel_testable_tunnels
 register_hook restart_advice flannel_restart_advice
 
 flannel_published_annotation() {
@@ -43,11 +44,10 @@ flannel_check_node() {
 }
 
 # flannel_switch FROM TO
-# flannel would take the first address of the interface, so an annotation names the right one. If
-# its VXLAN device already has that source address, flannel keeps the device and no packet is lost.
+# flannel would take the first address of the interface, so an annotation names the right one.
 flannel_switch() {
   local from=$1 to=$2
-  local values published pinned overwritten device
+  local values published pinned overwritten
 
   if this_node_stays; then
     return 0
@@ -71,11 +71,25 @@ flannel_switch() {
     if [[ $overwritten == "$from" ]]; then
       annotate_node "$(flannel_annotation public-ip-overwrite)" "$to"
     fi
-    for device in $(vxlan_devices_on "$FLANNEL_DEVICES" "$from"); do
-      run ip link set "$device" type vxlan local "$to"
-    done
+    flannel_switch_devices "$from" "$to"
   fi
   restart_network_plugin
+}
+
+# flannel_switch_devices FROM TO
+# If a VXLAN device has the right address and interface, flannel keeps it and no packet is lost.
+flannel_switch_devices() {
+  local from=$1 to=$2
+  local interface device
+  local -a settings=(local "$to")
+
+  interface=$(interface_with "$to")
+  if [[ -n $interface && $interface != "$(interface_with "$from")" ]]; then
+    settings+=(dev "$interface")
+  fi
+  for device in $(vxlan_devices_on "$FLANNEL_DEVICES" "$from"); do
+    run ip link set "$device" type vxlan "${settings[@]}"
+  done
 }
 
 # flannel_finish FORMER_ADDRESS
@@ -99,6 +113,10 @@ flannel_require_paths() {
 
 flannel_tunnels_have_switched() {
   destinations_have_switched "$1" "$(vxlan_tunnels "$FLANNEL_DEVICES" | cut -d ' ' -f 1)"
+}
+
+flannel_testable_tunnels() {
+  vxlan_devices_on "$FLANNEL_DEVICES" "$OLD"
 }
 
 flannel_faults() {

@@ -34,7 +34,7 @@ CLIENT_TLS=()
 CERTIFICATES=()
 declare -A KEY_OF=() CA_OF=() CA_KEY_OF=()
 
-# kube-apiserver. API_PORT stays empty on a host that is no Kubernetes node.
+# kube-apiserver. API_PORT stays empty on a host that is not a Kubernetes node.
 API_PORT='' API_CA=''
 
 # this_change CLUSTER CHANGE DIGEST

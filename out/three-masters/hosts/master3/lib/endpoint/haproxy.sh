@@ -51,7 +51,8 @@ haproxy_require_reloadable() {
   local pid=$1
 
   if ! haproxy_can_reload "$pid"; then
-    problem cannot-reload "haproxy (process $pid) is no systemd service and has no master process"
+    problem cannot-reload "haproxy (process $pid) is not a systemd service" \
+      'and has no master process'
     hint 'Start it with the option -W, then run the same command again.'
     refuse 3
   fi

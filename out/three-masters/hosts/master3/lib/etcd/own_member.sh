@@ -63,6 +63,7 @@ save_snapshot_on_first_of() {
   fi
   heading 'Take an etcd snapshot. It contains every Secret: delete it when the change is closed.'
   run_etcdctl 600 "$(local_endpoint)" snapshot save "$STATE/before.db"
+  note "NOTE: copy the snapshot to a safe place: $STATE/before.db"
 }
 
 # Saves the member list for the change ticket.

@@ -22,7 +22,8 @@ replace_pods() {
     heading "Replace the pod with the label $label on $node"
     require 5 new_pod_is_admitted "$namespace" "$daemonset"
     run admin_api DELETE "/api/v1/namespaces/$namespace/pods/$name"
-    wait_for 180 "the new pod is ready on $node" has_new_pod "$node" "$label" "$uid"
+    wait_for 180 "the new pod is ready on $node" \
+      has_new_pod "$node" "$label" "$uid" "$namespace" "$daemonset"
   done <<<"$pods"
 }
 
@@ -53,9 +54,9 @@ daemonset_pods() {
     awk '$1 == "DaemonSet" && $2 == "true" && $3 != "-" { print $3, $4, $5, $6 }' | sort
 }
 
-# has_new_pod NODE LABEL DELETED_UID
+# has_new_pod NODE LABEL DELETED_UID NAMESPACE DAEMONSET
 has_new_pod() {
-  local node=$1 label=$2 deleted_uid=$3
+  local node=$1 label=$2 deleted_uid=$3 namespace=$4 daemonset=$5
   local pods uid host_network ready
 
   if ! pods=$(pods_on_node admin_api "$node" "$label" metadata.uid spec.hostNetwork \
@@ -72,8 +73,9 @@ has_new_pod() {
   problem pod-not-ready "no new pod with the label $label is ready on $node"
   hint "See why: kubectl describe pod -A -l $label --field-selector spec.nodeName=$node"
   if [[ $node != "$(node_name)" ]]; then
-    problem_hint+=". If that node is permanently lost, add: --without $node"
+    hint "If that node is permanently lost, add --without $node. $problem_hint"
   fi
+  explain_with describe_latest_warning "$namespace" "$daemonset"
   return 1
 }
 
@@ -117,5 +119,6 @@ is_rolled_out() {
   problem rollout-incomplete \
     "of $desired pods of $name, ${updated:-0} are up to date and ${available:-0} are available"
   hint "A pod that is not available stops a rollout. See: kubectl get pods -n $namespace -o wide"
+  explain_with describe_latest_warning "$namespace" "$name"
   return 1
 }

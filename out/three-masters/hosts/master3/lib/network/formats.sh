@@ -62,13 +62,19 @@ readonly NETWORK_EDITOR='
     comment[NR] = substr($0, end_of_code + 1)
     code[NR] = renumber(substr($0, 1, end_of_code))
     if (code[NR] ~ /<NEW>\/[0-9]|IPADDR[0-9]*=.?<NEW>/) found["new-address"] = 1
+    # YAML and systemd begin a new line there, but awk does not.
+    if (/\r[ \t]*[^ \t\r]/ && !bare_return) bare_return = NR
   }
 
   END {
+    if (bare_return) {
+      print "line " bare_return ", has a carriage return without a line feed"
+      exit 1
+    }
     edit()
     for (i = 1; i <= NR; i++) {
       if (code[i] ~ /<(OLD|GATEWAY)>/ || i in refused) {
-        print "line " i
+        print "line " i ", uses an address or the gateway in a way that cannot be edited safely"
         exit 1
       }
     }
@@ -357,7 +363,7 @@ find_edit_obstacle() {
 
   while (($# > 0)); do
     if ! summary=$(edit_network_file "$1" "$2" -v summarize=1); then
-      echo "$2, $summary, uses an address or the gateway in a way that cannot be edited safely"
+      echo "$2, ${summary:-which is a network file, cannot be read}"
       return 0
     fi
     settings+="${summary//$'\n'/ } "
