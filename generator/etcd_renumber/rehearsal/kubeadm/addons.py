@@ -7,6 +7,7 @@ from ipaddress import ip_network
 from pathlib import Path
 from string import Template
 
+from etcd_renumber.rehearsal.kubeadm import dual_stack
 from etcd_renumber.rehearsal.kubeadm.programs import FLANNEL_IMAGE, PROBE_IMAGE
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 
@@ -19,7 +20,7 @@ def manifests(spec: ClusterSpec, with_dns: bool) -> str:
     """Return everything to apply after `kubeadm init`."""
     documents = [render("workload", image=PROBE_IMAGE, directory=PROBE_DIRECTORY)]
     if not spec.network_plugin:
-        documents.insert(0, render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec.pods))))
+        documents.insert(0, render("flannel", image=FLANNEL_IMAGE, network=json.dumps(_flannel_network(spec))))
     if with_dns:
         documents.append(render("coredns", upstream="forward . /etc/resolv.conf" if spec.applications else ""))
     return "---\n".join(documents)
@@ -40,11 +41,13 @@ def deployment_and_service(name: str, replicas: int) -> str:
     return render("acceptance", name=name, replicas=replicas, image=PROBE_IMAGE)
 
 
-def _flannel_network(pods: str) -> dict[str, object]:
+def _flannel_network(spec: ClusterSpec) -> dict[str, object]:
     backend = {"Backend": {"Type": "vxlan"}}
-    if ip_network(pods).version == 6:
-        return {"EnableIPv4": False, "EnableIPv6": True, "IPv6Network": pods, **backend}
-    return {"Network": pods, **backend}
+    if ip_network(spec.pods).version == 6:
+        return {"EnableIPv4": False, "EnableIPv6": True, "IPv6Network": spec.pods, **backend}
+    if spec.dual_stack:
+        return {"Network": spec.pods, "EnableIPv6": True, "IPv6Network": dual_stack.PODS, **backend}
+    return {"Network": spec.pods, **backend}
 
 
 def render(file: str, /, **values: object) -> str:

@@ -18,6 +18,7 @@ from etcd_renumber.rehearsal.kubeadm import (
     acceptance,
     addons,
     configs,
+    dual_stack,
     endpoint,
     external,
     files,
@@ -120,6 +121,8 @@ def _prepare_gateway(cluster: LabCluster) -> None:
     _write(gateway, files.identity("gateway", gateway.number, spec.host_names()))
     for interface in (*spec.gateways, *spec.balancer):
         gateway.add_address(interface)
+    if spec.dual_stack:
+        gateway.write_text(dual_stack.NETPLAN_FILE, dual_stack.netplan_text(dual_stack.GATEWAY), 0o600)
     cluster.workstation.authorize(gateway, "localhost")
     gateway.write_text(f"{files.ADMIN_UNITS}/lab-probe.service", files.PROBE_UNIT)
     gateway.enable("lab-probe", files.ADMIN_UNITS)
@@ -133,6 +136,8 @@ def _prepare_node(cluster: LabCluster, node: NodeSpec) -> None:
     machine = cluster[node.name]
     _write(machine, files.identity(node.name, machine.number, spec.host_names()))
     machine.add_address(f"{node.old}/{prefix_length_of(node.old)}")
+    if spec.dual_stack:
+        machine.write_text(dual_stack.NETPLAN_FILE, dual_stack.netplan_text(dual_stack.address_of(spec, node)), 0o600)
     cluster.workstation.authorize(machine, str(node.old))
     if machine.spec.unit_files and node not in (*spec.nodes, *spec.workers):
         return

@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from etcd_renumber.rehearsal.kubeadm import dual_stack
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, NodeSpec
 from etcd_renumber.rehearsal.lab.addresses import url_host
 
@@ -119,7 +120,7 @@ def _cluster(spec: ClusterSpec, etcd_tag: str) -> dict[str, Any]:
     cluster_configuration: dict[str, Any] = {
         "kubernetesVersion": f"v{spec.version}",
         "imageRepository": REPOSITORY,
-        "networking": {"podSubnet": spec.pods, "serviceSubnet": spec.services},
+        "networking": _networking(spec),
         "etcd": _etcd(spec, etcd_tag),
     }
     if spec.control_plane_endpoint:
@@ -130,10 +131,17 @@ def _cluster(spec: ClusterSpec, etcd_tag: str) -> dict[str, Any]:
     return cluster_configuration
 
 
+def _networking(spec: ClusterSpec) -> dict[str, str]:
+    pods, services = spec.pods, spec.services
+    if spec.dual_stack:
+        pods, services = f"{pods},{dual_stack.PODS}", f"{services},{dual_stack.SERVICES}"
+    return {"podSubnet": pods, "serviceSubnet": services}
+
+
 def _registration(spec: ClusterSpec, node: NodeSpec) -> dict[str, Any]:
     flags = dict(spec.arguments.get("kubelet", {}))
     if spec.node_ip:
-        flags["node-ip"] = str(node.old)
+        flags["node-ip"] = f"{node.old},{dual_stack.address_of(spec, node)}" if spec.dual_stack else str(node.old)
     # Without taints, a Deployment gets its pods even if there is no worker.
     registration: dict[str, Any] = {
         "name": node.name,

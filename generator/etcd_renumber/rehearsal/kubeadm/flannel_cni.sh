@@ -11,7 +11,8 @@ readonly BRIDGE=${BASH_SOURCE[0]%/*}/bridge
 readonly SAVED=/var/lib/cni/flannel/${CNI_CONTAINERID:-none}
 
 add_pod() {
-  local key value subnet mtu
+  local key value mtu
+  local ranges=''
   if [[ ! -s $SUBNET_FILE ]]; then
     printf '{"cniVersion": "0.3.1", "code": 11, "msg": "%s does not exist"}\n' "$SUBNET_FILE"
     exit 1
@@ -19,7 +20,7 @@ add_pod() {
   while IFS='=' read -r key value; do
     case $key in
       # The value is the bridge's address, such as 10.244.1.1/24 or fd00:244:0:1::1/64.
-      FLANNEL_SUBNET | FLANNEL_IPV6_SUBNET) subnet=${value/1\//0/} ;;
+      FLANNEL_SUBNET | FLANNEL_IPV6_SUBNET) ranges+=",[{\"subnet\": \"${value/1\//0/}\"}]" ;;
       FLANNEL_MTU) mtu=$value ;;
     esac
   done <"$SUBNET_FILE"
@@ -29,7 +30,7 @@ add_pod() {
 {
   "cniVersion": "0.3.1", "name": "cbr0", "type": "bridge", "mtu": $mtu,
   "isDefaultGateway": true, "hairpinMode": true,
-  "ipam": {"type": "host-local", "ranges": [[{"subnet": "$subnet"}]]}
+  "ipam": {"type": "host-local", "ranges": [${ranges#,}]}
 }
 EOF
   "$BRIDGE" <"$SAVED"

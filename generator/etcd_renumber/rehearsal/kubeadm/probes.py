@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from etcd_renumber.model.control_plane_run import Traffic
-from etcd_renumber.rehearsal.kubeadm import probe_log
+from etcd_renumber.rehearsal.kubeadm import dual_stack, probe_log
 from etcd_renumber.rehearsal.kubeadm.addons import NAMESPACE, PROBE_DIRECTORY
 from etcd_renumber.rehearsal.kubeadm.applications import layout
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
@@ -55,6 +55,9 @@ class Probes:
             self.shared_targets |= _application_targets(specs)
             self.outside_targets = _outside_application_targets(cluster.spec)
         self.node_port = specs[NAMESPACE, "probe"]["ports"][0]["nodePort"]
+        for node in self.nodes if cluster.spec.dual_stack else ():
+            address = dual_stack.address_of(cluster.spec, node)
+            self.outside_targets["nodeport", f"{node.name}-ipv6"] = f"[{address}]:{self.node_port}"
         machines = {OUTSIDE: cluster.gateway, **{node.name: cluster[node.name] for node in self.nodes}}
         self.directories = {name: machine.disk / PROBE_DIRECTORY.lstrip("/") for name, machine in machines.items()}
         self.attempts: dict[Route, list[ProbeAttempt]] = defaultdict(list)
@@ -201,6 +204,8 @@ def _shared_targets(
     targets = {("api", "kubernetes"): f"{addresses['default', 'kubernetes']}:443"}
     for name in ("probe", *services):
         targets["service", name] = f"{addresses[NAMESPACE, name]}:80"
+        for address in specs[NAMESPACE, name].get("clusterIPs", [])[1:]:
+            targets["service", f"{name}-ipv6"] = f"[{address}]:80"
         if has_dns:
             targets["dns", name] = f"{name}.{NAMESPACE}.svc.cluster.local.:80"
     return targets

@@ -70,6 +70,8 @@ class ClusterSpec:
 
     `new_vip` is the VIP after the change, if it moves.
 
+    `dual_stack` gives the nodes, the pods and the Services IPv6 addresses too.
+
     `applications` adds MetalLB, an admission webhook, a name server and workloads that depend on the nodes' addresses.
 
     `addons` are directories with image archives and manifests. `network_plugin` is one that replaces flannel.
@@ -96,6 +98,7 @@ class ClusterSpec:
     etcd_service: bool = False
     etcd_pods: tuple[str, ...] = ()
     docker: bool = False
+    dual_stack: bool = False
     new_vip: str = ""
     applications: bool = False
     network_plugin: str = ""

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: $name, namespace: lab}
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector: {app: $name}
   ports:
     - {port: 80, targetPort: 8080}

@@ -9,6 +9,7 @@ kind: Service
 metadata: {name: probe, namespace: lab}
 spec:
   type: NodePort
+  ipFamilyPolicy: PreferDualStack
   selector: {app: probe}
   ports:
     - {port: 80, targetPort: 8080}
