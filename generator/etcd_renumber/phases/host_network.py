@@ -9,6 +9,7 @@ from etcd_renumber.model.method import Phase
 from etcd_renumber.model.topology import Topology
 from etcd_renumber.phases import addresses
 from etcd_renumber.phases.shared_commands import REMOVE_ROUTE, STOP_PROCESSES, stage_config
+from etcd_renumber.plugins.registry import hook_commands
 
 
 def _is_automatic(topology: Topology) -> bool:
@@ -89,6 +90,7 @@ ADD_ADDRESS = Phase(
         Command("ip route prepend SUBNET dev {new_interface} proto static src {old}"),
         Command("ss -Kt state established src {at_new}"),
         *STOP_PROCESSES,
+        *hook_commands("announce"),
         *RELOAD_MANAGER,
     ),
     when=_is_automatic,

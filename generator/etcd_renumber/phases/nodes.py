@@ -27,7 +27,12 @@ PREFLIGHT = replace(
     hosts="all nodes",
     description="Checks the node and the cluster, and notes what works today. Changes nothing.",
     rollback="`bash runbook.sh undo preflight`, which removes what was temporary and checks that the node works",
-    undo_commands=(*STOP_PROCESSES, *hook_commands("finish"), *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE")),
+    undo_commands=(
+        *STOP_PROCESSES,
+        *hook_commands("announce"),
+        *hook_commands("finish"),
+        *stage_and_install("sed -E REMOVE_NODE_IP DIR/FILE"),
+    ),
 )
 
 PREPARE = replace(
@@ -95,6 +100,7 @@ SWITCH_COMMANDS = (
     Command("systemctl restart kubelet"),
     *RELOAD,
     *hook_commands("switch"),
+    *hook_commands("announce"),
     DELETE_ENDPOINT_CHAIN,
     *STOP_PROCESSES,
 )
@@ -132,6 +138,7 @@ RELEASE = Phase(
         Command("ss -Kt state established src {at_old}"),
         *ADD_ROUTES,
         *STOP_PROCESSES,
+        *hook_commands("announce"),
         Command("systemctl restart kubelet", servers_only=True),
         *host_network.CONFIRM_REMOVAL,
     ),

@@ -21,6 +21,11 @@ ADDRESS_SETTING = re.compile(r"--?(?:iface|public-ip)|FLANNELD_(?:IFACE|PUBLIC_I
 PUBLIC_ADDRESS_SETTING = re.compile(r"--?public-ip(=.+)?|FLANNELD_PUBLIC_IP")
 DEVICE = ("DEVICE", r"flannel[^\t/]*")
 ANNOTATION = r"flannel\.alpha\.coreos\.com/(?:node-public-ip(?:v6)?|public-ip(?:v6)?-overwrite)"
+BACKEND_DATA = r'"flannel\.alpha\.coreos\.com/backend-(?:v6-)?data":" (?:[^"\\\t]|\\")+"'
+ANNOUNCE = Command(
+    'node_api PATCH /api/v1/nodes/{node}/status {"metadata":{"annotations":BACKEND_DATA}}',
+    placeholders=(("BACKEND_DATA", f"[{{]{BACKEND_DATA},{BACKEND_DATA}[}}]"),),
+)
 
 SWITCHES_LATE = Problem(
     "flannel can switch only after a node's old address is gone, so each node's pods are cut off for seconds",
@@ -55,11 +60,12 @@ FLANNEL = NetworkPlugin(
             Command("ip link set DEVICE type vxlan local {new}", placeholders=(DEVICE,)),
             Command("ip link set DEVICE type vxlan local {new} dev INTERFACE", placeholders=(DEVICE,)),
         ),
+        "announce": (ANNOUNCE,),
         "require_paths": (),
         "finish": (annotate_node(ANNOTATION, "null"),),
     },
-    recovery_commands=(annotate_node(ANNOTATION, '"{new}"'),),
-    undo_recovery_commands=(annotate_node(ANNOTATION, '"{former}"'),),
+    recovery_commands=(annotate_node(ANNOTATION, '"{new}"'), ANNOUNCE),
+    undo_recovery_commands=(annotate_node(ANNOTATION, '"{former}"'), ANNOUNCE),
     page="flannel",
     read_setup=_read_setup,
     is_tested=lambda setup: True,

@@ -22,6 +22,7 @@ Hook = Literal[
     "undo_widen",
     "keep_paths",
     "switch",
+    "announce",
     "require_paths",
     "release_paths",
     "begin_edits",
