@@ -178,7 +178,7 @@ def assert_cluster_is_on(cluster: LabCluster, side: str) -> None:
 
 def accept_without_old_subnet(cluster: LabCluster) -> None:
     assert_cluster_is_on(cluster, "new")
-    cluster.retire_subnet(OLD_SUBNET)
+    cluster.retire_subnet(cluster.spec.subnets[0])
     acceptance.accept(cluster)
 
 

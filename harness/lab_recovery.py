@@ -17,7 +17,7 @@ from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.lab_change import on_workstation
-from harness.lab_move import OLD_SUBNET, assert_cluster_is_on
+from harness.lab_move import assert_cluster_is_on
 from harness.paths import ROOT
 
 # These are for development. The tool imports none of them.
@@ -39,7 +39,7 @@ def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
 
 
 def boot_in_new_subnet(cluster: LabCluster, keep_name_server: bool = False) -> None:
-    cluster.retire_subnet(OLD_SUBNET)
+    cluster.retire_subnet(cluster.spec.subnets[0])
     boot_with_addresses(cluster, keep_name_server=keep_name_server)
 
 
