@@ -103,6 +103,7 @@ print_nodes() {
       print "node", substr($1, 2), $2, $3, role, $5, $6
       # flannel publishes the address of a NAT if one is given, and that is not on the node.
       tunnels = ($9 == "" ? $7 : "") " " $8 " " $10
+      if (($11 $12 $14) != "") tunnels = tunnels " " ($13 == "" ? $11 : "") " " $12 " " $14
       if (tunnels ~ /[^ ]/) print "tunnel", substr($1, 2), tunnels
     }'
 
@@ -113,7 +114,9 @@ print_nodes() {
     .spec.providerID \
     .status.nodeInfo.operatingSystem \
     "$flannel"/{public-ip,node-public-ip,public-ip-overwrite} \
-    '.metadata.annotations.projectcalico\.org/IPv4Address')"
+    '.metadata.annotations.projectcalico\.org/IPv4Address' \
+    "$flannel"/{public-ipv6,node-public-ipv6,public-ipv6-overwrite} \
+    '.metadata.annotations.projectcalico\.org/IPv6Address')"
 }
 
 # print_node_leases TEMPORARY

@@ -332,3 +332,10 @@ def test_in_a_large_cluster_only_labelled_pods_are_listed(tmp_path: Path) -> Non
     cluster = host.host_facts().cluster
     assert (cluster.pods_with_node_address, cluster.rook_on_host_network) == (None, ())
     assert "--selector" in host.path("/run/queries").read_text().splitlines()[-1]
+
+
+def test_the_network_plugin_can_publish_ipv6_addresses(tmp_path: Path) -> None:
+    node = "/a | fd00::9 | True | {} |  | linux |  |  |  |  | fd00::1 | fd00::2 |  | fd00::3/64"
+    text = control_plane_node(tmp_path, nodes=facts(node)).collect()["host.txt"].decode()
+    (found,) = parse_host_facts(text).cluster.nodes or ()
+    assert list(map(str, found.tunnels)) == ["fd00::1", "fd00::2", "fd00::3"]
