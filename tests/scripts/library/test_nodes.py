@@ -180,3 +180,11 @@ bridge() {{
 flannel_tunnels_have_switched new && echo switched || echo $problem_code
 """
     assert output_of(tmp_path, code) == [expected]
+
+
+@pytest.mark.parametrize("addresses", [["192.168.100.10", "fd00::10"], ["fd00::10", "192.168.100.10"]])
+def test_a_dual_stack_pod_is_stale_by_either_address(tmp_path: Path, addresses: list[str]) -> None:
+    status = {"phase": "Running", "podIP": addresses[0], "podIPs": [{"ip": address} for address in addresses]}
+    pods = json.dumps({"items": [{"metadata": {"namespace": "a", "name": "b"}, "status": status}]}, indent=2)
+    code = f"node_name() {{ :; }}; node_api() {{ echo '{pods}'; }}; pods_that_report $OLD; pods_that_report $NEW"
+    assert output_of(tmp_path, code) == ["a/b 192.168.100.10"]
