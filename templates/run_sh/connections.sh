@@ -252,7 +252,8 @@ add_connection_error() {
   if [[ -z $password ]] && has_demanded_password "$target"; then
     reason+=' (type the password in a terminal, or set ETCD_RENUMBER_PASSWORD_FD)'
   fi
-  connection_error+="${connection_error:+; }$target: $reason"
+  # ssh ends its messages with a carriage return.
+  connection_error+="${connection_error:+; }$target: ${reason%$'\r'}"
 }
 
 close_connection() {

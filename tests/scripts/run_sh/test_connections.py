@@ -143,3 +143,8 @@ def test_the_command_to_continue_keeps_both_options(machine: Machine) -> None:
 def test_an_invalid_value_is_refused_before_any_connection(machine: Machine, arguments: str, code: str) -> None:
     assert error_code(machine.run("status", *arguments.split(), expect=2)) == code
     assert (machine.logins(), machine.sudo_calls()) == ({}, [])
+
+
+def test_the_carriage_return_after_an_error_of_ssh_is_not_printed(machine: Machine) -> None:
+    (machine.folder / "ssh").write_text("#!/bin/sh\nprintf 'No route to host\\r\\n' >&2; exit 255\n")
+    assert "No route to host [unreachable]" in machine.run("status", expect=255).text
