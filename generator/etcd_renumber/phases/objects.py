@@ -27,7 +27,8 @@ def _phase(name: str, description: str, *more_commands: Command) -> Phase:
 WIDEN = _phase("widen-objects", "Adds the new addresses to policies, Services and address pools. The old ones stay.")
 SWITCH = _phase(
     "switch-objects",
-    "Points Endpoints to the new addresses. If it edits CoreDNS or the network plugin, it also replaces their pods.",
+    "Points Endpoints to the new addresses, if their servers answer there. "
+    "If it edits CoreDNS or the network plugin, it also replaces their pods.",
     *LOAD_COREFILE,
     *commands_of_any_plugin("end_edits"),
 )
