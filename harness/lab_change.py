@@ -79,9 +79,12 @@ def performing_manual_steps(cluster: LabCluster, folder: Path) -> Iterator[None]
 def file_checksums(cluster: LabCluster) -> set[tuple[str, str]]:
     """Return the host and the sha256sum line of each file in /etc and in kubelet's directory.
 
-    pods/ is left out, because each container that starts gets files there.
+    pods/ and kubelet's lists of pods are left out, because they change with each pod that starts.
     """
-    find = "find /etc /var/lib/kubelet -xdev -path /var/lib/kubelet/pods -prune -o -type f -exec sha256sum {} +"
+    find = (
+        "find /etc /var/lib/kubelet -xdev -path /var/lib/kubelet/pods -prune "
+        "-o -type f ! -name *_pods_state -exec sha256sum {} +"
+    )
     return {
         (n.name, line) for n in cluster.spec.machines for line in cluster[n.name].run_or_fail(find.split()).splitlines()
     }

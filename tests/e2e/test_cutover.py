@@ -41,6 +41,7 @@ def carry_back(move: Move) -> None:
     carry_nodes(cluster, OLD_LINK)
     wait_for_success(running)
     assert_cluster_is_on(cluster, "old")
+    assert "192.168.110." not in cluster.kubectl_or_fail("get", "pods", "--all-namespaces", "--output=wide")
     cluster.get("configmap", "written-at-the-new-site")
     acceptance.check(cluster)
 

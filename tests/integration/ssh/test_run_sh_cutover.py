@@ -41,4 +41,4 @@ def test_no_node_is_shut_down_before_all_have_the_configuration_for_their_next_b
 
         swap_addresses(cluster, "new", "old")
         cluster.run("undo", "--yes")
-        assert cluster.calls("master1")[-4:] == ["undo repair", "undo next-boot", "undo prepare", "undo preflight"]
+        assert cluster.calls("master1")[-4:] == ["undo next-boot", "undo check-ready", "undo prepare", "undo preflight"]

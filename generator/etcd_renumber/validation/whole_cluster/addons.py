@@ -77,9 +77,9 @@ def _check_pods(survey: NodeSurvey, moving: set[str]) -> Iterator[Problem]:
         )
         yield Problem(fact, place, "", hint, code="kube-ovn-central")
 
-    if (names := survey.addons.pods_with_node_address) and not survey.mapping.cuts_over:
+    if names := survey.addons.pods_with_node_address:
         fact = f"these pods took their node's address from the downward API, and keep the old one: {format_list(names)}"
-        hint = "if they use it, delete them after their node's `switch` and before its old address is removed"
+        hint = "if they use it, delete them after their node's `switch` and before `check-references`"
         yield Problem(fact, place, "", hint, "warning", code="pods-with-node-address")
 
 
