@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=6cd7f8cea527
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=1fd34d0361d8
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -53,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 12eac2a08de90fdc583ccbf0176bfa26159fa22eda892bb51de26f425f72dfbd /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 51d337e2485f92a103892ea20a267faa4cf14f2913d4152a3d68ebf5a7a7574e /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 d4349899a6fb97f3294444020973ba0adc07956be1961810df69366280e14551 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 486706f27229826195932ab722931f0993b244077ee597c032118f53ebf531bc /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 f1af2c80fda93a1bc5f83845ad703133ffb36ee04737d86697d4a3a7dd37ae04 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 18fa63afdf7dc5e6b5ce5dd187f5e2055677beead48cb4af0b286d1f236f23e1 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -2306,7 +2306,8 @@ add_connection_error() {
   if [[ -z $password ]] && has_demanded_password "$target"; then
     reason+=' (type the password in a terminal, or set ETCD_RENUMBER_PASSWORD_FD)'
   fi
-  connection_error+="${connection_error:+; }$target: $reason"
+  # ssh ends its messages with a carriage return.
+  connection_error+="${connection_error:+; }$target: ${reason%$'\r'}"
 }
 
 close_connection() {

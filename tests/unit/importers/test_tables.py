@@ -116,7 +116,7 @@ def test_the_written_mapping_loads_and_marks_missing_addresses() -> None:
 
 def test_the_contacts_example_is_a_block_that_can_be_uncommented() -> None:
     text = mapping_text(Draft("c")).replace("# contacts:\n", "contacts:\n").replace("\n#   ", "\n  ")
-    assert list(yaml.safe_load(text)["contacts"]) == ["decides", "on_call"]
+    assert list(yaml.safe_load(text)["contacts"]) == ["operator", "decides", "on_call"]
 
 
 def test_without_a_table_the_mapping_has_three_empty_members() -> None:

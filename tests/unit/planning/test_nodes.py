@@ -47,6 +47,7 @@ def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path
         kube_proxy_mode="iptables",
         vip_managers=("keepalived",),
         service_address=ip_address("10.96.0.1"),
+        oldest_kubelet=34,
     )
     assert from_json(change.json).cluster.nodes == change.cluster.nodes
 
@@ -158,6 +159,7 @@ def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
         kube_proxy_mode="iptables",
         vip_managers=("keepalived",),
         service_address=ip_address("10.96.0.1"),
+        oldest_kubelet=34,
     )
     assert addons_of(load_cluster(tmp_path, old, new, added)) == replace(defaults, **fields)
 

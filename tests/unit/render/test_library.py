@@ -78,6 +78,8 @@ def test_every_function_of_the_library_is_reachable_from_a_runbook(runbooks: lis
         for function, names in references(file).items():
             graph.setdefault(function, set()).update(names)
     used |= graph[""] | endpoint_hooks()
+    # `recover` calls these without a runbook.
+    used |= {"request_renewals", "sign_renewals", "install_renewals"}
     while callees := {name for function in used for name in graph.get(function, ())} - used:
         used |= callees
     assert functions() - used == set()

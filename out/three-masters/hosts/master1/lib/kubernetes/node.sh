@@ -61,9 +61,11 @@ no_pod_reports() {
 # pods_that_report ADDRESS...
 # Prints lines of "NAMESPACE/NAME ADDRESS".
 pods_that_report() {
-  own_pods '' metadata.namespace metadata.name status.phase status.podIP |
+  own_pods '' metadata.namespace metadata.name status.phase status.podIPs.ip | tr , ' ' |
     awk -v addresses=" ${*//$'\n'/ } " '
-      $3 == "Running" && index(addresses, " " $4 " ") { print $1 "/" $2, $4 }
+      $3 == "Running" {
+        for (n = 4; n <= NF; n++) if (index(addresses, " " $n " ")) print $1 "/" $2, $n
+      }
     '
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A cut-over: the network configuration with which a node boots in the new network.
+# A cut-over: what a node needs before it boots in the new network, and after it has returned.
 
 require_network_for_next_boot() {
   if this_node_stays; then
@@ -26,5 +26,24 @@ require_address_at_next_boot() {
     problem address-not-persistent "no network configuration file contains $new"
     hint 'If DHCP or cloud-init gives the node this address at its next boot, add --confirm.'
     refuse_unless_confirmed
+  fi
+}
+
+# refresh_pods_after_return NEW
+# A node that boots in the old network starts its pods while its Node still has the new address.
+refresh_pods_after_return() {
+  local new=$1
+
+  if this_node_stays; then
+    return 0
+  fi
+  require 3 node_is_off "$new"
+  if ! no_pod_reports "$new"; then
+    remember pods-outdated yes
+  fi
+  if is_remembered pods-outdated; then
+    refresh_node_address "$new"
+    recover_pods "${SPEAKER_LABELS[@]}"
+    forget pods-outdated
   fi
 }

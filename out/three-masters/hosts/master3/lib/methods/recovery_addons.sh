@@ -78,6 +78,10 @@ repair_tunnel_annotations() {
 restore_tunnel_annotations() {
   local name value
 
+  # The other nodes then notice the address of the next boot. An undo must work without the API.
+  if [[ $(remembered addons-restarted no) != no ]] && own_node metadata.name >/dev/null; then
+    run_hooks announce
+  fi
   remember addons-restarted no
   forget speaker-restarted
   if [[ ! -e $STATE/annotations ]]; then
@@ -164,6 +168,7 @@ own_kube_proxy_works() {
 # A plugin's pod can be ready before it has published the node's address.
 wait_for_tunnel_address() {
   wait_for 120 'the network plugin uses no former address' plugin_has_left_former_addresses
+  run_hooks announce
 }
 
 plugin_has_left_former_addresses() {

@@ -54,6 +54,7 @@ restart_network_plugin_if_on() {
 wait_for_network_plugin() {
   if ! this_node_stays; then
     wait_for 120 "the network plugin no longer uses $1" network_plugin_is_off "$1"
+    run_hooks announce
   fi
 }
 
@@ -135,6 +136,7 @@ require_network_plugin_has_left() {
     refuse_unless_confirmed
   else
     note "ok: the network plugin has published $plugin_addresses"
+    run_hooks announce
   fi
 }
 

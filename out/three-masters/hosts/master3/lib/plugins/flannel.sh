@@ -5,6 +5,7 @@ readonly FLANNEL_DEVICES='^flannel'
 
 register_hook published_annotation flannel_published_annotation
 register_hook configured_annotations flannel_configured_annotations
+register_hook announce flannel_announce
 register_hook faults flannel_faults
 register_hook testable_tunnels flannel_testable_tunnels
 register_hook restart_advice flannel_restart_advice
@@ -90,6 +91,42 @@ flannel_switch_devices() {
   for device in $(vxlan_devices_on "$FLANNEL_DEVICES" "$from"); do
     run ip link set "$device" type vxlan "${settings[@]}"
   done
+}
+
+# In a dual-stack cluster, flannel ignores the update of another Node unless its annotations differ
+# for both IP versions. So its tunnel would keep the former address. A space before the two JSON
+# values is such a difference, and keeps their meaning. flannel removes it at its next start.
+flannel_announce() {
+  local ipv4_name ipv6_name values published ipv4 ipv6
+  # Matches a value without that space: null, or {\"VNI\":1,\"VtepMAC\":\"5e:01:02:03:04:05\"}
+  local backend_data='^(null|[{]([A-Za-z0-9:,+/=]|\\")*[}])$'
+
+  if ! is_changing; then
+    return 0
+  fi
+  ipv4_name=$(flannel_annotation backend-data)
+  ipv6_name=$(flannel_annotation backend-v6-data)
+  if ! values=$(with_retries own_node \
+    metadata.annotations.{"$(flannel_annotation public-ip)","$ipv4_name","$ipv6_name"}); then
+    api_has_failed "the Node $(node_name)"
+    refuse 5
+  fi
+  read -r published ipv4 ipv6 <<<"$values"
+  if [[ ! $ipv4 =~ $backend_data || ! $ipv6 =~ $backend_data ]] ||
+    ! contains_word "$published" "$OLD" "$NEW"; then
+    return 0
+  fi
+
+  # If only the members move, the operator is in charge of the network plugin.
+  if [[ $MOVES_CLUSTER == no ]]; then
+    problem flannel-dual-stack "flannel is dual-stack, so the other nodes do not notice $published"
+    hint "Restart flannel's pod on every other node. Then run the same command with --confirm."
+    refuse_unless_confirmed
+    return 0
+  fi
+  heading "Make flannel on the other nodes notice $published"
+  run node_api PATCH "$(node_status_path)" \
+    "{\"metadata\":{\"annotations\":{\"$ipv4_name\":\" $ipv4\",\"$ipv6_name\":\" $ipv6\"}}}"
 }
 
 # flannel_finish FORMER_ADDRESS
