@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=1fd34d0361d8
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=e1944b0f15e0
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -53,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 486706f27229826195932ab722931f0993b244077ee597c032118f53ebf531bc /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 f1af2c80fda93a1bc5f83845ad703133ffb36ee04737d86697d4a3a7dd37ae04 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 18fa63afdf7dc5e6b5ce5dd187f5e2055677beead48cb4af0b286d1f236f23e1 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 1ec0e9bdf9030192bac7d99044d8ecf7c0d1f6cc72e365b490edb3ee62bffed0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 9e3baa784b5734ec5b57447f99ab876eeee5afb3a4840f86a8e2cf5d861e3fc6 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 329caa80fafdbca5b82a7a339fadeda61744c4e21d3557e45dcd33cb968b75b3 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
