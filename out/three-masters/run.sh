@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=e1944b0f15e0
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=68e72dbd0ca7
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -53,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 1ec0e9bdf9030192bac7d99044d8ecf7c0d1f6cc72e365b490edb3ee62bffed0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 9e3baa784b5734ec5b57447f99ab876eeee5afb3a4840f86a8e2cf5d861e3fc6 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 329caa80fafdbca5b82a7a339fadeda61744c4e21d3557e45dcd33cb968b75b3 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 e629ef81fbac58a836b124e387409b8465aa6b483f9576182cf3f6b7f38f0070 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 32e606444d7ca8b3df14c63ebe2e34a3c8af4c504cc8ab5befb8c2c6b9202ba8 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 df986d94de9bd0760e4f808d41da6122576a9adc34b6c843939a06c8e53b56c2 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -1779,7 +1779,7 @@ collect_evidence() {
   local archive=$HERE/evidence/$host.tar
 
   problem evidence-not-collected 'its evidence could not be copied'
-  mkdir -p "$HERE/evidence" || return
+  mkdir -p "$HERE/evidence" || return 1
   if ! on_host "$host" pack_evidence >"$archive" 2>/dev/null; then
     rm -f "$archive"
     return 1
@@ -1791,8 +1791,8 @@ collect_evidence() {
       problem unsafe-evidence "$archive contains more than plain files, and was not unpacked"
       return 1
     fi
-    mkdir -p "$EVIDENCE/$host" || return
-    tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive" || return
+    mkdir -p "$EVIDENCE/$host" || return 1
+    tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive" || return 1
   fi
   rm "$archive"
 }
@@ -1883,7 +1883,7 @@ for_each_host() {
   wait_for_jobs
   if ask_for_password ${hosts[@]+"${hosts[@]}"}; then
     for_each_host "$@"
-    return
+    return $?
   fi
 
   failed_hosts='' failed_hosts_code='' failed_hosts_status=0
@@ -2178,7 +2178,7 @@ try_target() {
     output=$(<"$WORK/$host.answer")
     if should_retry_with_password "$host" "$target" "$output"; then
       try_target "$host" "$target"
-      return
+      return $?
     fi
     if [[ $output != *'Host key verification failed'* ]]; then
       error=$output
@@ -2488,7 +2488,7 @@ ask_for_password() {
     for target in ${SSH_TARGETS[$host]}; do
       if [[ ! -e $WORK/$host.connection ]] && has_demanded_password "$target"; then
         ask_until_accepted "$host" "$target"
-        return
+        return $?
       fi
     done
   done
@@ -2556,7 +2556,8 @@ has_rejected_password() {
 with_password() {
   if ! gets_password "$1"; then
     "${@:2}"
-    return
+    # Evidence is collected in an exit trap, where a bare "return" has the status of the script.
+    return $?
   fi
   (
     if [[ $1 != "$THIS_MACHINE" && -z ${ETCD_RENUMBER_SSH-} ]]; then

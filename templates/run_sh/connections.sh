@@ -124,7 +124,7 @@ try_target() {
     output=$(<"$WORK/$host.answer")
     if should_retry_with_password "$host" "$target" "$output"; then
       try_target "$host" "$target"
-      return
+      return $?
     fi
     if [[ $output != *'Host key verification failed'* ]]; then
       error=$output

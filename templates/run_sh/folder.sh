@@ -122,7 +122,7 @@ collect_evidence() {
   local archive=$HERE/evidence/$host.tar
 
   problem evidence-not-collected 'its evidence could not be copied'
-  mkdir -p "$HERE/evidence" || return
+  mkdir -p "$HERE/evidence" || return 1
   if ! on_host "$host" pack_evidence >"$archive" 2>/dev/null; then
     rm -f "$archive"
     return 1
@@ -134,8 +134,8 @@ collect_evidence() {
       problem unsafe-evidence "$archive contains more than plain files, and was not unpacked"
       return 1
     fi
-    mkdir -p "$EVIDENCE/$host" || return
-    tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive" || return
+    mkdir -p "$EVIDENCE/$host" || return 1
+    tar --no-same-owner -C "$EVIDENCE/$host" -xf "$archive" || return 1
   fi
   rm "$archive"
 }

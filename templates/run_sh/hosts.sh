@@ -79,7 +79,7 @@ for_each_host() {
   wait_for_jobs
   if ask_for_password ${hosts[@]+"${hosts[@]}"}; then
     for_each_host "$@"
-    return
+    return $?
   fi
 
   failed_hosts='' failed_hosts_code='' failed_hosts_status=0

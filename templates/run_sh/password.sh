@@ -71,7 +71,7 @@ ask_for_password() {
     for target in ${SSH_TARGETS[$host]}; do
       if [[ ! -e $WORK/$host.connection ]] && has_demanded_password "$target"; then
         ask_until_accepted "$host" "$target"
-        return
+        return $?
       fi
     done
   done
@@ -139,7 +139,8 @@ has_rejected_password() {
 with_password() {
   if ! gets_password "$1"; then
     "${@:2}"
-    return
+    # Evidence is collected in an exit trap, where a bare "return" has the status of the script.
+    return $?
   fi
   (
     if [[ $1 != "$THIS_MACHINE" && -z ${ETCD_RENUMBER_SSH-} ]]; then
