@@ -144,6 +144,13 @@ def test_an_unsupported_host_is_refused(site: SeparateCluster, tmp_path: Path, c
     assert errors_in(site.collect(tmp_path)) == {code}
 
 
+def test_a_cutover_also_refuses_a_second_etcd(site: SeparateCluster, tmp_path: Path) -> None:
+    host, before, after = HOST_ERRORS["etcd-servers-overrides"]
+    site.edit = lambda name, text: text.replace(before, after) if name == host else text
+    edit_mapping(site.collect(tmp_path), lambda mapping: mapping.update(addresses="replace"))
+    assert "etcd-servers-overrides" in errors_in(tmp_path)
+
+
 def test_a_single_external_member_is_refused(site: SeparateCluster, tmp_path: Path) -> None:
     del site.roles["etcd2"]
     site.roles["worker1"] = WORKER

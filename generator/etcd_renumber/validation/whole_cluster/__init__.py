@@ -14,7 +14,11 @@ from etcd_renumber.validation.whole_cluster.addons import check_addons
 from etcd_renumber.validation.whole_cluster.api_address import check_api_address
 from etcd_renumber.validation.whole_cluster.config_files import check_config_files
 from etcd_renumber.validation.whole_cluster.cutover import check_cutover
-from etcd_renumber.validation.whole_cluster.external_etcd import check_etcd_clients, check_etcd_hosts
+from etcd_renumber.validation.whole_cluster.external_etcd import (
+    check_etcd_clients,
+    check_etcd_hosts,
+    check_etcd_overrides,
+)
 from etcd_renumber.validation.whole_cluster.host_network import check_host_networks
 from etcd_renumber.validation.whole_cluster.name_servers import check_name_servers
 from etcd_renumber.validation.whole_cluster.nodes import check_nodes
@@ -57,6 +61,7 @@ def check_whole_cluster(cluster: Cluster) -> Iterator[Problem]:
     for check in (
         check_nodes,
         check_cutover if mapping.cuts_over else check_etcd_clients,
+        check_etcd_overrides,
         check_etcd_hosts,
         check_host_networks,
         check_api_address,

@@ -21,13 +21,11 @@ TWO_CHANGES_HINT = (
 def check_etcd_clients(survey: NodeSurvey) -> Iterator[Problem]:
     """Report each API server without a local member that would lose etcd in the order of planning/order.py."""
     mapping = survey.mapping
-    moving = {member.old for member in mapping.moving_members}
-    if not moving:
+    if not mapping.moving_members:
         return
     for node in mapping.control_plane:
         facts = survey.cluster.facts[node.name]
-        flags = api_flags(facts)
-        listed = set(map(address_of, servers_in_flags(flags)))
+        listed = set(map(address_of, servers_in_flags(api_flags(facts))))
         where = (str(facts.folder / "manifests"), "etcd-servers")
         subject = f"kube-apiserver on {node.name}"
         if node.stays:
@@ -40,7 +38,16 @@ def check_etcd_clients(survey: NodeSurvey) -> Iterator[Problem]:
             fact = f"{subject} could lose etcd during the move, because --etcd-servers lacks {format_list(missing)}"
             hint = "add every member's present address to the flag, one host at a time, then collect the facts again"
             yield Problem(fact, *where, hint, code="etcd-servers-incomplete")
-        if any(address in moving for address, _ in addresses_in(flags.get("etcd-servers-overrides", ""))):
+
+
+def check_etcd_overrides(survey: NodeSurvey) -> Iterator[Problem]:
+    """Report each API server that uses a second etcd on a host that moves."""
+    moving = {member.old for member in survey.mapping.moving_members}
+    for node in survey.mapping.control_plane:
+        facts = survey.cluster.facts[node.name]
+        overrides = api_flags(facts).get("etcd-servers-overrides", "")
+        if any(address in moving for address, _ in addresses_in(overrides)):
+            where = (str(facts.folder / "manifests"), "etcd-servers")
             fact = f"--etcd-servers-overrides on {node.name} contains the old address of a member"
             hint = "a second etcd on the members' hosts is not supported. Remove it and the flag for the change"
             yield Problem(fact, *where, hint, code="etcd-servers-overrides")
