@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=68e72dbd0ca7
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8824762d3c59
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -53,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 e629ef81fbac58a836b124e387409b8465aa6b483f9576182cf3f6b7f38f0070 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 32e606444d7ca8b3df14c63ebe2e34a3c8af4c504cc8ab5befb8c2c6b9202ba8 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 df986d94de9bd0760e4f808d41da6122576a9adc34b6c843939a06c8e53b56c2 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 aa086785436ee37c72cf4eace1b3158f18d71e0de91bbaf6e7a95cb9624ca9d7 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 8d312d7457c79fbe8f569a15363e4dd4fd53c8a72e3183ee4ae2b8f4eb799445 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 15f3e62a9261f61ab8786c84877f874e9c61b6b8832f093d64fd14d220e9770f /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

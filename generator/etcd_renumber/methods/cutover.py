@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcd_renumber.methods.recover import repair_stage
 from etcd_renumber.methods.rolling import ROLLING
 from etcd_renumber.model.method import InBatches, Stage
-from etcd_renumber.phases import cutover, name_servers, nodes, objects, recovery, vip_daemon_set, webhooks
+from etcd_renumber.phases import cutover, name_servers, nodes, objects, recovery, webhooks
 from etcd_renumber.phases.narrow import NARROW
 
 
@@ -34,20 +35,7 @@ CUTOVER = replace(
         ),
         InBatches((cutover.NEXT_BOOT, cutover.CHECK_NEXT_BOOT)),
         InBatches((cutover.REPLACE,)),
-        Stage(
-            "repair",
-            "Start Kubernetes on the new addresses",
-            state="Kubernetes may be down until this stage is complete.",
-        ),
-        InBatches((cutover.REPAIR,)),
-        InBatches((recovery.REDIRECT,)),
-        recovery.REGISTER,
-        vip_daemon_set.LEND,
-        webhooks.RELAX,
-        recovery.CLUSTER,
-        InBatches((recovery.SWITCH,)),
-        vip_daemon_set.START,
-        recovery.APPROVE_CERTIFICATES,
+        *repair_stage(cutover.REPAIR),
         webhooks.RESTORE,
         objects.NARROW,
         objects.SWITCH,

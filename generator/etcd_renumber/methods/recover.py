@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcd_renumber.model.method import InBatches, Method, Stage
+from etcd_renumber.model.method import InBatches, Method, Phase, Stage
 from etcd_renumber.phases import name_servers, objects, recovery, vip_daemon_set, webhooks
 
 
@@ -13,18 +13,16 @@ def describe_availability(size: int) -> str:
     return "The control plane restarts on all members whose manifests change, at the same time."
 
 
-RECOVER = Method(
-    name="recover",
-    order=(
-        Stage("prepare", "Check the nodes", state="This run has repaired nothing yet."),
-        InBatches((recovery.PREFLIGHT,)),
+def repair_stage(repair: Phase) -> tuple[Stage | InBatches | Phase, ...]:
+    """Return the steps that start Kubernetes on the new addresses. The given phase repairs the servers' files."""
+    return (
         Stage(
             "repair",
             "Start Kubernetes on the new addresses",
             state="Kubernetes may be down until this stage is complete.",
         ),
         # The control plane comes first, so that kube-proxy on the workers starts with the new ConfigMap.
-        InBatches((recovery.REPAIR,)),
+        InBatches((repair,)),
         InBatches((recovery.REDIRECT,)),
         recovery.REGISTER,
         vip_daemon_set.LEND,
@@ -33,6 +31,15 @@ RECOVER = Method(
         InBatches((recovery.SWITCH,)),
         vip_daemon_set.START,
         recovery.APPROVE_CERTIFICATES,
+    )
+
+
+RECOVER = Method(
+    name="recover",
+    order=(
+        Stage("prepare", "Check the nodes", state="This run has repaired nothing yet."),
+        InBatches((recovery.PREFLIGHT,)),
+        *repair_stage(recovery.REPAIR),
         Stage("verify", "Clean up and check the cluster", state="Kubernetes has started on the new addresses."),
         # A webhook may run on a worker that only a later recovery repairs, so this runs with the final checks.
         webhooks.RESTORE,

@@ -7,7 +7,6 @@ from dataclasses import replace
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Action, Phase
 from etcd_renumber.phases import name_servers, nodes, recovery
-from etcd_renumber.phases.shared_commands import STOP_PROCESSES
 
 PREFLIGHT = replace(
     nodes.PREFLIGHT,
@@ -22,7 +21,7 @@ CHECK_READY = Phase(
     hosts="all nodes",
     description="Checks that the node is still as reviewed, and compares the cluster with its baseline. Changes nothing.",
     rollback="`bash runbook.sh undo check-ready`, which gives host-network pods the old address again",
-    undo_commands=(Command("systemctl restart kubelet"), *STOP_PROCESSES),
+    undo_commands=(Command("systemctl restart kubelet"), *recovery.RECOVER_PODS),
 )
 
 NEXT_BOOT = Phase(

@@ -173,6 +173,8 @@ CLUSTER = Phase(
     when=lambda topology: topology.moves_api,
 )
 
+RECOVER_PODS = (Command("systemctl stop kubelet"), *STOP_PROCESSES, Command("systemctl start kubelet"))
+
 SWITCH = Phase(
     "switch",
     template="recovery/switch",
@@ -191,9 +193,10 @@ SWITCH = Phase(
         Command("ss -Kt state established dst {at_departing}"),
         *(command for plugin in PLUGINS for command in plugin.recovery_commands),
         DELETE_ENDPOINT_CHAIN,
-        *STOP_PROCESSES,
+        *RECOVER_PODS,
     ),
     undo_commands=(
+        Command("systemctl start kubelet"),
         *(command for plugin in PLUGINS for command in plugin.undo_recovery_commands),
         Command("rm {state}/annotations"),
         *ADD_REDIRECTS,

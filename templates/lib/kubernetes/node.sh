@@ -11,10 +11,15 @@ refresh_node_address() {
   if this_node_stays; then
     return 0
   fi
-  wait_for 90 "the Node no longer reports $*" node_is_off "$@"
+  wait_until_node_is_off "$@"
   if ! no_pod_reports "$@"; then
     restart_kubelet 'to update host-network pods' 90 "no pod reports $*" pods_are_refreshed "$@"
   fi
+}
+
+# wait_until_node_is_off ADDRESS...
+wait_until_node_is_off() {
+  wait_for 90 "the Node no longer reports $*" node_is_off "$@"
 }
 
 # pods_are_refreshed FORMER_ADDRESS...

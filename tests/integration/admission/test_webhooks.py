@@ -33,6 +33,7 @@ admin_credential() {{ cat {api.folder}/admin.{{crt,key}}; }}
 kubelet_credential() {{ cat {api.folder}/kubelet.{{crt,key}}; }}
 kubectl() {{ {api.programs}/kubectl --kubeconfig={api.kubeconfig} --cache-dir={api.folder}/cache "${{@:2}}"; }}
 stop_containers() {{ echo "stopped $1"; }}
+systemctl() {{ :; }}
 has_running_container() {{ :; }}
 passes_within() {{ "${{@:2}}"; }}
 sleep() {{ :; }}

@@ -58,8 +58,9 @@ own_pods() { printf '%s\\n' 'DaemonSet true proxy' 'DaemonSet - workload' 'Job t
 stop_containers() { run : "$1"; }
 own_pod_is() { :; }
 wait_for() { :; }
-recover_kube_proxy"""
-    chain, pod = (line for line in output_of(tmp_path, code) if line.startswith("    # "))
+systemctl() { :; }
+recover_pods $KUBE_PROXY_LABEL"""
+    _, chain, pod, _ = (line for line in output_of(tmp_path, code) if line.startswith("    # "))
     assert chain.endswith(UNUSED) and pod.endswith("proxy")
 
 

@@ -61,9 +61,23 @@ own_pod_is a=b {state}"""
     assert call(tmp_path, code).returncode == status
 
 
-def test_a_recovery_ends_the_back_off_of_a_container(tmp_path: Path) -> None:
-    code = f"""own_pods() {{ echo DaemonSet true CrashLoopBackOff -; }}
-systemctl() {{ touch {tmp_path}/restarted; }}
-own_pod_is() {{ [[ -e {tmp_path}/restarted ]]; }}
-wait_without_back_off a=b"""
-    assert [commands_of(call(tmp_path, code)) for _ in range(2)] == [["systemctl restart kubelet"], []]
+ADDONS = """find_daemonset_labels() { daemonset_labels="$1 $2 $3"; }
+own_addon_pods() { echo "$1"; }
+stop_containers() { run : "$1"; }
+repair_tunnel_annotations() { :; }
+kube_proxy_tables() { :; }
+systemctl() { :; }
+wait_for() { :; }
+"""
+
+
+def test_a_recovery_restarts_all_addons_with_one_start_of_kubelet(tmp_path: Path) -> None:
+    result = call(tmp_path, ADDONS + "recover_addons app=flannel; recover_speaker")
+    pods = [": k8s-app=kube-proxy", ": app=flannel", ": component=speaker"]
+    assert commands_of(result) == ["systemctl stop kubelet", *pods, "systemctl start kubelet"]
+
+
+def test_the_next_run_starts_a_kubelet_that_was_left_stopped(tmp_path: Path) -> None:
+    call(tmp_path, ADDONS + "stop_containers() { exit 1; }; recover_addons app=flannel")
+    runs = [commands_of(call(tmp_path, ADDONS + "start_kubelet_after_interruption")) for _ in range(2)]
+    assert runs == [["systemctl start kubelet"], []]

@@ -10,19 +10,37 @@ readonly -a ADDON_LABEL_KEYS=(k8s-app app component name app.kubernetes.io/compo
 # What find_daemonset_labels has found.
 daemonset_labels=''
 
+# What find_addon_pods has found.
+addon_pod_uids=''
+
 # restart_own_pod LABEL
 # The new containers get the address that the pod reports, so call refresh_node_address first.
 restart_own_pod() {
-  local label=$1
-  local uids uid
+  find_addon_pods "$1"
+  stop_found_pods "$1"
+}
 
-  if ! uids=$(own_addon_pods "$label" metadata.uid); then
-    api_has_failed 'the pods of this node'
-    refuse 5
-    return 0
-  fi
-  heading "Restart the containers of the pod with the label $label"
-  for uid in $uids; do
+# find_addon_pods LABEL...
+find_addon_pods() {
+  local label uids
+
+  addon_pod_uids=''
+  for label in "$@"; do
+    if ! uids=$(own_addon_pods "$label" metadata.uid); then
+      api_has_failed 'the pods of this node'
+      refuse 5
+    fi
+    addon_pod_uids+=" $uids"
+  done
+}
+
+# stop_found_pods LABELS
+stop_found_pods() {
+  local labels=$1
+  local uid
+
+  heading "Restart the containers of each pod with the label ${labels//$'\n'/ or }"
+  for uid in $addon_pod_uids; do
     stop_containers "$uid"
   done
 }

@@ -37,6 +37,7 @@ refresh_pods_after_return() {
   if this_node_stays; then
     return 0
   fi
+  start_kubelet_after_interruption
   require 3 node_is_off "$new"
   if ! no_pod_reports "$new"; then
     remember pods-outdated yes

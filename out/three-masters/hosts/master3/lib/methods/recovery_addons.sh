@@ -41,11 +41,26 @@ addons_must_restart() {
   ! own_kube_proxy_works
 }
 
-begin_addon_restart() {
-  remember addons-restarted partly
-}
+# recover_addons PLUGIN_LABEL...
+# They start together, as after a reboot. The plugin retries until kube-proxy leads it to the API.
+recover_addons() {
+  local -a labels=("$KUBE_PROXY_LABEL" "$@")
+  local -a former
 
-end_addon_restart() {
+  remember addons-restarted partly
+  repair_tunnel_annotations
+  if this_node_stays; then
+    recover_pods "${labels[@]}"
+  else
+    mapfile -t former < <(former_addresses "$HOST")
+    wait_until_node_is_off "${former[@]}"
+    recover_pods "${labels[@]}" "${SPEAKER_LABELS[@]}"
+    if [[ -n $daemonset_labels ]]; then
+      wait_for 90 "no pod reports ${former[*]}" no_pod_reports "${former[@]}"
+    fi
+    remember speaker-restarted yes
+  fi
+  wait_for_own_kube_proxy
   remember addons-restarted yes
 }
 
@@ -93,29 +108,44 @@ restore_tunnel_annotations() {
   run rm "$STATE/annotations"
 }
 
-recover_kube_proxy() {
-  find_daemonset_labels "$KUBE_PROXY_LABEL"
-  if [[ -n $daemonset_labels ]]; then
-    if ! passes_within 3 kube_proxy_volume_is_current; then
-      restart_kubelet "to update kube-proxy's volume"
-    fi
-    restart_kube_proxy
-    wait_without_back_off "$KUBE_PROXY_LABEL"
-  fi
-  wait_for_own_kube_proxy
-}
-
 # recover_pods LABEL...
-# Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
-# the final checks wait for readiness.
+# kubelet is stopped meanwhile. When it starts, it ends the back-off of containers, updates their
+# ConfigMap volumes, and gives host-network pods the Node's present address.
 recover_pods() {
   local label
 
   find_daemonset_labels "$@"
+  if [[ -z $daemonset_labels ]]; then
+    return 0
+  fi
+  # shellcheck disable=SC2086 # One label per word.
+  find_addon_pods $daemonset_labels
+
+  # Nothing needs the API until kubelet runs again.
+  remember kubelet-stopped yes
+  stop_kubelet
+  if contains_word "$KUBE_PROXY_LABEL" "$@"; then
+    delete_unused_endpoint_chains
+  fi
+  stop_found_pods "$daemonset_labels"
+  start_stopped_kubelet
+
+  # Calico's pod is not ready until it has a peer, and the other nodes may still be cut off. So only
+  # the final checks wait for readiness.
   for label in $daemonset_labels; do
-    restart_own_pod "$label"
-    wait_without_back_off "$label"
+    wait_for_own_pod "$label" running
   done
+}
+
+start_stopped_kubelet() {
+  start_kubelet
+  forget kubelet-stopped
+}
+
+start_kubelet_after_interruption() {
+  if is_remembered kubelet-stopped; then
+    start_stopped_kubelet
+  fi
 }
 
 # A stale speaker looks healthy, so it also restarts on a node whose other add-ons work.
@@ -124,30 +154,6 @@ recover_speaker() {
     recover_pods "${SPEAKER_LABELS[@]}"
     remember speaker-restarted yes
   fi
-}
-
-# wait_without_back_off LABEL
-# kubelet delays a container that has crashed for up to five minutes. A restart ends that delay.
-wait_without_back_off() {
-  local label=$1
-
-  passes_within 15 runs_or_backs_off "$label" || true
-  if is_changing && ! own_pod_is "$label" running; then
-    restart_kubelet 'to end the back-off of containers'
-  fi
-  wait_for_own_pod "$label" running
-}
-
-# runs_or_backs_off LABEL
-runs_or_backs_off() {
-  local label=$1
-  local reasons
-
-  if own_pod_is "$label" running; then
-    return 0
-  fi
-  reasons=$(own_addon_pods "$label" status.{container,initContainer}Statuses.state.waiting.reason)
-  [[ $reasons == *CrashLoopBackOff* ]]
 }
 
 # kube-proxy counts as ready without the API, and its stale rules may still work.
