@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=8824762d3c59
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bfef8f4721ed
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly ADDRESS_COMMAND=''
@@ -53,9 +53,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 aa086785436ee37c72cf4eace1b3158f18d71e0de91bbaf6e7a95cb9624ca9d7 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 8d312d7457c79fbe8f569a15363e4dd4fd53c8a72e3183ee4ae2b8f4eb799445 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 15f3e62a9261f61ab8786c84877f874e9c61b6b8832f093d64fd14d220e9770f /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 ef3493b6d34fc82b4bcfd89f25d442255c96182384763912a45da798744e4ce0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 55bae022b62667cc46b80d9c2fbde05d5f6313ba44363ba602c2b011a39cd725 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 b27c49bd0e0e24fdc601b1ac377d80cf58fdb695fcb3e32cf5a2aa1cb6aad675 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

@@ -35,7 +35,7 @@ CUTOVER = replace(
         ),
         InBatches((cutover.NEXT_BOOT, cutover.CHECK_NEXT_BOOT)),
         InBatches((cutover.REPLACE,)),
-        *repair_stage(cutover.REPAIR),
+        *repair_stage(cutover.REPAIR, objects.ADVANCE),
         webhooks.RESTORE,
         objects.NARROW,
         objects.SWITCH,

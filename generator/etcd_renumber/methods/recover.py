@@ -13,8 +13,8 @@ def describe_availability(size: int) -> str:
     return "The control plane restarts on all members whose manifests change, at the same time."
 
 
-def repair_stage(repair: Phase) -> tuple[Stage | InBatches | Phase, ...]:
-    """Return the steps that start Kubernetes on the new addresses. The given phase repairs the servers' files."""
+def repair_stage(repair: Phase, *before_switch: Phase) -> tuple[Stage | InBatches | Phase, ...]:
+    """Return the steps that start Kubernetes on the new addresses. The first phase repairs the servers' files."""
     return (
         Stage(
             "repair",
@@ -28,6 +28,7 @@ def repair_stage(repair: Phase) -> tuple[Stage | InBatches | Phase, ...]:
         vip_daemon_set.LEND,
         webhooks.RELAX,
         recovery.CLUSTER,
+        *before_switch,
         InBatches((recovery.SWITCH,)),
         vip_daemon_set.START,
         recovery.APPROVE_CERTIFICATES,

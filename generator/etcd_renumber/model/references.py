@@ -166,6 +166,11 @@ class References:
         return [edit for edit in self.edits if edit.phase == phase]
 
     @property
+    def early_edits(self) -> list[Edit]:
+        """The edits that a cut-over can begin before the pods start."""
+        return [edit for edit in self.edits if edit.rule_name == "endpoint"] + self.moved_services
+
+    @property
     def moved_services(self) -> list[Edit]:
         """The edits that give a LoadBalancer Service a new address."""
         return [edit for edit in self.edits if edit.action == "assign"]

@@ -36,6 +36,7 @@ class Topology:
     moves_api: bool = True  # a server or the API's own address moves
     automates_network: bool = False  # `host_network: auto`
     phases_with_edits: frozenset[str] = frozenset()  # those of `objects: all` that have something to do
+    has_early_edits: bool = False
     has_name_servers: bool = False
     switches_name_servers: bool = False  # the runbook replaces a name server on some node
     single_api_server: bool = False

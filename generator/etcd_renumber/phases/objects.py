@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcd_renumber.model.command_pattern import Command
 from etcd_renumber.model.method import Phase
 from etcd_renumber.phases.name_servers import LOAD_COREFILE
@@ -31,6 +33,15 @@ SWITCH = _phase(
     "If it edits CoreDNS or the network plugin, it also replaces their pods.",
     *LOAD_COREFILE,
     *commands_of_any_plugin("end_edits"),
+)
+ADVANCE = replace(
+    _phase(
+        "advance-objects",
+        "Points Endpoints to the new addresses, and requests those of LoadBalancer Services, before the pods start. "
+        "It leaves to the later steps what it cannot do at once.",
+    ),
+    template="cutover/advance_objects",
+    when=lambda topology: topology.has_early_edits,
 )
 NARROW = _phase(
     "narrow-objects",

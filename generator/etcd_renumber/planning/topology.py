@@ -39,6 +39,7 @@ def topology_of(cluster: Cluster) -> Topology:
         moves_api=api_moves,
         automates_network=mapping.host_network == "auto",
         phases_with_edits=frozenset(edit.phase for edit in cluster.references.edits),
+        has_early_edits=mapping.cuts_over and bool(cluster.references.early_edits),
         has_name_servers=any(node.name_servers for node in cluster.nodes.values()),
         switches_name_servers=mapping.host_network == "auto" and has_new_name_servers,
         vip_managers=addons.vip_managers,

@@ -212,18 +212,25 @@ is_editable() {
   local resource=$1 name=$2
   local found
 
-  if kubectl_is_admitted 20 "an edit of $resource $name" patch "$resource/${name#*/}" \
-    --namespace="$(namespace_of "$name")" --type=merge --patch='{}'; then
+  if edit_is_admitted 20 "$resource" "$name"; then
     return 0
   fi
   found=$(kubectl_on get "$resource" "$name" --ignore-not-found --output=name) && [[ -z $found ]]
+}
+
+# edit_is_admitted SECONDS RESOURCE NAME
+edit_is_admitted() {
+  local seconds=$1 resource=$2 name=$3
+
+  kubectl_is_admitted "$seconds" "an edit of $resource $name" patch "$resource/${name#*/}" \
+    --namespace="$(namespace_of "$name")" --type=merge --patch='{}'
 }
 
 # require_listening_endpoint RESOURCE NAME FIELD OLD NEW
 require_listening_endpoint() {
   local resource=$1 name=$2 field=$3 new=$5
   local id=listener:$resource/$name
-  local endpoint_ports port protocol
+  local endpoint_ports fault
 
   if ! needs_patch replace "$@"; then
     return 0
@@ -232,16 +239,27 @@ require_listening_endpoint() {
     object_is_unreadable "$resource" "$name"
     refuse 3
   fi
+  while read -r fault; do
+    blocking_reference "$id" "$fault"
+  done < <(listener_faults "$resource $name" "$new" <<<"$endpoint_ports")
+  refuse_blocking_references "Make the server listen on $new too, and check its firewall."
+}
+
+# listener_faults OBJECT ADDRESS
+# Reads lines of "PORT PROTOCOL". Prints a line for each port that is not known to answer.
+listener_faults() {
+  local object=$1 address=$2
+  local port protocol
+
   while read -r port protocol; do
     if [[ -z $protocol ]]; then
       continue
     elif [[ $protocol != TCP ]]; then
-      blocking_reference "$id" "port $port/$protocol of $resource $name cannot be tested on $new"
-    elif [[ $(port_state "$new" "$port") != open ]]; then
-      blocking_reference "$id" "the server of $resource $name does not answer on $new, port $port"
+      echo "port $port/$protocol of $object cannot be tested on $address"
+    elif [[ $(port_state "$address" "$port") != open ]]; then
+      echo "the server of $object does not answer on $address, port $port"
     fi
-  done <<<"$endpoint_ports"
-  refuse_blocking_references "Make the server listen on $new too, and check its firewall."
+  done
 }
 
 # ports_of_endpoint RESOURCE NAME FIELD

@@ -5,6 +5,7 @@ MetalLB and CoreDNS do not run here. tests/e2e has them.
 
 import json
 import os
+import shlex
 import subprocess
 
 import pytest
@@ -151,6 +152,26 @@ def test_nothing_is_switched_if_a_server_does_not_listen_on_its_new_address(api,
     assert contents(api) == before
 
 
+def test_an_early_edit_is_made_only_if_nothing_prevents_it_and_never_fails(api, cluster):
+    (edit,) = cluster.change.cluster.references.early_edits
+    arguments = shlex.join(edit.arguments)
+    before = reset(api, BEFORE)
+    for obstacle in (
+        "port_state() { echo refused; }",
+        "kubectl_is_admitted() { false; }",
+        "kubectl() { false; }",
+        "patch_object() { false; }",
+        "early_edit_deadline=1",
+    ):
+        run(cluster, f"{obstacle}; edit_object_early {arguments}")
+    assert contents(api) == before
+
+    run(cluster, f"edit_object_early {arguments}")
+    assert NEW_NODE in str(contents(api)[0])
+    run(cluster, f"revert_object {arguments}", "undo")
+    assert contents(api) == before
+
+
 def test_the_search_follows_the_pages_of_a_list(api, cluster):
     send(api, "create", [api_object("ConfigMap", f"default/page-{n}", data={"a": NODE}) for n in range(5)])
     code = f"""eval "$(declare -f search_resource | sed 's/$OBJECTS_PER_PAGE/2/')"
@@ -181,6 +202,12 @@ def test_a_service_that_is_left_keeps_its_request_and_its_range(api, cluster, tm
         host.plan()
         host.set_kubectl((cluster.root / "bin/kubectl").read_text())
         run(host, "require_unused_service_address() { :; }; widen_objects")
+        arguments = shlex.join(host.change.cluster.references.early_edits[0].arguments)
+        run(host, f"edit_object_early {arguments}")
+        assert api.get("default", "shop", "service")["spec"]["loadBalancerIP"] == "192.168.110.243"
+        run(host, f"revert_object {arguments}", "undo")
+        assert api.get("default", "shop", "service")["spec"] == before
+
         run(host, "ASSIGNMENT_SECONDS=1; narrow_objects", status=5)
 
         leave = "accepted_reference edit:services/default/shop"
