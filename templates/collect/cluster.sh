@@ -36,7 +36,9 @@ print_cluster_facts() {
   print_endpoint "$temporary"
   print_cluster_info "$temporary"
   print_node_leases "$temporary"
-  print_pods "$temporary" "$nodes" | limit_lines pod-with-node-address 2000
+  print_volumes "$temporary" | limit_lines volume-claim 2000
+  print_pods "$temporary" "$nodes" |
+    limit_lines pod-with-node-address 2000 | limit_lines claim-user 2000
 }
 
 # kubectl_get TEMPORARY SECONDS ARGUMENT...
@@ -263,7 +265,7 @@ print_cluster_info() {
 }
 
 # print_pods TEMPORARY NODE_FACTS
-# Prints the pods that cannot follow a change of their node's address.
+# Prints the pods that cannot follow a change of their node's address, and the users of each claim.
 print_pods() {
   local temporary=$1 node_facts=$2
   local node_count
@@ -273,7 +275,19 @@ print_pods() {
   # shellcheck disable=SC2016 # These are awk variables.
   local filter='
     NF < 6 || $2 == "" { next }
-    { on_host = $3 == "true" }
+    {
+      on_host = $3 == "true"
+      split($1, pod, "/")
+      user = split($7, kinds, " ") && split($11, owners, " ") ? kinds[1] "/" owners[1] : ""
+      # The name of a ReplicaSet changes with each rollout, and would change the digest.
+      if ($12 != "" && sub(/^ReplicaSet/, "Deployment", user)) sub(/-[^-]*$/, "", user)
+      # The claim of an ephemeral volume is named POD-VOLUME.
+      for (n = split($13, volumes, " "); n > 0; n--) $10 = $10 " " pod[2] "-" volumes[n]
+      for (n = split($10, claims, " "); n > 0; n--) {
+        fact = "claim-user" OFS pod[1] "/" claims[n] OFS (user == "" ? "Pod/" pod[2] : user)
+        if (!seen[fact]++) print fact
+      }
+    }
     # The change restarts the speakers of MetalLB itself.
     on_host && $7 == "DaemonSet" && ($8 == "speaker" || $9 == "speaker") { next }
     ($5 $6) ~ /status.hostIP/ || (on_host && ($5 $6) ~ /status.podIP/) {
@@ -297,5 +311,18 @@ print_pods() {
     ".spec.initContainers[?(@.restartPolicy==\"Always\")].$fields" \
     '.metadata.ownerReferences[*].kind' \
     .metadata.labels.component \
-    '.metadata.labels.app\.kubernetes\.io/component')"
+    '.metadata.labels.app\.kubernetes\.io/component' \
+    '.spec.volumes[*].persistentVolumeClaim.claimName' \
+    '.metadata.ownerReferences[*].name' \
+    .metadata.labels.pod-template-hash \
+    '.spec.volumes[?(@.ephemeral)].name')"
+}
+
+# print_volumes TEMPORARY
+print_volumes() {
+  # shellcheck disable=SC2016 # These are awk variables.
+  local filter='$3 != "" { print "volume-claim", substr($1, 2), $2 "/" $3 }'
+
+  query "$1" volumes 10 "$filter" persistentvolumes \
+    "$(columns .spec.claimRef.namespace .spec.claimRef.name)"
 }

@@ -91,7 +91,7 @@ def _cluster_facts() -> str:
         f"argument | {proxy} | --config",
         f"kube-proxy-server | https://{VIP}:8443",
         f"endpoint | {VIP}:8443",
-        *(f"checked | {query}" for query in ("nodes", "daemonsets", "kube-proxy", "kubeadm-config", "pods")),
+        *(f"checked | {query}" for query in ("nodes", "daemonsets", "kube-proxy", "kubeadm-config", "pods", "volumes")),
         "searched | objects",
     )
 

@@ -39,6 +39,7 @@ RESPONSES = {
     "kubeadm-config": f"clusterName: kubernetes\ncontrolPlaneEndpoint: {VIP}:8443\n",
     "cluster-info": f"    server: https://{VIP}:8443\n",
     "leases": "",
+    "persistentvolumes": "",
     "pods": facts("lab/probe-1 | worker1 |  | probe | status.podIP | "),
 }
 

@@ -74,6 +74,15 @@ class PodOnNode:
 
 
 @dataclass(frozen=True)
+class ClaimedVolume:
+    """A PersistentVolume, and the workloads whose pods mount it."""
+
+    name: str
+    claim: str  # NAMESPACE/NAME
+    users: tuple[str, ...]  # KIND/NAME, in the claim's namespace
+
+
+@dataclass(frozen=True)
 class ClusterFacts:
     """The results of all queries."""
 
@@ -90,6 +99,7 @@ class ClusterFacts:
     # The network plugin's ranges for pods, and the parts of them that it has given to nodes.
     pod_pools: tuple[IPv4Network | IPv6Network, ...] | None = None
     pod_blocks: tuple[IPv4Network | IPv6Network, ...] | None = None
+    volumes: tuple[ClaimedVolume, ...] | None = None
 
 
 def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
@@ -100,6 +110,7 @@ def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
     has_pods = "pods" in checked
     # In a large cluster, only the pods of Rook and Kube-OVN are listed.
     has_labelled_pods = has_pods or "labelled-pods" in checked
+    has_all_claim_users = has_pods and "claim-user" not in dict(lines.pairs("not-checked"))
     return ClusterFacts(
         nodes=_nodes(lines) if "nodes" in checked else None,
         daemon_sets=_daemon_sets(lines) if "daemonsets" in checked else None,
@@ -112,6 +123,7 @@ def parse_cluster_facts(lines: FactLines) -> ClusterFacts:
         ovn_central=_pods(lines, "ovn-central") if has_labelled_pods else None,
         pod_pools=_subnets(lines, "pod-pool") if "pod-pools" in checked else None,
         pod_blocks=_subnets(lines, "pod-block") if "pod-blocks" in checked else None,
+        volumes=_volumes(lines) if has_all_claim_users and "volumes" in checked else None,
     )
 
 
@@ -169,6 +181,14 @@ def _daemon_sets(lines: FactLines) -> tuple[DaemonSet, ...]:
 def _kube_proxy(lines: FactLines) -> KubeProxy:
     return KubeProxy(
         lines.value("kube-proxy-mode"), lines.values("node-port-address"), lines.value("kube-proxy-server")
+    )
+
+
+def _volumes(lines: FactLines) -> tuple[ClaimedVolume, ...]:
+    users = lines.grouped("claim-user", 2)
+    return tuple(
+        ClaimedVolume(name, claim, tuple(sorted({user for _, user in users[claim]})))
+        for name, claim in lines.pairs("volume-claim")
     )
 
 

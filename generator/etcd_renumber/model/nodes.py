@@ -97,6 +97,7 @@ class Addons:
     vip_daemon_set: str = ""  # "NAMESPACE/NAME", if it announces the VIP that moves
     service_address: Address | None = None  # of the Service `kubernetes`
     pods_with_node_address: tuple[str, ...] = ()  # "NAMESPACE/NAME" of pods that took it from the downward API
+    ready_nodes: tuple[int, int] | None = None  # how many Nodes were Ready, and of how many; None in a recovery
 
     @property
     def switches_plugin_early(self) -> bool:

@@ -9,6 +9,7 @@ from ipaddress import ip_address, ip_interface
 from typing import Literal
 
 from etcd_renumber.model.addresses import Address
+from etcd_renumber.model.cluster_facts import ClaimedVolume
 from etcd_renumber.model.fact_lines import FactLines
 from etcd_renumber.model.reference_rules import FILE, INSTALLER_FILE, MOUNT, RULES_BY_NAME, Rule
 
@@ -151,6 +152,7 @@ class References:
     found: tuple[Reference, ...] = ()
     edits: tuple[Edit, ...] = ()
     unchecked: tuple[str, ...] = ()  # what could not be searched, and why
+    volumes: tuple[ClaimedVolume, ...] = ()  # those in `found` whose users are known
 
     def treated_as(self, treatment: Treatment) -> list[Reference]:
         """Return the references with this treatment."""

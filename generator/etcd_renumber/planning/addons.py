@@ -57,7 +57,12 @@ def addons_from(cluster: Cluster, hosts: Collection[HostFacts], api: ClusterFact
         vip_daemon_set=moving_daemon_set(cluster.mapping, api),
         service_address=_service_address(cluster),
         pods_with_node_address=tuple(sorted(name for name in pods if not name.startswith(restarted))),
+        ready_nodes=None if cluster.mapping.recovers else _ready_nodes(api),
     )
+
+
+def _ready_nodes(api: ClusterFacts) -> tuple[int, int] | None:
+    return (sum(node.is_ready for node in api.nodes), len(api.nodes)) if api.nodes else None
 
 
 def _plugin_agent(daemon_sets: Iterable[DaemonSet], cni_types: Collection[str]) -> DaemonSet | None:

@@ -13,7 +13,7 @@ from etcd_renumber.model.mapping import Mapping
 from etcd_renumber.model.reference_rules import FILE, KUBEADM_CONFIGMAP, MOUNT
 from etcd_renumber.model.reference_scope import Scope
 from etcd_renumber.model.references import Edit, Reference, ReferenceFacts, References
-from etcd_renumber.planning.nodes import host_facts_of
+from etcd_renumber.planning.nodes import cluster_facts_of, host_facts_of
 from etcd_renumber.planning.ranges import all_pod_ranges
 from etcd_renumber.planning.rewrites import Rewriter, new_value_of
 
@@ -35,7 +35,9 @@ def references_of(cluster: Cluster, other_moves: Collection[tuple[Address, Addre
     scope = scope_of(cluster, edits)
     scope = replace(scope, moves={**dict(other_moves), **scope.moves})
     found = [rewriter.outcome_of(reference) for reference in _judge(objects, scope, mapping)]
-    return References((*found, *_on_hosts(facts, scope, mapping)), edits, tuple(_unchecked(api, facts)))
+    volume_names = {reference.name for reference in found if reference.rule_name == "volume"}
+    volumes = tuple(volume for volume in cluster_facts_of(cluster).volumes or () if volume.name in volume_names)
+    return References((*found, *_on_hosts(facts, scope, mapping)), edits, tuple(_unchecked(api, facts)), volumes)
 
 
 def best_api_search(searches: Iterable[ReferenceFacts]) -> ReferenceFacts:

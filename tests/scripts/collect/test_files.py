@@ -303,6 +303,7 @@ def test_only_known_settings_are_taken_from_the_api(tmp_path: Path) -> None:
         (PodOnNode("a/agent", "w1"), PodOnNode("a/sidecar", "w1"), PodOnNode("a/mon", "w2")),
         (PodOnNode("a/mon", "w2"),),
         (PodOnNode("a/ovn", "m1"),),
+        volumes=(),
     )
 
 

@@ -46,6 +46,7 @@ def test_nodes_are_derived_from_the_facts_of_the_complete_cluster(tmp_path: Path
         plugin_selector="app=flannel",
         kube_proxy_mode="iptables",
         vip_managers=("keepalived",),
+        ready_nodes=(5, 5),
         service_address=ip_address("10.96.0.1"),
         oldest_kubelet=34,
     )
@@ -158,6 +159,7 @@ def test_addons_are_derived_from_the_facts(tmp_path: Path, case: str) -> None:
         "app=flannel",
         kube_proxy_mode="iptables",
         vip_managers=("keepalived",),
+        ready_nodes=(5, 5),
         service_address=ip_address("10.96.0.1"),
         oldest_kubelet=34,
     )
