@@ -120,6 +120,8 @@ class Contacts(TypedDict, total=False):
     operator: Annotated[FreeText, Field(description="Who runs the steps, with a phone number.")]
     decides: Annotated[FreeText, Field(description="Who decides on a rollback, with a phone number.")]
     on_call: Annotated[FreeText, Field(description="Who is on call, with a phone number.")]
+    applications: Annotated[FreeText, Field(description="Who prepares and tests applications. Default: the operator.")]
+    network: Annotated[FreeText, Field(description="Who changes firewalls and DNS. Default: the operator.")]
 
 
 @dataclass(frozen=True)
@@ -260,7 +262,7 @@ class Mapping(Section):
 
     def request_texts(self) -> dict[str, str]:
         """Return the requester's text for the first sheet of RUNBOOK.md, by key. It is empty if the key is missing."""
-        contacts = {f"contacts.{role}": str(self.contacts.get(role, "")) for role in Contacts.__annotations__}
+        contacts = {f"contacts.{role}": str(self.contacts.get(role, "")) for role in ("operator", "decides", "on_call")}
         return {"reason": self.reason, "window": self.window, "notes": self.notes, **contacts}
 
     def missing_request_keys(self) -> list[str]:
