@@ -14,7 +14,8 @@ from etcd_renumber.model.endpoint_drivers import EndpointDriver, drivers_of
 from etcd_renumber.model.name_servers import NameServerUse, affected_name_servers
 from etcd_renumber.model.nodes import Addons, Node
 from etcd_renumber.plugins.registry import PLUGINS_BY_NAME
-from etcd_renumber.render.markdown import join_names
+from etcd_renumber.render.markdown import escape_cell, escape_text, join_names
+from etcd_renumber.render.page_applications import Applications, affected_applications, old_address_filter
 from etcd_renumber.render.page_batches import Batch, batches_of
 from etcd_renumber.render.page_files import ShownFile, shown_files
 
@@ -55,6 +56,10 @@ class ClusterMove:
     reload_batch: int  # the most nodes that do so at once
     shared_interfaces: str  # those that have a node's old and its new address at the same time
     minutes: dict[str, int]  # by stage
+    applications: Applications
+    old_address_filter: str
+    application_owner: str
+    network_owner: str
 
 
 def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
@@ -95,6 +100,10 @@ def cluster_move(change: Change, durations: Mapping[str, float]) -> ClusterMove:
         reload_batch=min(_largest_batch(batches, "finish"), len(moving)),
         shared_interfaces=_shared_interfaces(moving),
         minutes=_minutes_by_stage(batches, seconds),
+        applications=affected_applications(change.cluster.references),
+        old_address_filter=old_address_filter(change),
+        application_owner=_owner(mapping.contacts.get("applications")),
+        network_owner=_owner(mapping.contacts.get("network")),
     )
 
 
@@ -106,6 +115,10 @@ def nodes_by_kind(change: Change) -> dict[str, list[Node]]:
         noun = "control plane node" if roles.control_plane else "worker" if roles.node else "etcd host"
         kinds.setdefault(noun, []).append(node)
     return kinds
+
+
+def _owner(contact: str | None) -> str:
+    return escape_cell(escape_text(contact)) if contact else "The operator"
 
 
 def _minutes_by_stage(batches: list[Batch], seconds: Mapping[str, float]) -> dict[str, int]:
