@@ -444,12 +444,17 @@ OBJECT_RULES = (
         "persistentvolumes",
         field="/spec/.*",
         advice=(
-            "A volume's source cannot be edited, so create the PersistentVolume again. Its data and its claim stay. "
-            "Make sure that the server exports it on the new address, and stop the pods that use it. Run the "
-            "commands, and start the pods again when the claim is Bound. If a command after the deletion fails, "
-            "continue with that command."
+            "A volume's source cannot be edited, so create the PersistentVolume again. Its data, its claim and its "
+            "reclaim policy stay. Back up the data, test a mount from the new address, and stop the pods that use it. "
+            "Run the commands, and start the pods again when the claim is Bound. The first three lines stop unless "
+            "the claim exists and is unused; leave them out for a volume without a claim. If a command after the "
+            "deletion fails, continue with that command."
         ),
         commands=(
+            # This check also keeps a second attempt from emptying the saved copy of a deleted volume.
+            "kubectl get {object} -o jsonpath='-n {.spec.claimRef.namespace} {.spec.claimRef.name}' |",
+            "  xargs -r kubectl describe pvc |",
+            "  awk '/^(Used|Mounted) By:/ { print; unused = /<none>/ } END { exit !unused }' &&",
             "kubectl get {object} -o yaml >{name}.old.yaml &&",
             r"""sed -E 's/([ "[]){old_pattern}\b/\1{new}/g' {name}.old.yaml >{name}.new.yaml &&""",
             """kubectl patch {object} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}' &&""",

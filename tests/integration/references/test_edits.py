@@ -5,18 +5,24 @@ MetalLB and CoreDNS do not run here. tests/e2e has them.
 
 import json
 import os
+import re
 import shlex
 import subprocess
 
 import pytest
 
+from etcd_renumber.inputs.collect import SCRIPT_END, collect_script_text
+from etcd_renumber.model.cluster_facts import ClaimedVolume
+from etcd_renumber.model.host_facts import parse_host_facts
 from etcd_renumber.planning.command_values import is_allowed
+from etcd_renumber.render.change_folder import render
 from harness.api_server import api_server
 from tests.support.api_objects import api_object, endpoints, load_balancer, nfs_volume, policy, pool, service
 from tests.support.references import NEW_NODE, NODE, SearchedCluster
 
 PASSWORD = "hunter2"
 SCHEMA = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+CLAIM_REQUEST = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
 POOL_DEFINITION = api_object(
     "CustomResourceDefinition",
     "ipaddresspools.metallb.io",
@@ -52,6 +58,12 @@ BEFORE = objects_in("192.168.100", "192.168.100.0/24")
 AFTER = objects_in("192.168.110", "192.168.100.0/24", "192.168.110.0/24")
 
 
+def pod(name, source, metadata=None):
+    volumes = [{"name": "a", "emptyDir": {}}, {"name": "files", **source}]
+    spec = {"nodeName": "worker1", "containers": [{"name": "a", "image": "a"}], "volumes": volumes}
+    return api_object("Pod", f"default/{name}", metadata, spec=spec)
+
+
 def send(api, verb, objects, *options):
     text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
     return api.kubectl(verb, "-f", "-", *options, stdin=text).stdout
@@ -71,6 +83,11 @@ def run(cluster, code, verb="apply", status=0):
     result = cluster.run(FAKES + code, verb)
     assert result.returncode == status, result.stdout + result.stderr
     return result.stdout + result.stderr
+
+
+def run_with_kubectl(cluster, script, directory):
+    environment = {**os.environ, "PATH": f"{cluster.root}/bin:{os.environ['PATH']}"}
+    return subprocess.check_output(["bash"], input=script, cwd=directory, env=environment, text=True)
 
 
 @pytest.fixture(scope="module")
@@ -179,13 +196,27 @@ def test_the_search_follows_the_pages_of_a_list(api, cluster):
     assert run(cluster, code).count("default/page-") == 5
 
 
-def test_the_procedure_for_a_volume_changes_only_its_server(api, cluster, tmp_path):
-    settings = {"persistentVolumeReclaimPolicy": "Delete", "claimRef": {"namespace": "a", "name": "b", "uid": "c"}}
+def test_the_procedure_for_a_volume_changes_only_its_server_and_only_if_it_is_unused(api, cluster, tmp_path):
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "b"}, "spec": CLAIM_REQUEST}
+    send(api, "create", [claim, pod("user", {"persistentVolumeClaim": {"claimName": "b"}})], "--validate=false")
+    reference = {"namespace": "default", "name": "b", "uid": "c"}
+    settings = {"persistentVolumeReclaimPolicy": "Delete", "claimRef": reference}
     api.kubectl("patch", "pv/data", "-p", json.dumps({"spec": settings}))
     before = api.get("default", "data", "pv")["spec"]
     (volume,) = cluster.change.cluster.references.treated_as("manual")
-    environment = {**os.environ, "PATH": f"{cluster.root}/bin:{os.environ['PATH']}"}
-    subprocess.run(["bash", "-c", "\n".join(volume.commands)], cwd=tmp_path, env=environment, check=True)
+    procedure = "\n".join(volume.commands)
+
+    with pytest.raises(subprocess.CalledProcessError):
+        run_with_kubectl(cluster, procedure, tmp_path)
+    assert api.get("default", "data", "pv")["spec"] == before
+    api.kubectl("delete", "pod/user", "--force")
+
+    # The last command fails, and the operator pastes all of them again.
+    for script in (procedure.replace("kubectl create", "false"), procedure):
+        with pytest.raises(subprocess.CalledProcessError):
+            run_with_kubectl(cluster, script, tmp_path)
+    assert NODE in (tmp_path / "data.old.yaml").read_text()
+    run_with_kubectl(cluster, volume.commands[-1], tmp_path)
     assert api.get("default", "data", "pv")["spec"] == before | {"nfs": {"server": NEW_NODE, "path": "/a"}}
 
 
@@ -219,3 +250,29 @@ def test_a_service_that_is_left_keeps_its_request_and_its_range(api, cluster, tm
         assert ranges == BEFORE[3]["spec"]["addresses"]
     finally:
         api.delete("default", "shop", "service")
+
+
+def test_the_search_of_secrets_on_the_page_prints_only_names(api, cluster, tmp_path):
+    api.kubectl("create", "secret", "generic", "empty")
+    for name, address in (("old", NODE), ("new", NEW_NODE)):
+        api.kubectl("create", "secret", "generic", name, f"--from-literal=url=a\n{PASSWORD}@{address}")
+    (command,) = re.findall(r"(?s)kubectl get secrets.*?\n\n", render(cluster.change)["RUNBOOK.md"])
+    assert run_with_kubectl(cluster, command, tmp_path) == "default/old\n"
+
+
+def test_collect_finds_the_workloads_that_use_a_volume(api, cluster, tmp_path):
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "my-till-5d8f", "uid": "a"}
+    replica = {"ownerReferences": [owner], "labels": {"pod-template-hash": "5d8f"}}
+    claim = {"persistentVolumeClaim": {"claimName": "own-files"}}
+    ephemeral = {"ephemeral": {"volumeClaimTemplate": {"spec": CLAIM_REQUEST}}}
+    volume = nfs_volume("files", "10.9.0.1")
+    volume["spec"]["claimRef"] = {"namespace": "default", "name": "own-files"}
+    pods = [pod("a", claim, replica), pod("b", claim, replica), pod("own", ephemeral), pod("c", {"emptyDir": {}})]
+    pods.append(pod("without-volumes", {}))
+    del pods[-1]["spec"]["volumes"]
+    send(api, "create", [volume, *pods], "--validate=false")
+
+    script = collect_script_text().removesuffix(SCRIPT_END)
+    script += f"PATH={cluster.root}/bin:$PATH; print_volumes .; print_pods . node\n"
+    volumes = parse_host_facts(run_with_kubectl(cluster, script, tmp_path)).cluster.volumes
+    assert ClaimedVolume("files", "default/own-files", ("Deployment/my-till", "Pod/own")) in volumes
