@@ -95,7 +95,7 @@ run_address_command() {
 
   read -ra command <<<"$ADDRESS_COMMAND"
   command+=("$host" "$action" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}")
-  print_for "$host" "# ${command[*]}"
+  print_host_line "$host" "# ${command[*]}"
   "${command[@]}" > >(print_stream_for "$host") 2>&1 || status=$?
   if ((status != 0)); then
     problem address-command-failed "exit status $status from: ${command[*]}"

@@ -13,7 +13,7 @@ wait_for_absent_hosts() {
     if [[ $failed_hosts != "$reported" ]]; then
       reported=$failed_hosts
       cat "$WORK/absent"
-      print_line "Waiting for up to $((deadline - $(uptime_seconds))) s for:$failed_hosts." \
+      print_prose "Waiting for up to $((deadline - $(uptime_seconds))) s for:$failed_hosts." \
         'To continue without a node, press Ctrl-C and add: --without NAME'
     fi
     sleep 2

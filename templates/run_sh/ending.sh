@@ -1,7 +1,8 @@
 # -------------------------------------------------------------------------------- the end of a run
 # With --embedded, "etcd-renumber recover" prints the result and the next command instead.
 
-readonly MAX_HOSTS_SHOWN=10
+# The result must stay within the last 20 lines.
+readonly MAX_HOSTS_SHOWN=5
 
 # print_apply_result [STEP...]
 # These steps have just run.
@@ -16,6 +17,10 @@ print_apply_result() {
   if [[ -n $next ]]; then
     print_hold_before "$next"
     print_result "PAUSED before step $next of ${#STEPS[@]}. All selected steps are done."
+    if [[ ${STEP_NAME[next - 1]-} == narrow-objects && ${#SERVICE_MOVES[@]} -gt 0 ]]; then
+      print_field Now 'Test these from outside the cluster, and change their DNS records:' \
+        "${SERVICE_MOVES[@]}"
+    fi
     print_unwrapped_field Continue \
       "$RUN_SH apply --from $(step_after_pause "${ARMING_STEP[next]-$next}")$repeated_options"
   elif [[ -n $only_host ]]; then
@@ -25,6 +30,9 @@ print_apply_result() {
   else
     print_result "DONE in $(time_since "$RUN_STARTED"). All steps of $CHANGE have passed."
     print_addresses
+    if [[ ${STEP_NAME[${*: -1}]} == verify-cluster && $HAS_BASELINE == yes ]]; then
+      print_field Checked 'Nodes, workloads and Services: no new fault, apart from any warnings.'
+    fi
     print_field Next "${NEXT_TASKS[@]}"
     print_unwrapped_field Report "etcd-renumber report $(printf '%q' "$SHOWN_FOLDER")"
   fi
@@ -46,7 +54,7 @@ print_undo_result() {
 
 print_result() {
   print_line ''
-  print_styled "$BOLD" "$1"
+  print_styled "$BOLD" "$1" 0
 }
 
 # first_open_step_except [STEP...]
@@ -131,7 +139,7 @@ fail_for_batch() {
   fi
   print_problem
   if ((${#similar[@]} > 0)); then
-    print_line "The step has stopped with the same code on: ${similar[*]}" >&2
+    print_prose "The step has stopped with the same code on: ${similar[*]}" >&2
   fi
   if [[ $is_embedded == no ]]; then
     print_choices "$worst_host" "$next_command" >&2
@@ -147,7 +155,8 @@ print_choices() {
   if [[ $VERB == undo ]]; then
     print_field State "The rollback has stopped in the stage $current_stage."
   else
-    print_field State "Stopped in the stage $current_stage. ${STAGE_STATE[$current_stage]}"
+    print_field State "$CHANGE is NOT complete. It has stopped in the stage $current_stage." \
+      "${STAGE_STATE[$current_stage]}"
     print_field Rollback "$ROLLBACK_IMPACT See \"Rollback\" in RUNBOOK.md."
   fi
   if [[ $MOVES_CLUSTER == no ]]; then
@@ -155,6 +164,17 @@ print_choices() {
   fi
   print_unwrapped_field Log "$SHOWN_LOG"
   if [[ -n $next_command ]]; then
+    print_field Next 'Follow the hint above, then continue. It is safe to repeat a step.'
+    if will_pass_hold_unasked; then
+      print_field '' 'With --yes, it does not ask at the hold. To stop there, add: --to hold'
+    fi
     print_unwrapped_field Continue "$next_command"
   fi
+}
+
+will_pass_hold_unasked() {
+  local hold=${STAGE_LAST[hold]-0}
+
+  [[ $VERB == apply && $assume_yes == yes ]] &&
+    ((current_step <= hold && ${to_step:-999999} > hold))
 }

@@ -37,8 +37,8 @@ fail() {
 
 print_problem() {
   print_line '' >&2
-  print_styled "$RED" "run.sh: $problem_text [$problem_code]" >&2
-  print_line "run.sh: hint: $problem_hint" >&2
+  print_styled "$RED" "run.sh: $problem_text [$problem_code]" 8 >&2
+  print_styled '' "run.sh: hint: $problem_hint" 8 >&2
 }
 
 # print_line WORDS...
@@ -46,19 +46,54 @@ print_line() {
   print_styled '' "$*"
 }
 
-# print_styled STYLE TEXT
+# print_prose WORDS...
+print_prose() {
+  print_styled '' "$*" 0
+}
+
+# print_styled STYLE TEXT [INDENT]
+# With INDENT, a terminal gets the text wrapped. Pipes and the log keep one line for each message.
 # Control characters are replaced, because text from a host could clear the screen.
 print_styled() {
-  local style=$1 text=${2//$CONTROL_CHARACTER/?}
+  local style=$1 text=${2//$CONTROL_CHARACTER/?} indent=${3-}
 
   log_line "$text"
   if [[ $HAS_TERMINAL == yes && -t 1 ]]; then
+    if [[ -n $indent ]] && ((${#text} > 80)); then
+      text=$(wrap_prose "$indent" <<<"$text")
+    fi
     if [[ -n $style && -z ${NO_COLOR-} ]]; then
       text=$style$text$PLAIN
     fi
     text=$ERASE_LINE$text
   fi
   printf '%s\n' "$text"
+}
+
+# wrap_prose INDENT
+# Wraps one line to 80 columns. A command in it is never split, so that it can be pasted.
+wrap_prose() {
+  # Matches the first word of a command or of its options, such as "kubectl" or "--without".
+  local command_start='^"?(bash|chattr|etcd-renumber|install|ip|kubeadm|[a-z]+ctl|--.+|[A-Z_]+=.*)$'
+
+  awk -F '[ ]' -v indent="$(printf '%*s' "$1" '')" -v command_start="$command_start" '{
+    line = $1
+    for (n = 2; n <= NF; n++) {
+      unit = $n
+      # A command follows a colon or is in quotes, and ends with its sentence or its quotes.
+      if (unit ~ command_start && ($(n - 1) ~ /:$/ || unit ~ /^"/)) {
+        last_word = unit ~ /^"/ ? "\"[.,]?$" : "[.]$"
+        while (n < NF && $n !~ last_word) unit = unit " " $(++n)
+      }
+      if (length(line " " unit) > 80) {
+        print line
+        line = indent unit
+      } else {
+        line = line " " unit
+      }
+    }
+    print line
+  }'
 }
 
 # The next line replaces this one. That would fail if it had wrapped.
@@ -119,10 +154,15 @@ print_unwrapped_field() {
 
 # print_for HOST WORDS...
 print_for() {
+  print_host_line "$1" "${*:2}" 15
+}
+
+# print_host_line HOST TEXT [INDENT]
+print_host_line() {
   local prefix
 
   printf -v prefix '%-12s' "$1"
-  print_line "$prefix | ${*:2}"
+  print_styled '' "$prefix | $2" "${3-}"
 }
 
 # print_lines_for HOST TEXT
@@ -135,7 +175,7 @@ print_lines_for() {
     return 0
   fi
   while IFS= read -r line; do
-    print_for "$host" "$line"
+    print_host_line "$host" "$line"
   done <<<"${text%$'\n'}"
 }
 
@@ -144,7 +184,7 @@ print_stream_for() {
   local line
 
   while IFS= read -r line || [[ -n $line ]]; do
-    print_for "$1" "$line"
+    print_host_line "$1" "$line"
   done
 }
 

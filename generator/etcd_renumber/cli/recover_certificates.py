@@ -9,7 +9,7 @@ from datetime import datetime, timezone
 from itertools import count
 
 from etcd_renumber.cli.recover_session import Session
-from etcd_renumber.cli.terminal import format_count, format_names, print_text, show_status
+from etcd_renumber.cli.terminal import format_count, format_names, print_paragraph, print_text, show_status
 from etcd_renumber.model.fact_lines import printable
 from etcd_renumber.model.problem import Problem, Refused
 from etcd_renumber.recovery import kubeconfig
@@ -35,7 +35,9 @@ class CertificateRenewal:
         if not hosts or self.session.render_only:
             return False
         _, date = hosts[0].about.state.expired[0]
-        print_text(f"Certificates have expired on {format_names([host.name for host in hosts])} ({printable(date)}).")
+        print_paragraph(
+            f"Certificates have expired on {format_names([host.name for host in hosts])} ({printable(date)})."
+        )
         if self.has_consent is None:
             self.has_consent = self.session.questions.consents_to_renew_certificates()
         if not self.has_consent:
@@ -72,7 +74,7 @@ class CertificateRenewal:
         try:
             if text := kubeconfig.replace_certificates(path, replacements):
                 backup = kubeconfig.replace_with_backup(path, text, suffix)
-                print_text(f"{path} now has the renewed certificate. Its backup is {backup}.")
+                print_paragraph(f"{path} now has the renewed certificate. Its backup is {backup}.")
         except (OSError, ValueError) as error:
             hint = "if it is a copy of admin.conf, copy that file again"
             self.session.warn([Problem(f"{path} cannot be updated: {error}", hint=hint, code="not-checked")])

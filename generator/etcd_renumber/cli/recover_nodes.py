@@ -30,6 +30,7 @@ from etcd_renumber.cli.recover_session import (
 )
 from etcd_renumber.cli.recover_verdict import Verdict
 from etcd_renumber.cli.terminal import (
+    print_paragraph,
     print_problems,
     print_text,
     show_status,
@@ -202,7 +203,7 @@ class NodeRepair:
             self.targets += new_targets
             survey = self._survey()
         for recovery in unfinished:
-            print_text(f"{recovery.folder} is unfinished. {ABANDON_HINT}.")
+            print_paragraph(f"{recovery.folder} is unfinished. {ABANDON_HINT}.")
             self.session.confirm("Continue it?")
             exit_status = self._repair(recovery, survey)
             if exit_status == EXIT_NOT_AS_REVIEWED:
@@ -260,7 +261,7 @@ class NodeRepair:
             message = f"{path} has an old address of the API, and cannot be written: {error.strerror}"
             self.session.warn([kubeconfig_warning(message, moves)])
             return
-        print_text(f"{path} now has the API's new address. Its backup is {backup}.")
+        print_paragraph(f"{path} now has the API's new address. Its backup is {backup}.")
 
     def _require_all_nodes(
         self, survey: RecoverySurvey, diagnosis: Diagnosis, api_moves: Mapping[Address, Address]
@@ -276,7 +277,7 @@ class NodeRepair:
             if not node.is_member and not node.is_control_plane:
                 commands = worker_repair_commands(node, api_moves, diagnosis.nodes[0].address)
                 print_text(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
-        print_text("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
+        print_paragraph("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
         raise typer.Exit(1)
 
     def _check_nodes(self, survey: RecoverySurvey) -> None:

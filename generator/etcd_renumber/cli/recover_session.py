@@ -17,6 +17,7 @@ from etcd_renumber.artifacts.folder_writer import write_folder
 from etcd_renumber.artifacts.lint import find_unsafe_values
 from etcd_renumber.cli.recover_questions import Questions
 from etcd_renumber.cli.terminal import (
+    print_paragraph,
     print_problems,
     print_text,
 )
@@ -92,7 +93,7 @@ class Session:
     def confirm(self, question: str) -> None:
         """Exit with status 1 unless the user agrees."""
         if not self.questions.confirm(question):
-            print_text("Stopped without a further change. To continue without this question, add --yes.")
+            print_paragraph("Stopped without a further change. To continue without this question, add --yes.")
             raise typer.Exit(1)
 
     def warn(self, problems: Iterable[Problem]) -> None:

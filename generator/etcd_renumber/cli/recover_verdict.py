@@ -31,6 +31,7 @@ from etcd_renumber.cli.recover_session import (
 )
 from etcd_renumber.cli.terminal import (
     format_names,
+    print_paragraph,
     print_problems,
     print_text,
     show_status,
@@ -80,7 +81,7 @@ class Verdict:
         history.require_possible(survey, self.stated)
         assessment, errors = self._rewrite_objects(survey, diagnosis)
         if self.session.applied and assessment.open_ids:
-            print_text(f"Still to do: {format_names(assessment.open_ids)}. The details follow the last check.")
+            print_paragraph(f"Still to do: {format_names(assessment.open_ids)}. The details follow the last check.")
         faults += self._check_cluster(survey, diagnosis)
 
         self.session.warn(reference_warnings(assessment))
@@ -151,7 +152,7 @@ class Verdict:
                     [not_continued_warning(rewrite, "--allow-reference or --moved contradicts its edits")]
                 )
                 continue
-            print_text(f"{rewrite.folder} is unfinished. {ABANDON_HINT}.")
+            print_paragraph(f"{rewrite.folder} is unfinished. {ABANDON_HINT}.")
             if self.session.render_only or not self.session.questions.confirm("Continue it?"):
                 return [unfinished_error(rewrite, "run this command without --render-only, and agree")]
             exit_status = self._run_rewrite(rewrite, survey)
@@ -232,10 +233,11 @@ class Verdict:
         if not self.session.applied and not self.rewrites:
             scope = " that were checked" if survey.missing else ""
             nodes = "Every other Node" if left_out else "Every Node"
-            print_text(
+            print_paragraph(
                 f"The cluster is healthy{exception}. {nodes} is Ready, reconnect.sh is off, "
-                f"and Kubernetes uses the present addresses of the nodes{scope}.\n{format_search_scope(assessment)}"
+                f"and Kubernetes uses the present addresses of the nodes{scope}."
             )
+            print_text(format_search_scope(assessment))
             return
         minutes, seconds = divmod(round(time.monotonic() - self.session.started), 60)
         print_text(f"\nThe cluster is recovered{exception}. This took {minutes} min {seconds} s.")

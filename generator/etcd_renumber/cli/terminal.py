@@ -26,6 +26,12 @@ MAX_WORKERS_SHOWN = 20
 # Control characters, those that reorder text, and the surrogates that represent undecodable bytes.
 # Examples: "\x1b", "\u202e" and "\udcff".
 UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+# A word, or what the user may paste: text in backticks, an option with its value, or a command up to the end of
+# its sentence. Examples: "`stays: true`", "--api-address 192.0.2.1" and "kubectl get nodes".
+UNBREAKABLE = re.compile(
+    r"\S*`[^`]*`\S*|--\S+ \S+"
+    r"|(?:bash|chmod|etcd-renumber|ip|kubeadm|openssl|pip|ssh[a-z-]*|sudo|[a-z]+ctl) .*?(?:\.(?= [A-Z])|$)|\S+"
+)
 
 
 def print_text(text: str) -> None:
@@ -33,8 +39,13 @@ def print_text(text: str) -> None:
     typer.echo(text)
 
 
+def print_paragraph(text: str) -> None:
+    """Print prose on stdout. It is wrapped only on a terminal."""
+    print_text(format_paragraph(text) if sys.stdout.isatty() else text)
+
+
 def print_problems(problems: Sequence[Problem]) -> None:
-    """Print problems on stderr. They are never wrapped, and they are coloured only on a terminal.
+    """Print problems on stderr. They are wrapped and coloured only on a terminal.
 
     If consecutive problems have the same hint and severity, the hint is printed once, after the last of them.
     """
@@ -42,7 +53,8 @@ def print_problems(problems: Sequence[Problem]) -> None:
     for problem, following in zip_longest(problems, problems[1:]):
         if following is not None and following.hint == problem.hint and following.severity == problem.severity:
             problem = replace(problem, hint="")
-        text = Text(format_problem(problem))
+        lines = format_problem(problem).split("\n")
+        text = Text("\n".join(map(wrap_message, lines) if sys.stderr.isatty() else lines))
         text.stylize(SEVERITY_STYLES[problem.severity], 0, len(problem.severity))
         console.print(text)
 
@@ -91,6 +103,15 @@ def format_problem(problem: Problem) -> str:
     return "\n".join(escape_unprintable(line) for line in lines)
 
 
+def wrap_message(line: str) -> str:
+    """Wrap one line of a problem to 80 columns. Commands and the location are not split."""
+    if line.startswith("  at "):
+        return line
+    # textwrap does not break at NUL, which format_problem has escaped in the text itself.
+    joined = UNBREAKABLE.sub(lambda unit: unit[0].replace(" ", "\0"), line)
+    return format_paragraph(joined, indent="    ").replace("\0", " ")
+
+
 def format_table(rows: Sequence[Sequence[str]]) -> str:
     """Return the rows with aligned columns. No cell is cut or wrapped."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
@@ -98,9 +119,9 @@ def format_table(rows: Sequence[Sequence[str]]) -> str:
     return "\n".join(escape_unprintable(line) for line in lines)
 
 
-def format_paragraph(text: str) -> str:
+def format_paragraph(text: str, indent: str = "") -> str:
     """Return prose in lines of at most 80 columns. Names and options are not split."""
-    return textwrap.fill(text, 80, break_long_words=False, break_on_hyphens=False)
+    return textwrap.fill(text, 80, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
 
 
 def format_count(number: int, noun: str) -> str:

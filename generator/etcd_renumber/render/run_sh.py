@@ -15,7 +15,7 @@ from etcd_renumber.model.checksums import sha256
 from etcd_renumber.model.host_layout import MANIFESTS
 from etcd_renumber.model.method import Phase
 from etcd_renumber.render.environment import environment
-from etcd_renumber.render.run_sh_texts import hold_notes, next_tasks, rollback_impact
+from etcd_renumber.render.run_sh_texts import hold_notes, next_tasks, rollback_impact, service_moves
 from etcd_renumber.render.step_text import fill
 
 # The files of templates/run_sh/, in the order in which they appear in the script.
@@ -56,6 +56,7 @@ def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     yield f"readonly CLUSTER={mapping.cluster} CHANGE={mapping.change} DIGEST={change.digest}"
     yield f"readonly MOVES_CLUSTER={'yes' if mapping.moves_cluster else 'no'}"
     yield f"readonly CUTS_OVER={'yes' if mapping.cuts_over else 'no'}"
+    yield f"readonly HAS_BASELINE={'yes' if mapping.moves_cluster and not mapping.recovers else 'no'}"
     yield f"readonly ADDRESS_COMMAND={shlex.quote(mapping.address_command or '')}"
     yield "# The phase whose verify must pass before an old address is removed."
     yield f"readonly VERIFY_BEFORE_REMOVE={shlex.quote(change.method.last_change)}"
@@ -78,6 +79,7 @@ def _values(change: Change, files: dict[str, str]) -> Iterator[str]:
     api = mapping.api_address
     yield f"readonly API_MOVE={shlex.quote(f'{api.old} -> {api.new}' if api else '')}"
     yield f"readonly ROLLBACK_IMPACT={shlex.quote(rollback_impact(mapping))}"
+    yield from _array("SERVICE_MOVES", service_moves(change))
     yield from _array("HOLD_NOTES", hold_notes(change))
     yield from _array("NEXT_TASKS", next_tasks(change))
 

@@ -8,6 +8,8 @@ from etcd_renumber.methods import method_of
 from etcd_renumber.model.change import Change
 from etcd_renumber.model.mapping import Mapping
 
+MAX_SERVICES_SHOWN = 3
+
 
 def hold_notes(change: Change) -> Iterator[str]:
     """Yield what the operator must know to pass the hold."""
@@ -20,6 +22,18 @@ def hold_notes(change: Change) -> Iterator[str]:
             "Not checked: DNS, firewalls, monitoring, kubeconfigs on other machines, and clients that are idle "
             "or use a NodePort or UDP. Point them to the new addresses first."
         )
+        if change.cluster.references.moved_services:
+            step = next(line.line for line in change.order if line.phase == "narrow-objects")
+            yield f"LoadBalancer Services get their new addresses only in step {step}."
+            yield f"To pause there for DNS and a test, run with: --to {step}"
+
+
+def service_moves(change: Change) -> Iterator[str]:
+    """Yield the old and the new address of the first LoadBalancer Services that move."""
+    edits = change.cluster.references.moved_services
+    yield from (f"Service {edit.name}: {edit.old} -> {edit.new}" for edit in edits[:MAX_SERVICES_SHOWN])
+    if others := edits[MAX_SERVICES_SHOWN:]:
+        yield f'and {len(others)} more: "LoadBalancer Services" in RUNBOOK.md'
 
 
 def rollback_impact(mapping: Mapping) -> str:
@@ -38,6 +52,9 @@ def rollback_impact(mapping: Mapping) -> str:
 def next_tasks(change: Change) -> Iterator[str]:
     """Yield the most important work after the last step."""
     mapping = change.cluster.mapping
+    if mapping.moves_cluster and not mapping.recovers:
+        yield "Test the applications and their DNS names from outside the cluster."
+        yield from service_moves(change)
     if mapping.recovers:
         yield "Run etcd-renumber recover again, to check the applications."
     elif not change.topology.automates_network:

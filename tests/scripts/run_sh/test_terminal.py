@@ -16,6 +16,7 @@ from etcd_renumber.rehearsal.lab.process import CommandResult, start
 from etcd_renumber.render.change_folder import render
 from harness.paths import ROOT
 from tests.support.fake_runbooks import error_code
+from tests.support.typed_answers import run_in_terminal
 from tests.support.whole_cluster import NETPLAN, masters, plan_move, workers
 
 APPLY = "bash 'my change/run.sh' apply"
@@ -92,3 +93,18 @@ def test_a_terminal_gets_styles_unless_no_color_is_set(site: Site, no_color: str
     os.close(reader)
     assert process.returncode == 0 and b"\x1b[2J" not in output
     assert bool(re.search(rb"\x1b\[\d+m", output)) != bool(no_color)
+
+
+def test_a_terminal_gets_wrapped_prose_and_whole_commands(site: Site) -> None:
+    prose = "the disk is full, " * 9
+    command = "kubectl describe pod -A -l k8s-app=kube-proxy --field-selector spec.nodeName=master1"
+    (site.path / "status").write_text("5")
+    (site.path / "preflight.out").write_text(
+        f"    NOTE: {prose}\nrunbook.sh: {prose}[no-space]\nrunbook.sh: hint: {prose}so run: {command}. Or {prose}\n"
+    )
+    env = site.env | {"TERM": "xterm", "NO_COLOR": "1"}
+    _, output = run_in_terminal(["bash", "-c", f"cd {site.path}; {APPLY} --yes"], [], env)
+    lines = [line.rpartition("\x1b[K")[2] for line in output.split("\r\n")]
+    assert [line.strip() for line in lines if len(line) > 80] == [f"{command}."]
+    assert f"{prose}[no-space]" in site.log.read_text()
+    assert "--to hold" in output
