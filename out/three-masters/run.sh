@@ -44,18 +44,19 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bfef8f4721ed
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bc58e4256475
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
+readonly HAS_BASELINE=no
 readonly ADDRESS_COMMAND=''
 # The phase whose verify must pass before an old address is removed.
 readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 ef3493b6d34fc82b4bcfd89f25d442255c96182384763912a45da798744e4ce0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 55bae022b62667cc46b80d9c2fbde05d5f6313ba44363ba602c2b011a39cd725 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 b27c49bd0e0e24fdc601b1ac377d80cf58fdb695fcb3e32cf5a2aa1cb6aad675 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 499794a8a9b26d7b04fc822b9408a194c7e0ddb25de95d5ae4b0960f3f042e26 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 25d83c8e5fcbe3eef8bd0e4171a8f61fb276ef006abbd82a67af461bc7bfc90b /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 b9b72fdce84b43dfd953fd17f334e5467140b6dd5eb87a72b5a280564c56262e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -117,6 +118,8 @@ readonly -a STAGES=(
 # Texts for the operator.
 readonly API_MOVE=''
 readonly ROLLBACK_IMPACT='A rollback must be done manually.'
+readonly -a SERVICE_MOVES=(
+)
 readonly -a HOLD_NOTES=(
 )
 readonly -a NEXT_TASKS=(
@@ -1349,7 +1352,7 @@ run_address_command() {
 
   read -ra command <<<"$ADDRESS_COMMAND"
   command+=("$host" "$action" "${OLD_ADDRESS[$host]}" "${NEW_ADDRESS[$host]}")
-  print_for "$host" "# ${command[*]}"
+  print_host_line "$host" "# ${command[*]}"
   "${command[@]}" > >(print_stream_for "$host") 2>&1 || status=$?
   if ((status != 0)); then
     problem address-command-failed "exit status $status from: ${command[*]}"
@@ -1372,7 +1375,7 @@ wait_for_absent_hosts() {
     if [[ $failed_hosts != "$reported" ]]; then
       reported=$failed_hosts
       cat "$WORK/absent"
-      print_line "Waiting for up to $((deadline - $(uptime_seconds))) s for:$failed_hosts." \
+      print_prose "Waiting for up to $((deadline - $(uptime_seconds))) s for:$failed_hosts." \
         'To continue without a node, press Ctrl-C and add: --without NAME'
     fi
     sleep 2
@@ -3060,7 +3063,8 @@ print_notices() {
 # -------------------------------------------------------------------------------- the end of a run
 # With --embedded, "etcd-renumber recover" prints the result and the next command instead.
 
-readonly MAX_HOSTS_SHOWN=10
+# The result must stay within the last 20 lines.
+readonly MAX_HOSTS_SHOWN=5
 
 # print_apply_result [STEP...]
 # These steps have just run.
@@ -3075,6 +3079,10 @@ print_apply_result() {
   if [[ -n $next ]]; then
     print_hold_before "$next"
     print_result "PAUSED before step $next of ${#STEPS[@]}. All selected steps are done."
+    if [[ ${STEP_NAME[next - 1]-} == narrow-objects && ${#SERVICE_MOVES[@]} -gt 0 ]]; then
+      print_field Now 'Test these from outside the cluster, and change their DNS records:' \
+        "${SERVICE_MOVES[@]}"
+    fi
     print_unwrapped_field Continue \
       "$RUN_SH apply --from $(step_after_pause "${ARMING_STEP[next]-$next}")$repeated_options"
   elif [[ -n $only_host ]]; then
@@ -3084,6 +3092,9 @@ print_apply_result() {
   else
     print_result "DONE in $(time_since "$RUN_STARTED"). All steps of $CHANGE have passed."
     print_addresses
+    if [[ ${STEP_NAME[${*: -1}]} == verify-cluster && $HAS_BASELINE == yes ]]; then
+      print_field Checked 'Nodes, workloads and Services: no new fault, apart from any warnings.'
+    fi
     print_field Next "${NEXT_TASKS[@]}"
     print_unwrapped_field Report "etcd-renumber report $(printf '%q' "$SHOWN_FOLDER")"
   fi
@@ -3105,7 +3116,7 @@ print_undo_result() {
 
 print_result() {
   print_line ''
-  print_styled "$BOLD" "$1"
+  print_styled "$BOLD" "$1" 0
 }
 
 # first_open_step_except [STEP...]
@@ -3190,7 +3201,7 @@ fail_for_batch() {
   fi
   print_problem
   if ((${#similar[@]} > 0)); then
-    print_line "The step has stopped with the same code on: ${similar[*]}" >&2
+    print_prose "The step has stopped with the same code on: ${similar[*]}" >&2
   fi
   if [[ $is_embedded == no ]]; then
     print_choices "$worst_host" "$next_command" >&2
@@ -3206,7 +3217,8 @@ print_choices() {
   if [[ $VERB == undo ]]; then
     print_field State "The rollback has stopped in the stage $current_stage."
   else
-    print_field State "Stopped in the stage $current_stage. ${STAGE_STATE[$current_stage]}"
+    print_field State "$CHANGE is NOT complete. It has stopped in the stage $current_stage." \
+      "${STAGE_STATE[$current_stage]}"
     print_field Rollback "$ROLLBACK_IMPACT See \"Rollback\" in RUNBOOK.md."
   fi
   if [[ $MOVES_CLUSTER == no ]]; then
@@ -3214,8 +3226,19 @@ print_choices() {
   fi
   print_unwrapped_field Log "$SHOWN_LOG"
   if [[ -n $next_command ]]; then
+    print_field Next 'Follow the hint above, then continue. It is safe to repeat a step.'
+    if will_pass_hold_unasked; then
+      print_field '' 'With --yes, it does not ask at the hold. To stop there, add: --to hold'
+    fi
     print_unwrapped_field Continue "$next_command"
   fi
+}
+
+will_pass_hold_unasked() {
+  local hold=${STAGE_LAST[hold]-0}
+
+  [[ $VERB == apply && $assume_yes == yes ]] &&
+    ((current_step <= hold && ${to_step:-999999} > hold))
 }
 
 # ------------------------------------------------------------------------------- output and errors
@@ -3257,8 +3280,8 @@ fail() {
 
 print_problem() {
   print_line '' >&2
-  print_styled "$RED" "run.sh: $problem_text [$problem_code]" >&2
-  print_line "run.sh: hint: $problem_hint" >&2
+  print_styled "$RED" "run.sh: $problem_text [$problem_code]" 8 >&2
+  print_styled '' "run.sh: hint: $problem_hint" 8 >&2
 }
 
 # print_line WORDS...
@@ -3266,19 +3289,54 @@ print_line() {
   print_styled '' "$*"
 }
 
-# print_styled STYLE TEXT
+# print_prose WORDS...
+print_prose() {
+  print_styled '' "$*" 0
+}
+
+# print_styled STYLE TEXT [INDENT]
+# With INDENT, a terminal gets the text wrapped. Pipes and the log keep one line for each message.
 # Control characters are replaced, because text from a host could clear the screen.
 print_styled() {
-  local style=$1 text=${2//$CONTROL_CHARACTER/?}
+  local style=$1 text=${2//$CONTROL_CHARACTER/?} indent=${3-}
 
   log_line "$text"
   if [[ $HAS_TERMINAL == yes && -t 1 ]]; then
+    if [[ -n $indent ]] && ((${#text} > 80)); then
+      text=$(wrap_prose "$indent" <<<"$text")
+    fi
     if [[ -n $style && -z ${NO_COLOR-} ]]; then
       text=$style$text$PLAIN
     fi
     text=$ERASE_LINE$text
   fi
   printf '%s\n' "$text"
+}
+
+# wrap_prose INDENT
+# Wraps one line to 80 columns. A command in it is never split, so that it can be pasted.
+wrap_prose() {
+  # Matches the first word of a command or of its options, such as "kubectl" or "--without".
+  local command_start='^"?(bash|chattr|etcd-renumber|install|ip|kubeadm|[a-z]+ctl|--.+|[A-Z_]+=.*)$'
+
+  awk -F '[ ]' -v indent="$(printf '%*s' "$1" '')" -v command_start="$command_start" '{
+    line = $1
+    for (n = 2; n <= NF; n++) {
+      unit = $n
+      # A command follows a colon or is in quotes, and ends with its sentence or its quotes.
+      if (unit ~ command_start && ($(n - 1) ~ /:$/ || unit ~ /^"/)) {
+        last_word = unit ~ /^"/ ? "\"[.,]?$" : "[.]$"
+        while (n < NF && $n !~ last_word) unit = unit " " $(++n)
+      }
+      if (length(line " " unit) > 80) {
+        print line
+        line = indent unit
+      } else {
+        line = line " " unit
+      }
+    }
+    print line
+  }'
 }
 
 # The next line replaces this one. That would fail if it had wrapped.
@@ -3339,10 +3397,15 @@ print_unwrapped_field() {
 
 # print_for HOST WORDS...
 print_for() {
+  print_host_line "$1" "${*:2}" 15
+}
+
+# print_host_line HOST TEXT [INDENT]
+print_host_line() {
   local prefix
 
   printf -v prefix '%-12s' "$1"
-  print_line "$prefix | ${*:2}"
+  print_styled '' "$prefix | $2" "${3-}"
 }
 
 # print_lines_for HOST TEXT
@@ -3355,7 +3418,7 @@ print_lines_for() {
     return 0
   fi
   while IFS= read -r line; do
-    print_for "$host" "$line"
+    print_host_line "$host" "$line"
   done <<<"${text%$'\n'}"
 }
 
@@ -3364,7 +3427,7 @@ print_stream_for() {
   local line
 
   while IFS= read -r line || [[ -n $line ]]; do
-    print_for "$1" "$line"
+    print_host_line "$1" "$line"
   done
 }
 

@@ -48,7 +48,9 @@ def test_a_cluster_that_was_off_for_a_year_is_recovered_from_a_node(tmp_path: Pa
         for machine in machines:
             machine.down()
         cluster.boot(machine.name for machine in machines)
-        recover_without_python(master, "--yes --renew-certificates", PASSWORD)
+        # known_hosts has only the workers' first addresses, so they get the password only if they are named.
+        workers = " ".join(f"--host={node.new}" for node in running_nodes(cluster) if node.name != master.name)
+        recover_without_python(master, f"--yes --renew-certificates {workers}", PASSWORD)
         assert_recovered(cluster)
 
 

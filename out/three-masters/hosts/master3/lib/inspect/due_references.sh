@@ -22,7 +22,7 @@ require_no_reference_due() {
     fi
   done <<<"$found_references"
   require_successful_queries
-  refuse_blocking_references 'Change each one as described above, or in RUNBOOK.md.'
+  refuse_blocking_references 'Change each one. The log and RUNBOOK.md describe how.'
   if [[ $1 == check-references ]]; then
     require_service_clients_confirmed
   fi
