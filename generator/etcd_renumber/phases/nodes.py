@@ -48,7 +48,7 @@ TEST_PATHS = Phase(
     template="node/test_paths",
     hosts="all nodes",
     description=(
-        "Checks that the node reaches every new address, and the API through its new endpoint. Changes nothing."
+        "Checks that the node reaches the new addresses, and the API through its new endpoint. Changes nothing."
     ),
     rollback="`bash runbook.sh undo test-paths`, which checks that the node has left the new addresses",
     undo_commands=name_servers.IN_UNDO_TEST_PATHS,
