@@ -58,7 +58,7 @@ def assert_missing_connection_is_detected(lab_change: LabChange) -> None:
     code = f"""cd {FOLDER_ON_HOST}; source lib/all.sh
         {declarations}etcd_member absent 192.168.100.99 192.168.110.99
         this_member master1; etcd_ports 2379 2380
-        with_retries member_is_connected master2 && ! member_is_connected absent && echo "$problem_code"
+        with_retries members_are_connected master2 && ! members_are_connected absent && echo "$problem_code"
     """
     assert lab_change["master1"].run_or_fail(["bash", "-c", code]) == "member-not-connected\n"
 

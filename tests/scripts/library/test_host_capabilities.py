@@ -149,7 +149,7 @@ def listening_on(address: str) -> str:
 def test_a_member_must_be_connected_if_etcd_can_accept_its_connection(
     tmp_path: Path, listener: str, registered: str, exit_status: int
 ) -> None:
-    code = f"member_list='1 https://{registered}:2380 master1'; member_is_connected master2 || fail 3"
+    code = f"member_list='1 https://{registered}:2380 master1'; members_are_connected master2 || fail 3"
     result = lib_call.call(tmp_path, listening_on(listener) + code)
     assert result.returncode == exit_status
     assert ("[member-not-connected]" in result.stderr) == bool(exit_status)
