@@ -54,15 +54,22 @@ UUTILS = """[[ "$*" == "-u +%FT%T %N" ]] && echo '2030-01-02T03:04:05 97839160' 
 
 
 def test_date_output_without_leading_zeros_is_parsed(tmp_path: Path) -> None:
-    assert run_bash(LIBRARY + "timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
-    journal = f"{LIBRARY}VERB=apply PHASE=move STATE={tmp_path}/state\nbegin_journal; cat $STATE/journal.jsonl"
+    assert run_bash(LIBRARY + "unset EPOCHREALTIME; timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+    journal = f"""{LIBRARY}VERB=apply PHASE=move STATE={tmp_path}/state
+        unset EPOCHREALTIME; begin_journal; cat $STATE/journal.jsonl"""
     assert run_bash(journal, tmp_path, date=UUTILS).startswith('{"at":"2030-01-02T03:04:05.097Z","event":"begin",')
+
+
+def test_the_clock_of_bash_gives_utc_in_any_time_zone(tmp_path: Path) -> None:
+    script = """export TZ=JST-9; unset EPOCHREALTIME; EPOCHREALTIME=1893553445.097839
+        timestamp; printf ' %(%H)T' 0"""
+    assert run_bash(LIBRARY + script, tmp_path, date="exit 1") == "2030-01-02T03:04:05.097Z 09"
 
 
 def test_run_sh_parses_date_output_without_leading_zeros(tmp_path: Path) -> None:
     run_sh = (make_scenario(tmp_path, hosts(1)).folder / "run.sh").read_text()
     (function,) = re.findall(r"(?ms)^timestamp\(\) \{.*?^\}", run_sh)
-    assert run_bash(f"{function}\ntimestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
+    assert run_bash(f"{function}\nunset EPOCHREALTIME; timestamp", tmp_path, date=UUTILS) == "2030-01-02T03:04:05.097Z"
 
 
 @pytest.mark.parametrize("date", ["exec /bin/date +%s%N", "echo 1893553445%3N"], ids=["uutils", "busybox"])
