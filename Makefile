@@ -5,6 +5,8 @@ VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= 4
 LAB := $(BIN)/python -m etcd_renumber.rehearsal.kubeadm
+# `make real` and `make chaos` leave out the cases that have passed. AFRESH=yes forgets the results. ONLY is pytest's -k.
+SUITE = --suite=$@ --verbose $(if $(filter-out no,$(AFRESH)),--afresh) $(if $(ONLY),-k '$(ONLY)')
 
 .PHONY: demo dist single-file lint test test-all test-programs test-old-programs coverage prerequisites chaos real bench cluster cluster-down
 .NOTPARALLEL: # The packages must be installed before the environment is created.
@@ -58,12 +60,12 @@ test-old-programs: $(VENV)/made
 	bash tests/old_programs.sh $(BIN)/pytest --numprocesses $(JOBS) tests/scripts
 
 # Every kill point, and the topologies and variants that make test-all leaves out: some hours on two cores.
-chaos: prerequisites $(VENV)/ansible test-old-programs
-	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 tests/integration -m slow
+chaos: prerequisites $(VENV)/ansible
+	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 $(SUITE)
 
 # Lab clusters of every topology, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
 real: prerequisites $(VENV)/ansible
-	$(BIN)/pytest tests/e2e
+	$(BIN)/pytest $(SUITE)
 
 # The benchmarks take more than an hour. One table: .venv/bin/python -m bench TABLE
 bench: prerequisites $(VENV)/ansible

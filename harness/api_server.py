@@ -19,6 +19,7 @@ from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.kubeadm import releases
 from etcd_renumber.rehearsal.kubeadm.spec import ETCD_VERSIONS
 from harness.etcd import etcd_folder
+from harness.versions import used_versions
 
 TOKEN = "an-administrator-of-this-test"
 KUBECONFIG = """apiVersion: v1
@@ -35,6 +36,7 @@ def kubernetes_folder(version: str) -> Path:
 
     If they cannot be obtained, the test fails with the reason.
     """
+    used_versions.append(f"Kubernetes {version}")
     try:
         return releases.kubernetes(version)
     except Refused as refused:

@@ -15,13 +15,14 @@ from harness.etcd import MINORS, etcd_folder
 from harness.paths import ROOT
 from harness.scenario import Scenario, hosts, make_scenario
 
-# These modules define fixtures, which tests use without importing them.
+# These modules define fixtures and options, which tests use without importing them.
 pytest_plugins = [
     "tests.support.fleet",
     "tests.support.kubeadm_objects",
     "tests.support.lab_cluster",
     "tests.support.fake_evidence",
     "tests.support.fake_runbooks",
+    "tests.support.suite_plugin",
 ]
 
 Report = TypeVar("Report", pytest.CollectReport, pytest.TestReport)

@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 
 from harness.paths import ROOT
+from tests.support.suite_plugin import SUITES
+from tests.support.suite_record import Record
 
 DOCS = ROOT / "docs"
 PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md")])
@@ -40,6 +42,12 @@ def test_every_link_has_a_target(page: Path) -> None:
 def test_the_index_lists_every_page() -> None:
     index = DOCS / "README.md"
     assert {page.resolve() for page in DOCS.rglob("*.md") if page != index} <= {file for file, _ in links_of(index)}
+
+
+@pytest.mark.parametrize("suite", SUITES)
+def test_the_page_of_a_suite_shows_its_recorded_results(suite: str) -> None:
+    record = Record(ROOT, suite)
+    assert record.page.read_text(encoding="utf-8") == record.render_page(record.read())
 
 
 def test_every_code_of_the_troubleshooting_page_is_in_the_source() -> None:

@@ -23,6 +23,7 @@ from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from etcd_renumber.render.change_folder import render
 from harness.command_audit import undeclared_commands
+from harness.versions import used_versions
 from tests.support.pki import make_ca, make_leaf
 from tests.support.whole_cluster import plan_move
 
@@ -222,6 +223,7 @@ def endpoint_lab(
     make_leaf(tmp / "pki/api.crt", ca, names=", ".join(f"IP:{address}" for address in addresses))
     make_leaf(tmp / "pki/node.crt", ca, subject="/CN=system:node:worker1")
 
+    used_versions.append("Debian 12")
     image = node_image(docker=False, report=lambda line: None)
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()

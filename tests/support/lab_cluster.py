@@ -14,7 +14,7 @@ from etcd_renumber.rehearsal.kubeadm.bring_up import running_cluster
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.external_addons import addon_problems
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
-from harness.versions import CURRENT_VERSION, OLD_VERSION
+from harness.versions import CURRENT_VERSION, OLD_VERSION, used_versions
 
 
 @pytest.fixture(scope="module")
@@ -36,6 +36,7 @@ def lab_cluster(spec: ClusterSpec) -> Iterator[LabCluster]:
         pytest.skip("a lab cluster needs root: its nodes mount file systems and create cgroups")
     if problems := addon_problems(spec):
         pytest.skip("; ".join(f"{problem.place}: {problem.fact}: {problem.hint}" for problem in problems))
+    used_versions.extend([f"Kubernetes {spec.version}", f"etcd {spec.etcd_minor}"])
     with running_cluster(spec, print) as running:
         yield running
 

@@ -25,6 +25,7 @@ from etcd_renumber.rehearsal.lab.host_spec import HostSpec
 from etcd_renumber.rehearsal.lab.network import run_ip
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from etcd_renumber.render.change_folder import render
+from harness.versions import used_versions
 from tests.support.single_node import generate_host_key
 from tests.support.whole_cluster import NETWORK, masters, plan_move
 
@@ -344,6 +345,7 @@ def booted_worker(
     manager: str, addresses: Addresses, tmp: Path, resolver: Resolver | None = None
 ) -> Iterator[BootedWorker]:
     """Provide a worker with its old address. The router has both gateways."""
+    used_versions.append("Debian 12")
     image = node_image(docker=False, report=lambda line: None, more_packages=("ifupdown", "network-manager"))
     with closing(lab.create()) as namespaces:
         (namespaces.directory / "programs").mkdir()

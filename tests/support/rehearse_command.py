@@ -18,6 +18,7 @@ from etcd_renumber.model.run import Run
 from etcd_renumber.planning.plan import plan
 from etcd_renumber.render.change_folder import render
 from harness.paths import ROOT
+from harness.versions import used_versions
 from tests.support.checksums import update_all_checksums
 from tests.support.cluster_facts import write_cluster
 from tests.support.non_root_user import CURRENT_USER, NOBODY, User, non_root_user
@@ -72,6 +73,9 @@ def rehearse(folder: Path, *arguments: str, non_root: bool = False, expect: int 
     assert interfaces_and_mounts() == before
     run = last_rehearsal(folder)
     assert run is not None and run.passed is (expect == 0)
+    used_versions.append(f"etcd {run.versions['etcd'].partition(':')[0]}")
+    if run.control_plane:
+        used_versions.append(f"Kubernetes {run.control_plane.kubernetes}")
     return run, output
 
 
