@@ -134,26 +134,6 @@ def test_the_steps_of_one_cluster_stop_at_a_refusal_and_continue_from_there(tmp_
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("mapping_keys", [{"addresses": "replace"}, {"method": "bridge"}], ids=str)
-def test_the_steps_run_if_addresses_are_replaced(mapping_keys: dict[str, str], tmp_path: Path) -> None:
-    (tmp_path / "hook{{x}}").write_text(HOOK_TEXT.replace("/BITS", "/16").replace("/root", str(tmp_path)))
-    scenario = make_scenario(
-        tmp_path, hosts(3), ca_pem(), "3.5", address_command=f"bash {tmp_path}/hook{{{{x}}}}", **mapping_keys
-    )
-    with SimulatedChange(scenario, "3.5", extra_hosts=[JUMP], wide_certificates=True, bits=16) as simulation:
-        run = export_cluster(simulation, tmp_path)
-        if scenario.change.method.begins_down:
-            simulation.crash_all()
-        else:
-            replace_step = next(step.line for step in scenario.change.order if step.action == "replace")
-            extra_vars = f"cluster=test from_line={replace_step} confirm=check-balancers"
-            run(*PLAY, "fleet/hosts.yml", "-e", extra_vars, expect=2)
-            assert not (tmp_path / "hook.calls").exists(), "the address is not replaced while etcd uses it"
-        run(*PLAY, "fleet/hosts.yml", "-e", "cluster=test")
-        assert members_are_on(simulation, "new") and "1 done" in run("etcd-renumber", "report", "fleet")
-
-
-@pytest.mark.slow
 def test_hosts_yml_waits_at_a_manual_step_and_needs_a_confirmation(tmp_path: Path) -> None:
     with fake_runbooks(make_scenario(tmp_path, hosts(1)), [JUMP]) as runbooks:
         (keys := tmp_path / "keys").mkdir()

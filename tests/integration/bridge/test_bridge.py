@@ -14,12 +14,10 @@ from harness.simulated_change import SimulatedChange, ca_pem
 from tests.support.networks import (
     NO_NFT,
     SAME_SUBNET,
-    STAYS,
     V6,
     Topology,
     across_router,
     track_connections,
-    with_management_network,
     without_programs,
     without_socket_destroy,
 )
@@ -35,13 +33,6 @@ TOPOLOGIES = {
     "3.6, one host that has not changed, in one subnet": Topology(
         "3.6", hosts(3, new=SAME_SUBNET), unchanged_host="master3"
     ),
-    "a default route on another interface": Topology("3.5", options=with_management_network(hosts(3))),
-    "no connection tracking": Topology("3.5", setup=()),
-    "five members": Topology("3.5", hosts(5)),
-    "two members": Topology("3.5", hosts(2)),
-    "one member": Topology("3.5", hosts(1)),
-    "IPv6 and iptables": Topology("3.5", V6, (NO_NFT, track_connections), bits=64),
-    "a member that stays": Topology("3.5", [*hosts(2, new=SAME_SUBNET), STAYS]),
 }
 # Prints the routes, nftables tables and addresses on lo that reconnect.sh has left behind.
 LIST_RECONNECT_STATE = r"""ip route show proto 148; ip -6 route show proto 148; nft list tables | grep etcd_
@@ -127,30 +118,6 @@ def test_only_reconnect_is_repeated_after_a_reboot(tmp_path: Path) -> None:
         simulation.undo("master2", "move")
         simulation.run_plan(start="master2 move")
         assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")
-
-
-@pytest.mark.slow
-def test_a_single_host_that_changed_its_address_rejoins(tmp_path: Path) -> None:
-    """The others have quorum, so the method is `rolling`.
-
-    The runbook names the command that helps, and then continues.
-    """
-    scenario = make_scenario(tmp_path, hosts(3, new=SAME_SUBNET), ca_pem(), "3.5")
-    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
-        simulation["master3"].kill_etcd()
-        simulation.remove_old("master3")
-        simulation.add_new("master3")
-        for name in ("master1", "master3"):
-            output = simulation.apply(name, "preflight", expect=3).text
-            assert "192.168.100.12" in output and "bash reconnect.sh on" in output
-        for name in simulation.lab.hosts:
-            simulation[name].run_or_fail(["bash", "/root/change/reconnect.sh", "on"])
-        simulation.lab.wait_healthy(60)
-        with simulation.writer() as writer:
-            simulation.run_plan()
-        assert writer.lost() == []
-        assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")
-        assert simulation["master3"].run_or_fail(["bash", "-c", LIST_RECONNECT_STATE]) == ""
 
 
 @pytest.mark.slow

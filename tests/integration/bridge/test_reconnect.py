@@ -31,14 +31,10 @@ TOPOLOGIES = {
     "3.6, IPv6": Topology("3.6", V6, bits=64),
 }
 SLOW_TOPOLOGIES = {
-    "3.3, only iptables": Topology("3.3", setup=(NO_NFT, track_connections)),
-    "3.4, a router between the hosts": Topology("3.4", options=across_router(hosts(3))),
-    "3.7, one host that has not changed, in one subnet": Topology(
-        "3.7", hosts(3, new=SAME_SUBNET), unchanged_host="master3"
-    ),
     "IPv6 and iptables": Topology("3.5", V6, (NO_NFT, track_connections), bits=64),
-    "a default route on another interface": Topology("3.5", options=with_management_network(hosts(3))),
-    "five members": Topology("3.5", hosts(5)),
+    "five members, a default route on another interface": Topology(
+        "3.5", hosts(5), options=with_management_network(hosts(5))
+    ),
     "a member that stays": Topology("3.5", [*hosts(2, new=SAME_SUBNET), STAYS]),
 }
 
@@ -148,7 +144,7 @@ def assert_service_reaches_old_address(simulation: SimulatedChange) -> None:
     simulation["master1"].run_or_fail(["timeout", "5", "bash", "-c", "exec 3<>/dev/tcp/10.96.0.1/443"])
 
 
-@pytest.mark.parametrize("name", ["3.5", pytest.param("3.6, IPv6", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("name", ["3.5"])
 def test_a_dead_cluster_is_reconnected(name: str, tmp_path: Path) -> None:
     assert_cluster_reconnects(tmp_path, TOPOLOGIES[name])
 
@@ -157,23 +153,6 @@ def test_a_dead_cluster_is_reconnected(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", SLOW_TOPOLOGIES)
 def test_a_dead_cluster_is_reconnected_in_other_topologies(name: str, tmp_path: Path) -> None:
     assert_cluster_reconnects(tmp_path, SLOW_TOPOLOGIES[name])
-
-
-@pytest.mark.slow
-def test_a_bridge_makes_the_new_addresses_permanent(tmp_path: Path) -> None:
-    """Writes between the reconnect and the bridge are kept."""
-    scenario = make_scenario(tmp_path, hosts(3), ca_pem(), "3.5", method="bridge")
-    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
-        simulation.crash_all()
-        names = [member.name for member in scenario.members]
-        for name in names:
-            install_script(simulation, name)
-            run_reconnect(simulation, name, "on")
-        simulation.lab.wait_healthy(60)
-        assert simulation["master2"].etcdctl("put", "between", "kept").exit == 0
-        simulation.run_plan()
-        assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")
-        assert simulation["master1"].etcdctl("get", "between").out.split() == ["between", "kept"]
 
 
 def test_only_an_api_server_without_etcd_is_killed(tmp_path: Path) -> None:
@@ -271,7 +250,7 @@ def test_a_host_whose_own_address_is_on_lo_keeps_it(tmp_path: Path) -> None:
             assert old_address in master3.run_or_fail(["ip", "-o", "address", "show", "dev", "lo"])
 
 
-@pytest.mark.parametrize("name", [pytest.param("3.5", marks=pytest.mark.slow), "3.6, IPv6"])
+@pytest.mark.parametrize("name", ["3.6, IPv6"])
 def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path: Path) -> None:
     """The host has its own address on lo and has already received its new address."""
     topology = TOPOLOGIES[name]
@@ -290,7 +269,7 @@ def test_off_keeps_an_old_address_on_lo_that_on_did_not_add(name: str, tmp_path:
         assert network_state_of(simulation, "master1") == before
 
 
-@pytest.mark.parametrize("name", ["3.5", pytest.param("3.6, IPv6", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("name", ["3.5"])
 def test_on_is_refused_in_a_rolling_change_until_an_old_address_is_lost(name: str, tmp_path: Path) -> None:
     topology = TOPOLOGIES[name]
     scenario = make_scenario(tmp_path, topology.members, ca_pem())

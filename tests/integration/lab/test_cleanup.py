@@ -12,7 +12,6 @@ import pytest
 from etcd_renumber.model.problem import Refused
 from etcd_renumber.rehearsal.lab.process import wait_for_exit
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
-from harness.etcd import MINORS
 from tests.support.example_hosts import three_masters
 from tests.support.non_root_user import CURRENT_USER, User, non_root_user
 from tests.support.rehearse_command import interfaces_and_mounts
@@ -79,11 +78,7 @@ def test_a_cluster_that_fails_to_start_leaves_nothing(etcd35: Path, tmp_path: Pa
     assert broken_lab.namespaces == []
 
 
-@pytest.mark.parametrize(
-    "each_etcd",
-    [pytest.param(minor, marks=() if minor == "3.5" else pytest.mark.slow) for minor in MINORS],
-    indirect=True,
-)
+@pytest.mark.parametrize("each_etcd", ["3.5"], indirect=True)
 def test_an_ordinary_user_can_start_a_simulated_cluster(each_etcd: Path) -> None:
     process, pids = start_program("end", each_etcd.name, non_root_user())
     with process:

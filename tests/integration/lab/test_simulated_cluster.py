@@ -1,4 +1,4 @@
-"""The simulated cluster itself: its hosts, files, commands, network, certificates and writer, on every etcd."""
+"""The simulated cluster itself: its hosts, files, commands, network, certificates and writer."""
 
 from __future__ import annotations
 
@@ -15,16 +15,11 @@ from etcd_renumber.rehearsal.binaries.etcd_download import sources_for
 from etcd_renumber.rehearsal.lab.host_spec import Flags, HostSpec, Nic
 from etcd_renumber.rehearsal.simulated.cluster import SimulatedCluster
 from etcd_renumber.rehearsal.simulated.placeholder import program
-from harness.etcd import MINORS
 from tests.support.example_hosts import three_masters
 
 
 # Other tests of `make test-all` start etcd 3.5 and 3.7.
-@pytest.mark.parametrize(
-    "each_etcd",
-    [pytest.param(minor, marks=pytest.mark.slow if minor in ("3.5", "3.7") else ()) for minor in MINORS],
-    indirect=True,
-)
+@pytest.mark.parametrize("each_etcd", ["3.3", "3.4", "3.6"], indirect=True)
 def test_three_members_start_accept_writes_and_lose_none(each_etcd: Path) -> None:
     with SimulatedCluster(three_masters(), each_etcd) as lab:
         lab.wait_healthy()

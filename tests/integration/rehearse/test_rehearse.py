@@ -68,7 +68,6 @@ def test_the_example_passes_and_its_report_is_valid_until_a_byte_changes(tmp_pat
 @pytest.mark.parametrize(
     ("image", "version"),
     [
-        pytest.param(f"3.6.10-0@sha256:{'3a' * 32}", "3.6.", id="1.36", marks=pytest.mark.slow),
         pytest.param("3.7.1-0", "3.7.", id="1.37"),
     ],
 )

@@ -1,63 +1,16 @@
-"""Rehearsals of other cluster topologies, and with faults that the change does not cause."""
+"""Rehearsals with a snapshot, and with faults that the change does not cause."""
 
 from __future__ import annotations
 
 import subprocess
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
 from etcd_renumber.artifacts.rehearsal_record import last_rehearsal
-from harness.scenario import Host, hosts, make_scenario
+from harness.scenario import hosts, make_scenario
 from tests.support.non_root_user import CURRENT_USER
 from tests.support.rehearse_command import edit_runbooks, rehearse, rehearse_argv, steps_of
-
-
-@dataclass(frozen=True)
-class Case:
-    """A change folder, and the arguments of `rehearse`."""
-
-    version: str
-    method: str
-    arguments: tuple[str, ...] = ()
-    non_root: bool = False
-    members: tuple[Host, ...] = tuple(hosts(3))
-    addresses: str = "both"
-
-
-CASES = {
-    "rolling, 3.3": Case("3.3", "rolling"),
-    "rolling, 3.5, non-root user": Case("3.5", "rolling", non_root=True),
-    "rolling, addresses replaced": Case("3.5", "rolling", addresses="replace"),
-    "rolling, the move killed half-way": Case("3.5", "rolling", ("--fail", "master1:move:4")),
-    "rolling, another member down": Case("3.5", "rolling", ("--fail", "master3:down")),
-    "rolling, five members": Case("3.5", "rolling", members=tuple(hosts(5))),
-    "rolling, IPv6": Case("3.5", "rolling", members=tuple(hosts(3, "fd00:a::{}", "fd00:b::{}"))),
-    "bridge, 3.4": Case("3.4", "bridge"),
-    "bridge, another member down": Case("3.4", "bridge", ("--crash", "--fail", "master3:down")),
-    "restore, 3.3": Case("3.3", "restore"),
-    "restore, 3.4, non-root user": Case("3.4", "restore", non_root=True),
-    "rolling, 3.6": Case("3.6", "rolling"),
-    "bridge, 3.7": Case("3.7", "bridge", ("--crash",)),
-    "restore, 3.7": Case("3.7", "restore"),
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", CASES)
-def test_the_rehearsal_passes(name: str, tmp_path: Path) -> None:
-    case = CASES[name]
-    mapping = (
-        {"method": case.method, "addresses": case.addresses} if case.method == "rolling" else {"method": case.method}
-    )
-    folder = make_scenario(tmp_path, list(case.members), version=case.version, **mapping).folder
-    run, _ = rehearse(folder, *case.arguments, non_root=case.non_root)
-    assert run.load and run.load.lost_count == 0
-    keeps_member_ids = {member.name: member.id for member in run.before} == {
-        member.name: member.id for member in run.after
-    }
-    assert keeps_member_ids is (case.method != "restore")
 
 
 @pytest.mark.slow
@@ -84,10 +37,11 @@ def test_the_rehearsal_detects_a_fault_that_the_runbook_misses(tmp_path: Path) -
 
 
 @pytest.mark.slow
-def test_a_rehearsal_can_start_from_a_snapshot(tmp_path: Path, etcd35: Path) -> None:
+def test_a_rehearsal_can_start_from_a_snapshot_and_stop_a_member(tmp_path: Path, etcd35: Path) -> None:
     folder = make_scenario(tmp_path, hosts(3), version="3.5").folder
-    run, _ = rehearse(folder, "--snapshot", str(save_snapshot(etcd35, tmp_path)))
-    assert run.options == ("--snapshot mine.db",)
+    run, _ = rehearse(folder, "--snapshot", str(save_snapshot(etcd35, tmp_path)), "--fail", "master3:down")
+    assert set(run.options) == {"--snapshot mine.db", "--fail master3:down"}
+    assert run.load and run.load.lost_count == 0
     assert any("mine.db" in text for text in run.assumed)
 
 

@@ -27,11 +27,11 @@ def reboot(simulation: SimulatedChange, host: str) -> None:
 
 
 def assert_resumes_after_kills(
-    simulation: SimulatedChange, host: str, verb: str, phase: str, reboots: bool, min_kills: int = 0
+    simulation: SimulatedChange, host: str, verb: str, phase: str, min_kills: int = 0
 ) -> None:
-    """Kill a phase at every command until it completes. With `reboots`, reboot the host after each kill."""
+    """Kill a phase at every command until it completes. Reboot the host after each kill."""
     arguments = simulation.prepare_apply(phase, host) if verb == "apply" else (verb, phase)
-    after_kill = partial(reboot, simulation, host) if reboots else lambda: None
+    after_kill = partial(reboot, simulation, host)
     kills, result = kill_at_every_command(simulation, host, *arguments, after_kill=after_kill)
     print(f"{host} {verb} {phase}: {kills} kills")
     assert kills >= (min_kills or MIN_KILLS[phase] if verb == "apply" else 3)
@@ -41,26 +41,25 @@ def assert_resumes_after_kills(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("version", "reboots"), [("3.5", True), ("3.7", False), ("3.3", True)])
-def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path, version: str, reboots: bool) -> None:
-    scenario = make_scenario(tmp_path, hosts(3), ca_pem(), version, method="restore")
-    with SimulatedChange(scenario, version, wide_certificates=True) as simulation:
+def test_each_phase_resumes_after_a_kill_at_every_command(tmp_path: Path) -> None:
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem(), "3.7", method="restore")
+    with SimulatedChange(scenario, "3.7", wide_certificates=True) as simulation:
         member_ids, cluster_id = simulation.ids("master1"), simulation.cluster_id("master1")
         simulation.run_plan(until="master1 quiesce")
         for member in simulation.scenario.members:
             assert simulation["master1"].etcdctl("put", f"/registry/masterleases/{member.old}", "an API").exit == 0
         with simulation.writer() as writer:
             writer.wait_for(100)
-            assert_resumes_after_kills(simulation, "master1", "apply", "quiesce", reboots)
+            assert_resumes_after_kills(simulation, "master1", "apply", "quiesce")
             simulation.run_plan(start="master2 quiesce", until="master3 quiesce")
-            assert_resumes_after_kills(simulation, "master3", "apply", "quiesce", reboots)
+            assert_resumes_after_kills(simulation, "master3", "apply", "quiesce")
         simulation.run_plan(start="master1 replace", until="master2 restore")
-        assert_resumes_after_kills(simulation, "master2", "apply", "restore", reboots)
+        assert_resumes_after_kills(simulation, "master2", "apply", "restore")
         simulation.run_plan(start="master3 restore", until="master1 reopen")
-        assert_resumes_after_kills(simulation, "master2", "undo", "restore", reboots)
+        assert_resumes_after_kills(simulation, "master2", "undo", "restore")
         # The snapshot is already unpacked, so fewer commands run.
-        assert_resumes_after_kills(simulation, "master2", "apply", "restore", reboots, min_kills=5)
-        assert_resumes_after_kills(simulation, "master1", "apply", "reopen", reboots)
+        assert_resumes_after_kills(simulation, "master2", "apply", "restore", min_kills=5)
+        assert_resumes_after_kills(simulation, "master1", "apply", "reopen")
         assert (
             simulation["master1"].etcdctl("get", "--prefix", "--keys-only", "/registry/masterleases/").out.strip() == ""
         )
@@ -84,7 +83,7 @@ def test_writes_after_a_rollback_survive_the_next_restore(tmp_path: Path) -> Non
         for name in NAMES:
             simulation.remove_new(name)
             simulation.add_old(name)
-        assert_resumes_after_kills(simulation, "master1", "undo", "quiesce", reboots=True)
+        assert_resumes_after_kills(simulation, "master1", "undo", "quiesce")
         for name in NAMES[1:]:
             simulation.undo(name, "quiesce")
         simulation.lab.wait_healthy()

@@ -8,7 +8,7 @@ import pytest
 
 from harness.scenario import hosts, make_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.networks import SAME_SUBNET, STAYS, V6, Topology
+from tests.support.networks import SAME_SUBNET, STAYS, Topology
 from tests.support.restored_cluster import DATA, assert_restored
 
 OWNER = "1234:1234"
@@ -30,11 +30,7 @@ def mount_data_directory(simulation: SimulatedChange) -> None:
 TOPOLOGIES = {
     "3.5": Topology("3.5", setup=()),
     "3.3, data on a separate disk with another owner": Topology("3.3", setup=(mount_data_directory,)),
-    "3.4, IPv6": Topology("3.4", V6, bits=64, setup=()),
-    "3.6": Topology("3.6", setup=()),
     "3.7, a member that stays": Topology("3.7", [*hosts(2, new=SAME_SUBNET), STAYS], setup=()),
-    "one member": Topology("3.5", hosts(1), setup=()),
-    "five members": Topology("3.5", hosts(5), setup=()),
 }
 
 

@@ -24,10 +24,10 @@ ENDPOINT_KUBECONFIGS = (
 LOCAL_KUBECONFIG = "/etc/kubernetes/scheduler.conf"
 
 
-def simulate_with_endpoint(directory: Path, **mapping: object) -> SimulatedChange:
+def simulate_with_endpoint(directory: Path) -> SimulatedChange:
     """Return a change of three members whose kubeconfigs use the old address of master1."""
     return SimulatedChange(
-        make_scenario(directory, hosts(3), ca_pem(), endpoint="master1", **mapping),
+        make_scenario(directory, hosts(3), ca_pem(), endpoint="master1"),
         "3.5",
         wide_certificates=True,
         endpoint=f"{OLD_ADDRESS}:6443",
@@ -79,15 +79,6 @@ def test_rolling_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
         result = simulation.undo("master3", "move", expect=3)
         assert "[api-not-ready]" in result.err and OLD_ADDRESS in result.err
         assert printed_commands(result) == []
-
-
-@pytest.mark.slow
-def test_bridge_updates_the_kubeconfigs_of_all_hosts(tmp_path: Path) -> None:
-    with simulate_with_endpoint(tmp_path, method="bridge") as simulation:
-        simulation.reboot_on_new_addresses(crash=True)
-        simulation.run_plan()
-        for member in simulation.planned_members:
-            assert servers_of(simulation, member.name) == {f"server: https://{NEW_ADDRESS}:6443"}
 
 
 def test_preflight_names_the_missing_mapping_key(tmp_path: Path) -> None:

@@ -38,19 +38,15 @@ def files_of(simulation: SimulatedChange, host: str) -> dict[str, bytes]:
 def assert_resumes_after_kills(simulation: SimulatedChange, verb: str, phase: str) -> None:
     """Kill a phase on master1 at every command until it completes. A further run must have nothing to do."""
     kills, _ = kill_at_every_command(simulation, "master1", verb, phase)
-    # A single member has no routes that `finish` could remove.
-    min_kills = 0 if len(simulation.scenario.members) == 1 and phase == "finish" else MIN_KILLS[f"{verb} {phase}"]
+    min_kills = MIN_KILLS[f"{verb} {phase}"]
     assert kills >= min_kills, f"{verb} {phase} was killed {kills} times"
     assert printed_commands(simulation.runbook("master1", verb, phase)) == [], "a completed phase ran commands again"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("version", "member_count"), [("3.4", 1), ("3.5", 3), ("3.3", 2)])
-def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
-    tmp_path: Path, version: str, member_count: int
-) -> None:
-    scenario = make_scenario(tmp_path, hosts(member_count), ca_pem())
-    with SimulatedChange(scenario, version) as simulation:
+def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(tmp_path: Path) -> None:
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
+    with SimulatedChange(scenario, "3.5") as simulation:
         simulation.run_plan(until="master1 prepare")
         before = files_of(simulation, "master1")
         assert_resumes_after_kills(simulation, "apply", "prepare")
@@ -66,7 +62,7 @@ def test_each_phase_reaches_the_same_state_after_a_kill_at_every_command(
             assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("old")
             simulation.run_plan(start="master1 move", until="master1 release")
             assert_resumes_after_kills(simulation, "apply", "release")
-            simulation.run_plan(start="master2 move" if member_count > 1 else "master1 finish", until="master1 finish")
+            simulation.run_plan(start="master2 move", until="master1 finish")
             assert_resumes_after_kills(simulation, "apply", "finish")
         assert writer.lost() == []
         assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")

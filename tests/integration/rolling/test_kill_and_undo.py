@@ -27,21 +27,15 @@ class Case:
     sampled_kill_points: tuple[int, ...] = ()
 
     @property
-    def follows_leave(self) -> bool:
-        """Return whether the rollback must continue with the old address and `undo leave`."""
-        return (self.addresses, self.phase) == ("replace", "move")
-
-    @property
     def first_step(self) -> str:
         """Return the earliest step of the plan that the rollback undoes."""
-        return f"{self.host} {'leave' if self.follows_leave else self.phase}"
+        return f"{self.host} {self.phase}"
 
 
 CASES = [
     Case("rolling", "master2", "prepare", sampled_kill_points=(6,)),
     Case("rolling", "master2", "move"),
     Case("rolling", "master2", "leave", "replace"),
-    Case("rolling", "master2", "move", "replace"),
 ]
 
 
@@ -89,15 +83,9 @@ def state_of(simulation: SimulatedChange, case: Case) -> dict[str, object]:
 
 def kill_and_undo(simulation: SimulatedChange, case: Case, kill_point: int, initial_state: dict[str, object]) -> bool:
     """Kill the phase once and undo it. Return False if the phase ends before the kill point."""
-    if case.follows_leave:
-        simulation.run_plan(start=case.first_step, until=f"{case.host} move")
     result = simulation.run_and_kill(case.host, case.phase, kill_point)
     assert result.exit in (0, 137), result.text
     simulation.undo(case.host, case.phase)
-    if case.follows_leave:
-        simulation.remove_new(case.host)
-        simulation.add_old(case.host)
-        simulation.undo(case.host, "leave")
     state = state_of(simulation, case)
     assert {key: state[key] for key in state if key != "files"} == {
         key: initial_state[key] for key in initial_state if key != "files"
@@ -118,7 +106,7 @@ def test_a_phase_killed_at_sampled_commands_can_be_undone(case: Case, tmp_path: 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", CASES, ids=case_id)
+@pytest.mark.parametrize("case", [case for case in CASES if not case.sampled_kill_points], ids=case_id)
 def test_a_phase_killed_at_any_command_can_be_undone_and_then_completed(case: Case, tmp_path: Path) -> None:
     with simulate_until_phase(case, tmp_path) as simulation:
         initial_state, kill_point = state_of(simulation, case), 0

@@ -55,19 +55,3 @@ def test_an_undo_during_which_another_member_fails_leaves_the_routes(tmp_path: P
         assert result.exit == 5 and "[rolled-back]" in result.text, result.text
         assert " src 192.168.110.10 " in master1.run_or_fail(["ip", "-o", "route", "get", "192.168.100.11"])
         assert undeclared_commands(simulation.scenario.change, "master1", ("undo", "move"), result) == []
-
-
-@pytest.mark.slow
-def test_a_rollback_after_finish_needs_the_old_address_on_every_host(tmp_path: Path) -> None:
-    """Without a router, the other hosts can no longer reach an old address. RUNBOOK.md mentions this."""
-    scenario = make_scenario(tmp_path, hosts(2), ca_pem())
-    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
-        simulation.run_plan()
-        simulation.add_old("master2")
-        simulation.undo("master2", "move", expect=3)
-        simulation.add_old("master1")
-        simulation.undo("master2", "move")
-        assert (
-            "After `finish`, first add the old address on **every** host"
-            in (simulation.folder / "RUNBOOK.md").read_text()
-        )

@@ -107,12 +107,10 @@ def test_a_rollback_begins_with_undo_narrow(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("method", ["rolling", "bridge"])
-def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path, method: str) -> None:
-    scenario = make_scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method=method)
-    with SimulatedChange(scenario, "3.5", wide_certificates=method == "rolling") as simulation:
-        if method == "bridge":
-            simulation.crash_all()
+def test_narrow_resumes_after_a_kill_at_any_command(tmp_path: Path) -> None:
+    scenario = make_scenario(tmp_path, hosts(1), ca_pem(), certificates="narrow", method="bridge")
+    with SimulatedChange(scenario, "3.5") as simulation:
+        simulation.crash_all()
         simulation.run_plan(until="master1 narrow")
         before = certificates_of(simulation, "master1")
         for verb, min_kills in (("apply", 12), ("undo", 8), ("apply", 12)):

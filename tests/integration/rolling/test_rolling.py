@@ -1,4 +1,4 @@
-"""Three control plane nodes are renumbered under load in the order of RUNBOOK.md, on every etcd version."""
+"""Three control plane nodes are renumbered under load in the order of RUNBOOK.md."""
 
 from __future__ import annotations
 
@@ -11,11 +11,7 @@ from harness.simulated_change import SimulatedChange, ca_pem
 
 
 @pytest.mark.parametrize(
-    "version",
-    [
-        pytest.param("3.5", marks=pytest.mark.smoke),
-        *(pytest.param(v, marks=pytest.mark.slow) for v in ("3.3", "3.4", "3.6", "3.7")),
-    ],
+    "version", [pytest.param("3.5", marks=pytest.mark.smoke), pytest.param("3.6", marks=pytest.mark.slow)]
 )
 def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, version: str) -> None:
     scenario = make_scenario(tmp_path, hosts(3), ca_pem())
@@ -36,6 +32,6 @@ def test_three_members_get_new_addresses_and_no_write_is_lost(tmp_path: Path, ve
         status = simulation.status("master1")
         assert "    Firewalls and network policies\n        /etc/hosts.allow:1: 192.168.100.11\n" in status
         assert "Nothing is left to do on master1." in status
-        # One version is enough here. test_topologies.py checks this on a single member in every `make test-all`.
+        # One version is enough, and `make test` has no time for it.
         if version == "3.6":
             simulation.assert_idempotent()

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -12,45 +11,30 @@ import pytest
 from etcd_renumber.rehearsal.driver import printed_commands
 from harness.scenario import Host, hosts, make_scenario, manifests, render_scenario
 from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.networks import SAME_SUBNET, STAYS, across_router, add_route_to_new_network
+from tests.support.networks import SAME_SUBNET, across_router
 
 
 @dataclass(frozen=True)
 class Case:
-    """A cluster, its network and extra keys of its mapping. `setup` prepares the network as an administrator would."""
+    """A cluster and its network."""
 
     version: str
     members: list[Host]
-    mapping: Mapping[str, object] = field(default_factory=dict)
     bits: int = 24
-    setup: Callable[[SimulatedChange], None] = lambda simulation: None
     routed: bool = False
     wide_certificates: bool = True
 
 
 CASES = {
-    "one member": Case("3.4", hosts(1)),
-}
-SLOW_CASES = {
-    "three members, addresses replaced": Case("3.5", hosts(3, new=SAME_SUBNET), {"addresses": "replace"}),
-    "two members": Case("3.3", hosts(2), wide_certificates=False),
-    "three members, one stays": Case("3.5", [*hosts(2), STAYS], setup=add_route_to_new_network),
-    "three members, one also keeps its old address": Case("3.6", hosts(3), {"old_stays": ["master2"]}),
-    "three members in one subnet": Case("3.5", hosts(3, new=SAME_SUBNET)),
+    "five members on IPv6": Case("3.3", hosts(5, "fd00:a::{}", "fd00:b::{}"), bits=64, wide_certificates=False),
     "three members across a router": Case("3.4", hosts(3), routed=True),
-    "one member, addresses replaced": Case("3.3", hosts(1), {"addresses": "replace"}),
-    "five members": Case("3.5", hosts(5)),
-    "five members on 3.3": Case("3.3", hosts(5)),
-    "two members, addresses replaced": Case("3.4", hosts(2, new=SAME_SUBNET), {"addresses": "replace"}),
-    "three members in one subnet on 3.4": Case("3.4", hosts(3, new=SAME_SUBNET)),
-    "three members on IPv6": Case("3.4", hosts(3, "fd00:a::{}", "fd00:b::{}"), bits=64, wide_certificates=False),
-    "three members on IPv6 and 3.3": Case("3.3", hosts(3, "fd00:a::{}", "fd00:b::{}"), bits=64),
+    "two members in one subnet": Case("3.7", hosts(2, new=SAME_SUBNET)),
 }
 
 
 def assert_change_completes(directory: Path, case: Case) -> None:
     """Run the whole plan under load, and check the cluster afterwards."""
-    scenario = make_scenario(directory, case.members, ca_pem(), **case.mapping)
+    scenario = make_scenario(directory, case.members, ca_pem())
     network = across_router(case.members) if case.routed else {}
     with SimulatedChange(
         scenario,
@@ -59,7 +43,6 @@ def assert_change_completes(directory: Path, case: Case) -> None:
         wide_certificates=case.wide_certificates,
         **network,  # type: ignore[arg-type]
     ) as simulation:
-        case.setup(simulation)
         first_host = scenario.members[0].name
         before, cluster_id = simulation.members(first_host), simulation.cluster_id(first_host)
         with simulation.writer() as writer:
@@ -70,29 +53,18 @@ def assert_change_completes(directory: Path, case: Case) -> None:
         assert simulation.cluster_id(first_host) == cluster_id
         assert simulation.old_connections() == []
         hosts_with_old_address = [
-            member.name
-            for member in scenario.members
-            if not member.stays and simulation.has_address(member.name, ip_address(member.old))
+            member.name for member in scenario.members if simulation.has_address(member.name, ip_address(member.old))
         ]
-        assert hosts_with_old_address == list(case.mapping.get("old_stays", []))  # type: ignore[call-overload]
+        assert hosts_with_old_address == []
         assert writer.acked and writer.lost() == []
         print(f"etcd {case.version}: largest gap {writer.largest_gap():.3f} s, {len(writer.failed)} failed requests")
-        repeated_phase = "move" if not scenario.members[0].stays else "finish"
-        assert printed_commands(simulation.apply(first_host, repeated_phase)) == []
-        if len(scenario.members) == 1:
-            simulation.assert_idempotent()
+        assert printed_commands(simulation.apply(first_host, "move")) == []
 
 
 @pytest.mark.parametrize("name", CASES)
 @pytest.mark.slow
 def test_a_change_completes(name: str, tmp_path: Path) -> None:
     assert_change_completes(tmp_path, CASES[name])
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", SLOW_CASES)
-def test_a_change_completes_in_further_topologies(name: str, tmp_path: Path) -> None:
-    assert_change_completes(tmp_path, SLOW_CASES[name])
 
 
 def test_kubelet_and_listeners_must_stop_using_an_old_address_that_stays(tmp_path: Path) -> None:

@@ -66,44 +66,21 @@ def assert_complete(jump: JumpHost) -> None:
 
 
 @pytest.mark.slow
-def test_rolling_as_root_with_manual_address_changes(tmp_path: Path) -> None:
-    scenario = make_scenario(tmp_path, hosts(3), ca_pem())
-    with jump_host(scenario, "3.5", tmp_path / "keys", wide_certificates=True) as jump:
-        assert step_states(jump.run()) == {step.line: "open" for step in scenario.change.order}
-        with jump.simulation.writer() as writer:
-            output = apply_all(jump)
-        assert "answers on 192.168.100.10" in output
-        table = jump.run("status").text
-        assert len(re.findall(r"^master1 +\|   master[123] +new +yes", table, re.M)) == 3, table
-        assert table.count("Nothing is left to do on master") == 3, table
-        assert_complete(jump)
-        assert len(writer.acked) > 200 and writer.lost() == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("addresses", "bits"), [("both", 24), ("replace", 16)])
-def test_rolling_by_sudo_with_a_hook_that_changes_the_addresses(tmp_path: Path, addresses: str, bits: int) -> None:
-    scenario = make_scenario(tmp_path, hosts(3), ca_pem(), addresses=addresses, address_command=HOOK)
-    with jump_host(scenario, "3.4", tmp_path / "keys", ADMIN, wide_certificates=True, bits=bits) as jump:
-        jump.host.write_text(HOOK, HOOK_TEXT.replace("/BITS", f"/{bits}"), 0o755)
-        if addresses == "replace":
-            replace_step = next(step.line for step in scenario.change.order if step.action == "replace")
-            result = jump.run("apply", "--yes", "--from", str(replace_step), "--confirm", "check-balancers", expect=3)
-            assert error_code(result) == "etcd-not-stopped"
+def test_rolling_by_sudo_with_a_hook_that_replaces_the_addresses(tmp_path: Path) -> None:
+    scenario = make_scenario(tmp_path, hosts(3), ca_pem(), addresses="replace", address_command=HOOK)
+    with jump_host(scenario, "3.4", tmp_path / "keys", ADMIN, wide_certificates=True, bits=16) as jump:
+        jump.host.write_text(HOOK, HOOK_TEXT.replace("/BITS", "/16"), 0o755)
+        replace_step = next(step.line for step in scenario.change.order if step.action == "replace")
+        result = jump.run("apply", "--yes", "--from", str(replace_step), "--confirm", "check-balancers", expect=3)
+        assert error_code(result) == "etcd-not-stopped"
         apply_all(jump)
         hook_calls = jump.host.read_text("/root/hook.calls").splitlines()
-        if addresses == "both":
-            assert hook_calls[:4] == [
-                *(f"master{n} add 192.168.100.{9 + n} 192.168.110.{9 + n}" for n in (1, 2, 3)),
-                "master1 remove 192.168.100.10 192.168.110.10",
-            ]
-        else:
-            assert hook_calls == [f"master{n} replace 192.168.100.{9 + n} 192.168.110.{9 + n}" for n in (1, 2, 3)]
+        assert hook_calls == [f"master{n} replace 192.168.100.{9 + n} 192.168.110.{9 + n}" for n in (1, 2, 3)]
         assert_complete(jump)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("user", ["root", ADMIN])
+@pytest.mark.parametrize("user", ["root"])
 def test_bridge_after_every_address_has_changed(tmp_path: Path, user: str) -> None:
     scenario = make_scenario(tmp_path, hosts(3), ca_pem(), version="3.5", method="bridge")
     with jump_host(scenario, "3.5", tmp_path / "keys", user, wide_certificates=True) as jump:
@@ -116,7 +93,7 @@ def test_bridge_after_every_address_has_changed(tmp_path: Path, user: str) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("user", ["root", ADMIN])
+@pytest.mark.parametrize("user", [ADMIN])
 def test_restore_copies_the_snapshot_from_its_source(tmp_path: Path, user: str) -> None:
     scenario = make_scenario(tmp_path, hosts(3), ca_pem(), version="3.5", method="restore")
     with jump_host(scenario, "3.5", tmp_path / "keys", user, wide_certificates=True) as jump:

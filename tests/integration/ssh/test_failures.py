@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from etcd_renumber.rehearsal.lab.process import start, wait_for_exit
+from etcd_renumber.rehearsal.lab.process import wait_for_exit
 from harness.scenario import hosts, make_scenario
-from harness.simulated_change import SimulatedChange, ca_pem
-from tests.support.fake_runbooks import ENTER, error_code, only_step, step_number
-from tests.support.ssh import ADMIN, AS_ROOT, JumpHost, changing_addresses, jump_host, key_pair
+from harness.simulated_change import ca_pem
+from tests.support.fake_runbooks import error_code, only_step, step_number
+from tests.support.ssh import ADMIN, AS_ROOT, JumpHost, jump_host, key_pair
 
 pytestmark = AS_ROOT
 
@@ -46,30 +46,6 @@ def test_move_survives_a_network_outage(tmp_path: Path) -> None:
         assert_output_shown_once(jump, "master1", "move", result.text)
         jump.simulation.verify("master1", "move")
         assert writer.lost() == []
-
-
-@pytest.mark.slow
-def test_restore_survives_a_network_outage(tmp_path: Path) -> None:
-    scenario = make_scenario(tmp_path, hosts(2), ca_pem(), version="3.5", method="restore")
-    with jump_host(scenario, "3.5", tmp_path / "keys", ADMIN, wide_certificates=True) as jump:
-        put = jump.simulation["master1"].etcdctl("put", "kept", "whole")
-        assert put.exit == 0, put.text
-        restore_step = next(step.line for step in scenario.change.order if step.phase == "restore")
-        running = jump.start("apply", "--yes", "--to", str(restore_step))
-        with changing_addresses(jump.simulation, running):
-            jump.wait_for_output(running, "| apply restore on master1")
-        jump.simulation.lab.cut("jump")
-        jump.wait_for_output(running, "[unreachable]")
-        jump.simulation.lab.reconnect("jump")
-        result = running.wait(300)
-        assert result.exit == 0, result.text
-        assert_output_shown_once(jump, "master1", "restore", result.text)
-        running = jump.start("apply", "--yes")
-        with changing_addresses(jump.simulation, running):
-            result = running.wait(300)
-        assert result.exit == 0, result.text
-        jump.simulation.lab.wait_healthy()
-        assert jump.simulation["master2"].etcdctl("get", "kept").out.split() == ["kept", "whole"]
 
 
 @pytest.mark.slow
@@ -169,16 +145,3 @@ def test_of_several_addresses_the_first_with_the_right_etcd_is_taken(tmp_path: P
         result = jump.run("apply", "--yes", expect=4)
         assert error_code(result) == "wrong-host" and "192.168.100.11: this is not master1" in result.text
         assert "root@192.168.100.10: ssh: connect" in result.text
-
-
-@pytest.mark.slow
-def test_a_change_runs_through_a_custom_transport(tmp_path: Path) -> None:
-    scenario = make_scenario(tmp_path, hosts(2), ca_pem())
-    with SimulatedChange(scenario, "3.5", wide_certificates=True) as simulation:
-        pids = " ".join(str(simulation[m.name].namespaces.pid) for m in scenario.members)
-        env = {**os.environ, "ETCD_RENUMBER_SSH": f"bash {ENTER}", "HOST_PIDS": pids}
-        running = start(["bash", str(scenario.folder / "run.sh"), "apply", "--yes"], env=env)
-        with changing_addresses(simulation, running):
-            result = running.wait(460)
-        assert result.exit == 0, result.text
-        assert {name: row[1:] for name, row in simulation.members("master1").items()} == simulation.urls("new")

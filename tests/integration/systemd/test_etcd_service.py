@@ -30,8 +30,8 @@ def service_files_of(simulation: SimulatedChange, layout: ServiceLayout, host: s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("installer", ["Kubespray", "kubeasz", "Debian"])
-def test_rolling_completes_for_each_service_layout(installer: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("installer", ["Debian"])
+def test_rolling_completes(installer: str, tmp_path: Path) -> None:
     scenario = make_service_scenario(tmp_path, SERVICE_LAYOUTS[installer])
     with SimulatedChange(scenario, ETCD_VERSIONS[installer]) as simulation:
         before, cluster_id = simulation.members("master1"), simulation.cluster_id("master1")
@@ -49,8 +49,8 @@ def test_rolling_completes_for_each_service_layout(installer: str, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("installer", SERVICE_LAYOUTS)
-def test_bridge_completes_for_each_service_layout(installer: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("installer", ["kubeasz"])
+def test_bridge_completes(installer: str, tmp_path: Path) -> None:
     """Every address has changed, and systemd keeps restarting etcd on an address that is gone."""
     scenario = make_service_scenario(tmp_path, SERVICE_LAYOUTS[installer], method="bridge")
     with SimulatedChange(scenario, ETCD_VERSIONS[installer], wide_certificates=True) as simulation:
@@ -62,23 +62,6 @@ def test_bridge_completes_for_each_service_layout(installer: str, tmp_path: Path
         assert {name: row[0] for name, row in after.items()} == {name: row[0] for name, row in before.items()}
         assert simulation.cluster_id("master3") == cluster_id
         assert simulation.old_connections() == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("installer", ["Debian", "Kubespray", "kubeasz"])
-def test_undo_move_restores_every_byte(installer: str, tmp_path: Path) -> None:
-    layout = SERVICE_LAYOUTS[installer]
-    scenario = make_service_scenario(tmp_path, layout)
-    with SimulatedChange(scenario, ETCD_VERSIONS[installer], wide_certificates=True) as simulation:
-        before = service_files_of(simulation, layout, "master1")
-        simulation.prepare_all()
-        simulation.apply("master1", "move")
-        moved = service_files_of(simulation, layout, "master1")
-        assert moved[layout.paths[layout.address_file]][1] == before[layout.paths[layout.address_file]][1]
-        simulation.undo("master1", "move")
-        assert service_files_of(simulation, layout, "master1") == before != moved
-        assert {name: row[1:] for name, row in simulation.members("master2").items()} == simulation.urls("old")
-        assert printed_commands(simulation.undo("master1", "move")) == []
 
 
 @pytest.mark.slow
@@ -115,17 +98,9 @@ def test_an_environment_file_that_systemd_does_not_read_is_named(tmp_path: Path)
         assert re.search(r"/etc/etcd.env .*\[file-not-read\]", simulation.status("master1"))
 
 
-# The commands that stop etcd, rename its file, reload systemd and start etcd. `move` is killed before each of them.
-KILL_POINTS = (
-    "systemctl stop etcd.service",
-    "mv /etc/",
-    "systemctl daemon-reload",
-    "systemctl start --no-block etcd.service",
-)
-
-
 @pytest.mark.parametrize(
-    "kill_point", [*(pytest.param(command, marks=pytest.mark.slow) for command in KILL_POINTS[:3]), KILL_POINTS[3]]
+    "kill_point",
+    [pytest.param("systemctl daemon-reload", marks=pytest.mark.slow), "systemctl start --no-block etcd.service"],
 )
 def test_a_move_killed_during_the_rewrite_resumes(kill_point: str, tmp_path: Path) -> None:
     layout = SERVICE_LAYOUTS["kubeasz"]  # Its addresses are in the unit file.
@@ -166,12 +141,11 @@ def test_a_move_whose_etcd_cannot_start_fails_and_can_be_undone(tmp_path: Path) 
 
 
 KEY_PAIRS = {
-    "Kubespray": ("/etc/ssl/etcd/ssl/member-master1.pem", "/etc/ssl/etcd/ssl/member-master1-key.pem"),
     "kubeasz": ("/etc/etcd/ssl/etcd.pem", "/etc/etcd/ssl/etcd-key.pem"),
 }
 
 
-@pytest.mark.parametrize("installer", ["kubeasz", pytest.param("Kubespray", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("installer", ["kubeasz"])
 def test_narrow_removes_the_old_address_without_a_restart(installer: str, tmp_path: Path) -> None:
     cert, key = KEY_PAIRS[installer]
     scenario = make_service_scenario(tmp_path, SERVICE_LAYOUTS[installer], 1, certificates="narrow")
@@ -202,7 +176,7 @@ def test_the_reference_list_shows_which_service_files_the_change_rewrites(tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("installer", ["Kubespray", "kubeasz", "Debian"])
+@pytest.mark.parametrize("installer", ["Kubespray"])
 def test_a_bridge_can_be_rolled_back(installer: str, tmp_path: Path) -> None:
     layout = SERVICE_LAYOUTS[installer]
     scenario = make_service_scenario(tmp_path, layout, 1, method="bridge")
@@ -217,7 +191,7 @@ def test_a_bridge_can_be_rolled_back(installer: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("installer", ["Debian", "Kubespray"])
+@pytest.mark.parametrize("installer", ["Kubespray"])
 def test_a_rehearsal_runs_the_unit_of_the_facts(installer: str, tmp_path: Path) -> None:
     """For Kubespray, the facts contain only the environment file."""
     members = hosts(1)

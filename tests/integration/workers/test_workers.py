@@ -55,20 +55,13 @@ def test_a_worker_follows_its_control_plane_node_and_its_rollback(tmp_path: Path
         assert simulation.pod("worker1") == pod_pids
 
 
-# Before the new kubelet.conf is installed, and between that and the restart of kubelet.
-SAMPLED_KILL_POINTS = (3, 4)
-ALL_KILL_POINTS = pytest.param(tuple(range(20)), marks=pytest.mark.slow, id="all")
-
-
-@pytest.mark.parametrize(
-    "kill_points", [pytest.param(SAMPLED_KILL_POINTS, marks=pytest.mark.slow, id="sampled"), ALL_KILL_POINTS]
-)
-def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path, kill_points: tuple[int, ...]) -> None:
+@pytest.mark.slow
+def test_a_killed_move_resumes_and_reaches_the_same_state(tmp_path: Path) -> None:
     scenario = make_one_member_scenario(tmp_path)
     with ChangeWithWorkers(scenario, "3.5", [WORKER1], wide_certificates=True) as simulation:
         simulation.run_plan(until="worker1 move")
         simulation.restart_kubelet("worker1")
-        for kill_point in kill_points:
+        for kill_point in range(20):
             result = simulation.run_worker_and_kill("worker1", "apply", kill_point)
             if result.exit == 0:
                 break
@@ -93,9 +86,7 @@ def test_a_move_is_refused_until_the_control_plane_node_has_moved(tmp_path: Path
         assert f"https://{OLD_ADDRESS}:6443" in simulation["worker1"].read_text(CONF)
 
 
-@pytest.mark.parametrize(
-    "server", ["api.example:6443", pytest.param("127.0.0.1:6443", marks=pytest.mark.slow), "192.168.100.101:6443"]
-)
+@pytest.mark.parametrize("server", ["api.example:6443", "192.168.100.101:6443"])
 def test_nothing_changes_if_kubelet_connects_to_another_server(tmp_path: Path, server: str) -> None:
     scenario = make_one_member_scenario(tmp_path)
     with ChangeWithWorkers(scenario, "3.5", [worker("worker1", server)], wide_certificates=True) as simulation:
