@@ -59,11 +59,11 @@ prerequisites:
 test-old-programs: $(VENV)/made
 	bash tests/old_programs.sh $(BIN)/pytest --numprocesses $(JOBS) tests/scripts
 
-# Every kill point, and the topologies and variants that make test-all leaves out: some hours on two cores.
+# Every kill point, and the topologies and variants that make test-all leaves out.
 chaos: prerequisites $(VENV)/ansible
 	$(BIN)/pytest --numprocesses $(JOBS) --dist load --maxschedchunk 1 $(SUITE)
 
-# Lab clusters of every topology, one after another, as root. VERSIONS='1.37.2 1.24.3' names a new and an old Kubernetes.
+# Every method and driver on lab clusters, one after another, as root. Some cases need the add-ons of docs/lab.md.
 real: prerequisites $(VENV)/ansible
 	$(BIN)/pytest $(SUITE)
 

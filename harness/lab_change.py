@@ -13,19 +13,16 @@ from pathlib import Path
 from etcd_renumber.rehearsal.change_reader import open_change_folder
 from etcd_renumber.rehearsal.control_plane.kubeadm_driver import KubeadmDriver
 from etcd_renumber.rehearsal.driver import FOLDER_ON_HOST
-from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, worker
 from etcd_renumber.rehearsal.kubeadm.workstation import ADDRESS_COMMAND
 from etcd_renumber.rehearsal.lab.process import CommandResult
 from harness.command_audit import check_runbook_result
-from harness.kills import kill_at_every_command
 from harness.plan_steps import steps_between
 from harness.scenario import Host, render_scenario
 from harness.versions import CURRENT_VERSION
 
-STOP, START = "systemctl stop kubelet", "systemctl start kubelet"
+START = "systemctl start kubelet"
 # The cluster of `make cluster`, for a change in which only the control plane moves.
 COMPLETE = ClusterSpec(CURRENT_VERSION, endpoint="vip", workers=(worker(1), worker(2)))
 
@@ -137,9 +134,6 @@ class LabChange(KubeadmDriver):
     def undo(self, host: str, phase: str, expect: int = 0) -> CommandResult:
         return self.run_checked(host, "undo", phase, expect=expect)
 
-    def status(self, host: str) -> str:
-        return self.run_checked(host, "status").text
-
     def run_plan(self, until: str = "", start: str = "") -> None:
         """Run the steps of the plan, including the operator's, from `start` to just before `until`.
 
@@ -171,28 +165,3 @@ class LabChange(KubeadmDriver):
         result = self.start_killed(host, *arguments, after=after, before=before).wait(300)
         assert result.exit in (0, 137), result.text
         return result
-
-    def kill_at_every_command(self, host: str, verb: str, phase: str) -> int:
-        """Repeat a step and kill it one command later each time. Return the number of kills."""
-        kills, result = kill_at_every_command(
-            self, host, *(self.prepare_apply(phase, host) if verb == "apply" else (verb, phase))
-        )
-        if verb == "apply":
-            self.after_phase(host, phase, result)
-        return kills
-
-
-@contextmanager
-def under_load(cluster: LabCluster, tmp: Path, until: str) -> Iterator[tuple[LabChange, ApiLoad]]:
-    """Run all steps before this one, and keep the cluster under load during the block.
-
-    No write may be lost. The cluster must then pass the acceptance check, in the middle of its change.
-    """
-    lab_change = LabChange(cluster, tmp)
-    with ApiLoad(cluster) as load:
-        lab_change.run_plan(until=until)
-        yield lab_change, load
-        load.wait_for(100)
-    print(load.summary())
-    assert load.lost() == []
-    accept(cluster)

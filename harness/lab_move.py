@@ -40,10 +40,6 @@ BOOT_FILES = (
 )
 
 
-def without_moves(nodes: tuple[NodeSpec, ...]) -> tuple[NodeSpec, ...]:
-    return tuple(replace(node, new=node.old) for node in nodes)
-
-
 @dataclass
 class Move:
     """A rendered change folder, and the cluster for which it is."""
@@ -96,26 +92,6 @@ def collect(
         path.write_text(yaml.safe_dump(mapping))
     print(on_workstation(cluster, directory, "etcd-renumber", "render", "prod"))
     return Move(cluster, directory / "out/prod")
-
-
-def addresses_of(spec: ClusterSpec) -> Callable[[dict[str, Any]], None]:
-    """Return an edit that gives the mapping the new addresses of this lab cluster."""
-    nodes = {node.name: node for node in spec.machines}
-
-    def edit(mapping: dict[str, Any]) -> None:
-        for entry in (*mapping["members"], *mapping["workers"]):
-            node = nodes[entry["name"]]
-            entry["ssh"] = [f"admin@{address}" for address in dict.fromkeys((node.old, node.new))]
-            del entry["new"]
-            entry |= {"stays": True} if node.new == node.old else {"new": str(node.new)}
-        if spec.new_vip:
-            mapping["api_address"]["new"] = spec.new_vip
-        else:
-            mapping.pop("api_address", None)
-        if not any(str(nodes[entry["name"]].new).startswith("192.168.110.") for entry in mapping["workers"]):
-            del mapping["networks"]
-
-    return edit
 
 
 @contextmanager

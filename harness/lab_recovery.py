@@ -2,36 +2,19 @@
 
 from __future__ import annotations
 
-import shutil
-import sys
-import sysconfig
 from collections.abc import Iterable
 from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
 
 from etcd_renumber.rehearsal.kubeadm import acceptance
-from etcd_renumber.rehearsal.kubeadm.cluster import ADMIN_CONF, LabCluster
+from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.machine import Machine
 from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
 from etcd_renumber.rehearsal.lab.process import CommandResult, RunningCommand
 from harness.lab_change import on_workstation
 from harness.lab_move import assert_cluster_is_on
-from harness.paths import ROOT
-
-# These are for development. The tool imports none of them.
-NOT_INSTALLED = (
-    "mypy*",
-    "*mypyc*",
-    "pip*",
-    "ruff*",
-    "*pytest*",
-    "hypothesis*",
-    "tree_sitter*",
-    "__editable__*",
-    "*.pth",
-)
 
 
 def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
@@ -41,6 +24,14 @@ def running_nodes(cluster: LabCluster) -> tuple[NodeSpec, ...]:
 def boot_in_new_subnet(cluster: LabCluster, keep_name_server: bool = False) -> None:
     cluster.retire_subnet(cluster.spec.subnets[0])
     boot_with_addresses(cluster, keep_name_server=keep_name_server)
+
+
+def boot_in_first_subnet(cluster: LabCluster) -> None:
+    """Boot a moved cluster in the subnet that it has left, with addresses that it has never had."""
+    cluster.gateway.add_address(cluster.spec.gateways[0])
+    cluster.retire_subnet(cluster.spec.subnets[1])
+    plan_next_addresses(cluster, **{node.name: str(node.old + 10) for node in running_nodes(cluster)})
+    boot_with_addresses(cluster)
 
 
 def plan_next_addresses(cluster: LabCluster, **addresses: str) -> None:
@@ -94,22 +85,6 @@ def assert_recovered(cluster: LabCluster) -> None:
         )
         assert not any(mark in state for mark in ("etcd_renumber", "proto 147", "proto 148")), node.name
     acceptance.accept(cluster)
-
-
-def install_tool(machine: Machine) -> None:
-    """Put this checkout on a node as the command `etcd-renumber`, and give its user admin a kubeconfig."""
-    version = machine.run_or_fail(["python3", "-c", "import sys; print(*sys.version_info[:2])"]).split()
-    assert tuple(map(int, version)) == sys.version_info[:2], "the compiled packages need the Python of the node's image"
-    home = machine.path("/opt/tool")
-    shutil.copytree(sysconfig.get_path("purelib"), home / "packages", ignore=shutil.ignore_patterns(*NOT_INSTALLED))
-    for name in ("generator", "templates"):
-        shutil.copytree(ROOT / name, home / name)
-    launcher = '#!/bin/sh\nPYTHONPATH=/opt/tool/generator:/opt/tool/packages exec python3 -m etcd_renumber "$@"\n'
-    machine.write_text("/usr/local/bin/etcd-renumber", launcher, 0o755)
-    machine.run_or_fail(
-        ["bash", "-c", f"install -D -o admin -m 0600 {ADMIN_CONF} ~admin/.kube/config; chown -R admin ~admin"]
-    )
-    machine.run_or_fail(["chmod", "-R", "a+rX", "/opt/tool"])
 
 
 def as_admin(machine: Machine, command: str) -> CommandResult:

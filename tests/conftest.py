@@ -19,7 +19,6 @@ from harness.scenario import Scenario, hosts, make_scenario
 pytest_plugins = [
     "tests.support.fleet",
     "tests.support.kubeadm_objects",
-    "tests.support.lab_cluster",
     "tests.support.fake_evidence",
     "tests.support.fake_runbooks",
     "tests.support.suite_plugin",

@@ -18,7 +18,6 @@ from harness.lab_applications import ALLOW_MANUAL, MANUAL_IDS, follow_procedures
 from harness.lab_move import (
     NEW_SUBNET,
     SINGLE_WITH_APPLICATIONS,
-    WHOLE_WITH_APPLICATIONS,
     accept_without_old_subnet,
     assert_cluster_is_on,
     collect,
@@ -27,14 +26,8 @@ from harness.lab_move import (
 from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_new_subnet, change_folders, recover
 from tests.support.lab_cluster import lab_cluster
 
-# Five nodes with applications take too long for CI on two cores.
-ON_BOTH_TOPOLOGIES = pytest.mark.parametrize(
-    "spec",
-    [
-        pytest.param(SINGLE_WITH_APPLICATIONS, id="single", marks=pytest.mark.smoke),
-        pytest.param(WHOLE_WITH_APPLICATIONS, id="vip"),
-    ],
-)
+# Five nodes with applications take too long for CI on two cores. test_cutover.py has them.
+IN_CI = pytest.mark.parametrize("spec", [pytest.param(SINGLE_WITH_APPLICATIONS, id="single", marks=pytest.mark.smoke)])
 # A LoadBalancer Service has no address for a moment. Single lookups are lost if kube-proxy is short of processor time
 # while CoreDNS is replaced; see docs/reference/name-servers.md. Every other path must lose nothing.
 ALLOWED_LOSS = {"loadbalancer": 0.01, "dns": 0.001, "upstream-dns": 0.001}
@@ -59,7 +52,7 @@ def forward_dns_to_gateway(cluster: LabCluster) -> None:
     cluster.kubectl_or_fail("patch", "configmap", "coredns", "--namespace=kube-system", "--patch", json.dumps(patch))
 
 
-@ON_BOTH_TOPOLOGIES
+@IN_CI
 def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_applications_survive(
     spec: ClusterSpec, tmp_path: Path
 ) -> None:
@@ -82,7 +75,7 @@ def test_the_move_stops_only_for_the_volume_and_the_variable_and_the_application
         accept_without_old_subnet(cluster)
 
 
-@ON_BOTH_TOPOLOGIES
+@IN_CI
 def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fixed(
     spec: ClusterSpec, tmp_path: Path
 ) -> None:
@@ -100,21 +93,6 @@ def test_a_recovery_from_one_host_fails_until_the_volume_and_the_variable_are_fi
         recover(cluster, tmp_path, first_member)
         assert_reports_pass(cluster, tmp_path)
         assert_recovered(cluster)
-
-
-def test_a_recovery_needs_consent_and_finds_references_without_a_record_of_the_repair(tmp_path: Path) -> None:
-    """Without its folders, a recovered cluster is like one that somebody has repaired by hand."""
-    with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
-        boot_in_new_subnet(cluster)
-        assert "policy.lab.test" in recover(cluster, tmp_path, cluster.spec.nodes, expect=1).text
-        assert cluster.get("validatingwebhookconfiguration", "lab-policy")["metadata"]["generation"] == 1
-        recover(cluster, tmp_path, cluster.spec.nodes, *CONSENT, expect=1)
-        recover(cluster, tmp_path, cluster.spec.nodes, *ALLOW_MANUAL)
-
-        for node in cluster.kubernetes_nodes():
-            cluster[node.name].run_or_fail(["rm", "-r", "/var/lib/etcd-renumber"])
-        (tmp_path / "elsewhere").mkdir()
-        assert ids_in(recover(cluster, tmp_path / "elsewhere", cluster.spec.nodes, expect=1).text) == MANUAL_IDS
 
 
 def test_a_rollback_after_a_kill_in_a_rewrite_restores_every_object(tmp_path: Path) -> None:
@@ -139,7 +117,8 @@ def test_a_rollback_after_a_kill_in_a_rewrite_restores_every_object(tmp_path: Pa
         acceptance.accept(cluster)
 
 
-def test_a_workload_with_an_address_in_a_secret_fails_the_verdict(tmp_path: Path) -> None:
+def test_a_workload_with_an_address_in_a_secret_fails_the_verdict_and_the_acceptance_check(tmp_path: Path) -> None:
+    """Both must detect a broken application. Otherwise a move that passes them would prove nothing."""
     with lab_cluster(SINGLE_WITH_APPLICATIONS) as cluster:
         workloads.add_hidden_reference(cluster)
         move = collect(cluster, tmp_path)
@@ -150,3 +129,6 @@ def test_a_workload_with_an_address_in_a_secret_fails_the_verdict(tmp_path: Path
         result = move.run_sh("apply", expect=5)
 
         assert set(re.findall(r"\(ID (\S+)\)", result.err)) == {"deployment:apps/billing"}
+        with pytest.raises(acceptance.NotAccepted, match="apps/billing") as failure:
+            acceptance.accept(cluster, seconds=60)
+        assert failure.value.check == "workloads"

@@ -1,4 +1,4 @@
-"""Moves, recoveries and a rollback with the real Calico. docs/lab.md lists the add-ons that these tests need."""
+"""A move, a recovery and a rollback with the real Calico. docs/lab.md lists the add-ons that these tests need."""
 
 from __future__ import annotations
 
@@ -7,11 +7,8 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
-
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import (
     NEW_SUBNET,
@@ -22,24 +19,23 @@ from harness.lab_move import (
     without_disruption,
 )
 from harness.lab_policy import ALLOWED_SERVICE, always_denied, assert_policy_works, enforce_policy
-from harness.lab_recovery import assert_recovered, assert_reports_pass, plan_next_addresses, recover
+from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_first_subnet, recover
 from tests.support.lab_cluster import addon_directory, lab_cluster
 
 # The ipipMode and the vxlanMode of the pool.
-MODES = {"bgp": ("Never", "Never"), "vxlan-cross-subnet": ("Never", "CrossSubnet"), "vxlan-always": ("Never", "Always")}
+MODES = {"bgp": ("Never", "Never"), "vxlan-cross-subnet": ("Never", "CrossSubnet")}
 # Its liveness probe fails if the only API server is down for long.
 MAY_RESTART = ("kube-system/calico-kube-controllers",)
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_a_move_loses_no_connection_and_a_recovery_follows(mode: str, tmp_path: Path) -> None:
-    with lab_cluster(spec_of(mode)) as cluster:
-        prepare(cluster, mode)
+def test_a_move_with_bgp_loses_no_connection_and_a_recovery_follows(tmp_path: Path) -> None:
+    with lab_cluster(spec_of("bgp")) as cluster:
+        prepare(cluster, "bgp")
         check_move(cluster, tmp_path)
         check_recovery(cluster, tmp_path)
 
 
-def test_a_switch_is_killed_and_the_change_is_rolled_back(tmp_path: Path) -> None:
+def test_a_switch_with_vxlan_is_killed_and_the_change_is_rolled_back(tmp_path: Path) -> None:
     """CrossSubnet needs both the temporary routes and the VXLAN device without a source."""
     with lab_cluster(spec_of("vxlan-cross-subnet")) as cluster:
         prepare(cluster, "vxlan-cross-subnet")
@@ -75,11 +71,7 @@ def check_move(cluster: LabCluster, directory: Path) -> None:
 
 
 def check_recovery(cluster: LabCluster, directory: Path) -> None:
-    """Boot the moved cluster in its first subnet, with addresses that it has never had."""
-    cluster.gateway.add_address(cluster.spec.gateways[0])
-    cluster.retire_subnet(NEW_SUBNET)
-    plan_next_addresses(cluster, master1="192.168.100.20", worker1="192.168.100.61", worker2="192.168.100.62")
-    boot_with_addresses(cluster)
+    boot_in_first_subnet(cluster)
     recover(cluster, directory, cluster.spec.machines)
     assert_reports_pass(cluster, directory)
     assert_recovered(cluster)

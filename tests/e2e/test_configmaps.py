@@ -6,7 +6,10 @@ import json
 import socket
 from pathlib import Path
 
+import pytest
+
 from harness.api_server import ApiServer
+from harness.versions import CURRENT_VERSION
 from tests.support.kubeadm_objects import (
     AFTER,
     BEFORE,
@@ -21,6 +24,8 @@ from tests.support.kubeadm_objects import (
     moved,
     texts,
 )
+
+pytestmark = pytest.mark.parametrize("server", [CURRENT_VERSION], indirect=True)
 
 DONE, NO_COMMANDS = "apply cluster on master1: done", "done, 0 commands run"
 # kubeadm's configuration after someone else has edited it.

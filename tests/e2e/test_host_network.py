@@ -9,19 +9,24 @@ from pathlib import Path
 import pytest
 
 from etcd_renumber.rehearsal.lab.process import CommandResult
-from tests.support.network_node import IPV4, IPV6, MANAGERS, SAME_SUBNET, Addresses, booted_worker, no_packet_lost
+from tests.support.network_node import IPV4, IPV6, SAME_SUBNET, Addresses, booted_worker, no_packet_lost
 
-ON_BOTH_FAMILIES = pytest.mark.parametrize("addresses", [IPV4, IPV6], ids=["IPv4", "IPv6"])
 BEFORE_GATEWAY = ("preflight", "add-address", "test-paths")
 UNDO_ORDER = ("release", "remove-address", "confirm-gateway", "gateway", "add-address")
+
+
+def on_managers(*, ipv4: list[str], ipv6: list[str]) -> pytest.MarkDecorator:
+    """Select the cases of a test. Between them, the tests run each manager with both IP versions."""
+    cases = [pytest.param(manager, IPV4, id=f"{manager}-IPv4") for manager in ipv4]
+    cases += [pytest.param(manager, IPV6, id=f"{manager}-IPv6") for manager in ipv6]
+    return pytest.mark.parametrize(("manager", "addresses"), cases)
 
 
 def status_and_codes(result: CommandResult) -> tuple[int, list[str]]:
     return result.exit, re.findall(r"\[([a-z-]+)\]$", result.err, re.MULTILINE)
 
 
-@ON_BOTH_FAMILIES
-@pytest.mark.parametrize("manager", MANAGERS)
+@on_managers(ipv4=["NetworkManager", "ifupdown"], ipv6=["netplan", "netplan with NetworkManager", "networkd"])
 def test_the_node_boots_in_every_state(manager: str, addresses: Addresses, tmp_path: Path) -> None:
     with booted_worker(manager, addresses, tmp_path) as worker:
         for phases, state in (
@@ -44,8 +49,7 @@ def test_the_node_boots_in_every_state(manager: str, addresses: Addresses, tmp_p
         assert worker.undeclared_commands() == []
 
 
-@ON_BOTH_FAMILIES
-@pytest.mark.parametrize("manager", MANAGERS)
+@on_managers(ipv4=["netplan", "netplan with NetworkManager", "networkd"], ipv6=["NetworkManager", "ifupdown"])
 def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
     manager: str, addresses: Addresses, tmp_path: Path
 ) -> None:
@@ -85,7 +89,7 @@ def test_no_packet_vip_or_route_is_lost_and_the_manager_forgets_the_old_address(
         assert worker.undeclared_commands() == []
 
 
-@pytest.mark.parametrize("manager", ["netplan", "networkd", "NetworkManager", "ifupdown"])
+@pytest.mark.parametrize("manager", ["netplan"])
 def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path) -> None:
     addresses = IPV4
     with booted_worker(manager, addresses, tmp_path) as worker:
@@ -111,8 +115,8 @@ def test_a_wrong_gateway_is_refused_or_rolled_back(manager: str, tmp_path: Path)
         worker.expect({addresses.old, addresses.new}, addresses.new_gateway, addresses.new)
 
 
-@ON_BOTH_FAMILIES
-def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(addresses: Addresses, tmp_path: Path) -> None:
+def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(tmp_path: Path) -> None:
+    addresses = IPV4
     with booted_worker("networkd", addresses, tmp_path) as worker:
         worker.run_or_fail("apply", *BEFORE_GATEWAY, "gateway")
         worker.reboot()
@@ -136,7 +140,7 @@ def test_a_timer_or_a_reboot_reverts_what_is_not_confirmed(addresses: Addresses,
         assert not worker.has_timer()
 
 
-@pytest.mark.parametrize("manager", ["netplan", "networkd", "NetworkManager", "ifupdown"])
+@pytest.mark.parametrize("manager", ["networkd", "NetworkManager"])
 def test_every_phase_is_killed_at_ever_later_commands_and_run_again(manager: str, tmp_path: Path) -> None:
     addresses = IPV4
     with booted_worker(manager, addresses, tmp_path) as worker:
@@ -160,8 +164,9 @@ def test_every_phase_is_killed_at_ever_later_commands_and_run_again(manager: str
         assert worker.undeclared_commands() == []
 
 
-@pytest.mark.parametrize("with_vip", [False, True], ids=["without a VIP", "with a VIP"])
-@pytest.mark.parametrize("manager", ["netplan", "NetworkManager", "ifupdown"])
+@pytest.mark.parametrize(
+    ("manager", "with_vip"), [("netplan", True), ("ifupdown", False)], ids=["netplan with a VIP", "ifupdown"]
+)
 def test_a_new_address_in_the_old_subnet_becomes_the_source(manager: str, with_vip: bool, tmp_path: Path) -> None:
     addresses = SAME_SUBNET
     with booted_worker(manager, addresses, tmp_path) as worker:

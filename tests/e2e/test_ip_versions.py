@@ -1,4 +1,4 @@
-"""A move and a recovery of a dual-stack cluster whose IPv4 addresses change, and of an IPv6 cluster."""
+"""A move of a dual-stack cluster whose IPv4 addresses change, and a recovery of an IPv6 cluster."""
 
 from __future__ import annotations
 
@@ -26,9 +26,8 @@ IPV6 = replace(
     services=dual_stack.SERVICES,
 )
 
-pytestmark = pytest.mark.parametrize("spec", [DUAL_STACK, IPV6], ids=["dual-stack", "IPv6"])
 
-
+@pytest.mark.parametrize("spec", [DUAL_STACK], ids=["dual-stack"])
 def test_the_cluster_moves_unnoticed(spec: ClusterSpec, tmp_path: Path) -> None:
     destination = (f"--to={spec.subnets[1]}", f"--gateway={strip_prefix(spec.gateways[1])}")
     with lab_cluster(spec) as cluster:
@@ -40,6 +39,7 @@ def test_the_cluster_moves_unnoticed(spec: ClusterSpec, tmp_path: Path) -> None:
         accept_without_old_subnet(cluster)
 
 
+@pytest.mark.parametrize("spec", [IPV6], ids=["IPv6"])
 def test_the_cluster_is_recovered(spec: ClusterSpec, tmp_path: Path) -> None:
     with lab_cluster(spec) as cluster:
         boot_in_new_subnet(cluster)

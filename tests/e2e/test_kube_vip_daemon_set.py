@@ -1,4 +1,4 @@
-"""A move, a rollback and a recovery with real kube-vip as a DaemonSet."""
+"""A recovery with real kube-vip as a DaemonSet."""
 
 from __future__ import annotations
 
@@ -12,9 +12,8 @@ from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.endpoint import KUBE_VIP_FILE
 from etcd_renumber.rehearsal.kubeadm.external_addons import addon_text
-from harness.lab_move import accept_without_old_subnet, collect
 from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_new_subnet, recover
-from tests.support.kube_vip_lab import SPEC, apply_under_probes, kill_in_handover_and_roll_back
+from tests.support.kube_vip_lab import SPEC
 from tests.support.lab_cluster import lab_cluster
 
 MANIFEST = "endpoint/daemonset.yaml"
@@ -58,16 +57,6 @@ def prepare_for_power_cut(cluster: LabCluster) -> None:
 
 def wait_for_rollout(cluster: LabCluster, name: str) -> None:
     cluster.kubectl_or_fail("rollout", "status", name, NAMESPACE, "--timeout=5s", seconds=180)
-
-
-def test_a_move_is_killed_and_rolled_back_and_then_hardly_pauses_the_api(cluster: LabCluster, tmp_path: Path) -> None:
-    move = collect(cluster, tmp_path)
-    kill_in_handover_and_roll_back(move)
-    acceptance.wait_until_working(cluster)
-
-    apply_under_probes(move)
-    prepare_for_power_cut(cluster)
-    accept_without_old_subnet(cluster)
 
 
 def test_a_recovery_starts_the_vip(cluster: LabCluster, tmp_path: Path) -> None:

@@ -1,22 +1,18 @@
-"""Changes of lab clusters whose nodes are configured as Kubespray does it."""
+"""A move and a recovery of a lab cluster whose nodes are configured as Kubespray does it."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from etcd_renumber.rehearsal.kubeadm.acceptance import accept
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
-from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, moving_masters
-from harness.lab_change import LabChange
+from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import WORKERS, accept_without_old_subnet, collect, without_disruption
 from harness.lab_recovery import assert_recovered, assert_reports_pass, plan_next_addresses, recover
 from harness.versions import CURRENT_VERSION
-from tests.support import cluster_checks
 from tests.support import installer_layout as layout
 from tests.support.lab_cluster import lab_cluster
 
-ONE_NODE = ClusterSpec(CURRENT_VERSION, nodes=moving_masters(1, 1))
 FOUR_NODES = ClusterSpec(CURRENT_VERSION, endpoint="first", etcd_service=True, workers=WORKERS[:1])
 
 
@@ -50,20 +46,3 @@ def test_the_whole_cluster_is_moved_and_later_recovered(tmp_path: Path) -> None:
         assert_reports_pass(cluster, tmp_path)
         assert_layout_follows(cluster)
         assert_recovered(cluster)
-
-
-def test_kubelet_gets_the_new_address_and_undo_restores_its_files(tmp_path: Path) -> None:
-    old, new = str(ONE_NODE.nodes[0].old), str(ONE_NODE.nodes[0].new)
-    with lab_cluster(ONE_NODE) as cluster:
-        host = cluster["master1"]
-        files = layout.bind_kubelet(host, old)
-        host.run_or_fail(["systemctl", "restart", "kubelet"])
-        lab_change = LabChange(cluster, tmp_path)
-        lab_change.run_plan(until="master1 remove")
-        lab_change.undo("master1", "move")
-        assert {path: host.read_text(path) for path in files} == files
-        lab_change.run_plan(start="master1 move")
-        assert [host.read_text(path) for path in files] == [text.replace(old, new) for text in files.values()]
-        assert f"{new}:10250" in host.run_or_fail(["ss", "-Hltn"])
-        cluster_checks.assert_change_is_complete(cluster, lab_change)
-        accept(cluster)

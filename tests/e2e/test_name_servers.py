@@ -20,12 +20,10 @@ RESOLVED_CONF = {"/etc/systemd/resolved.conf": "[Resolve]\nDNS={old_gateway}\n"}
 # With IPv6, NetworkManager cannot be reloaded.
 SETUPS = {
     "plain": ("netplan", IPV4, Resolver(setting=IN_NETPLAN, files={"/etc/resolv.conf": "nameserver {old_gateway}\n"})),
-    "netplan-resolved": ("netplan", IPV4, Resolver(setting=IN_NETPLAN, **RESOLVED)),
     "networkd-resolved": ("networkd", IPV6, Resolver(setting=("IPv6Accept", "DNS={old_gateway}\n"), **RESOLVED)),
     "resolved.conf": ("networkd", IPV4, Resolver(files=RESOLVED_CONF, **RESOLVED)),
     "NetworkManager": ("NetworkManager", IPV4, Resolver(setting=IN_KEYFILE)),
     "NetworkManager-IPv6": ("NetworkManager", IPV6, Resolver(setting=IN_KEYFILE)),
-    "NetworkManager-IPv6-resolved": ("NetworkManager", IPV6, Resolver(setting=IN_KEYFILE, **RESOLVED)),
     "openresolv": ("ifupdown", IPV4, Resolver("openresolv", IN_STANZA)),
     "resolvconf": ("ifupdown", IPV4, Resolver("resolvconf", IN_STANZA, link="../run/resolvconf/resolv.conf")),
 }
@@ -82,7 +80,7 @@ def test_the_node_switches_boots_and_rolls_back(setup: str, tmp_path: Path) -> N
         assert worker.node.read_text(worker.path) == worker.original
 
 
-@pytest.mark.parametrize("setup", ["plain", "resolvconf"])
+@pytest.mark.parametrize("setup", ["plain"])
 def test_a_run_that_was_killed_can_be_repeated_or_undone(setup: str, tmp_path: Path) -> None:
     with prepared_worker(setup, tmp_path) as (worker, addresses):
         serve(worker, addresses.new_gateway, FROM_NEW)

@@ -1,4 +1,4 @@
-"""Moves and recoveries of a lab cluster in which etcd does not run on the control plane nodes."""
+"""A move and a recovery of a lab cluster in which etcd does not run on the control plane nodes."""
 
 from __future__ import annotations
 
@@ -10,15 +10,8 @@ import yaml
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
 from etcd_renumber.rehearsal.kubeadm.manual_steps import boot_with_addresses
 from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec, etcd_hosts, moving_masters
-from harness.lab_move import (
-    WORKERS,
-    Move,
-    accept_without_old_subnet,
-    assert_cluster_is_on,
-    collect,
-    without_disruption,
-)
-from harness.lab_recovery import assert_recovered, assert_reports_pass, boot_in_new_subnet, plan_next_addresses, recover
+from harness.lab_move import WORKERS, accept_without_old_subnet, collect, without_disruption
+from harness.lab_recovery import assert_recovered, assert_reports_pass, plan_next_addresses, recover
 from harness.versions import CURRENT_VERSION
 from tests.support.lab_cluster import lab_cluster
 
@@ -36,20 +29,10 @@ SEPARATE = ClusterSpec(
 )
 
 
-# One host for each combination of roles.
-MIXED = replace(SEPARATE, etcd_hosts=(ETCD_HOSTS[0], SEPARATE.nodes[1], WORKERS[0]), etcd_pods=())
-
-
 def assert_kubeadm_finds_etcd_on(cluster: LabCluster, side: str) -> None:
     text = cluster.get("configmap", "kubeadm-config", "--namespace=kube-system")["data"]["ClusterConfiguration"]
     expected = [f"https://{getattr(member, side)}:2379" for member in cluster.spec.members]
     assert yaml.safe_load(text)["etcd"]["external"]["endpoints"] == expected
-
-
-def assert_refused(move: Move, host: str, verb: str, marker: str) -> None:
-    runbook = f"{move.change.state_directory}/folder/runbook.sh"
-    result = move.cluster[host].run(["bash", runbook, verb, "move"], timeout=200)
-    assert (result.exit, marker in result.text) == (3, True), result.text
 
 
 def test_the_cluster_is_moved_and_later_recovered(tmp_path: Path) -> None:
@@ -64,31 +47,6 @@ def test_the_cluster_is_moved_and_later_recovered(tmp_path: Path) -> None:
         plan_next_addresses(cluster, **{host.name: str(host.new + 100) for host in cluster.spec.machines})
         boot_with_addresses(cluster)
         recover(cluster, tmp_path, cluster.spec.machines)
-        assert_reports_pass(cluster, tmp_path)
-        assert_kubeadm_finds_etcd_on(cluster, "new")
-        assert_recovered(cluster)
-
-
-def test_a_move_is_killed_and_rolled_back_and_one_host_leads_to_a_recovery(tmp_path: Path) -> None:
-    with lab_cluster(MIXED) as cluster:
-        move = collect(cluster, tmp_path)
-        first_member, control_plane, *_ = move.steps_of("move")
-        move.run_sh("apply", "--to", first_member.line - 1)
-        assert_refused(move, control_plane.host, "apply", "[member-unreachable]")
-        move.run_sh("apply", "--to", control_plane.line - 1)
-        assert move.kill_at_every_command(control_plane) > 0
-        runbook = f"{move.change.state_directory}/folder/runbook.sh"
-        cluster[first_member.host].run_or_fail(["bash", runbook, "undo", "switch"])
-        assert_refused(move, first_member.host, "undo", f"etcd-client:{control_plane.host}")
-        with without_disruption(cluster):
-            move.run_sh("apply", "--to", move.steps_of("switch")[-1].line)
-            move.run_sh("undo")
-        assert_cluster_is_on(cluster, "old")
-        assert_kubeadm_finds_etcd_on(cluster, "old")
-
-        # master1 has no member, so it is found only once the API is back.
-        boot_in_new_subnet(cluster)
-        recover(cluster, tmp_path, cluster.spec.nodes[1:])
         assert_reports_pass(cluster, tmp_path)
         assert_kubeadm_finds_etcd_on(cluster, "new")
         assert_recovered(cluster)

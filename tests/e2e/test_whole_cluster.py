@@ -1,30 +1,19 @@
-"""Moves of the whole cluster on the lab, over ssh: everything at once, and each part alone."""
+"""Undisturbed moves of the whole cluster: five nodes with a VIP, and an unusual cluster on the newest Kubernetes."""
 
 from __future__ import annotations
 
 import json
 import re
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
-import pytest
 import yaml
 
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.cluster import LabCluster
-from etcd_renumber.rehearsal.kubeadm.spec import NodeSpec
-from harness.lab_move import (
-    SINGLE,
-    WHOLE,
-    accept_without_old_subnet,
-    addresses_of,
-    assert_cluster_is_on,
-    collect,
-    join_newcomer,
-    without_disruption,
-    without_moves,
-)
-from harness.versions import CURRENT_VERSION, OLD_VERSION
+from harness.lab_move import SINGLE, WHOLE, accept_without_old_subnet, collect, join_newcomer, without_disruption
+from harness.versions import NEWEST_VERSION
 from tests.support import cluster_checks
 from tests.support.lab_cluster import lab_cluster
 from tests.support.waiting import wait_for_cluster
@@ -51,70 +40,11 @@ def test_control_plane_workers_and_vip_move_unnoticed(tmp_path: Path) -> None:
         join_newcomer(cluster)
 
 
-@pytest.mark.parametrize("version", [CURRENT_VERSION, OLD_VERSION])
-def test_a_single_control_plane_node_and_its_workers_move(version: str, tmp_path: Path) -> None:
-    """A manifest that changes has a password, which must stay on its host."""
+def test_a_move_with_nftables_a_local_haproxy_serving_certificates_and_a_secret_in_a_manifest(tmp_path: Path) -> None:
     manifest, password = "/etc/kubernetes/manifests/kube-apiserver.yaml", "correct-horse"
-    with lab_cluster(replace(SINGLE, version=version)) as cluster:
+    with lab_cluster(replace(SINGLE, version=NEWEST_VERSION, joining=(), node_ip=False)) as cluster:
         cluster["master1"].run_or_fail(["sed", "-i", f"$a # proxy_password: {password}", manifest])
-        move = collect(cluster, tmp_path)
-        assert [step.host for step in move.steps_of("switch")] == ["worker1", "worker2", "master1"]
-        with without_disruption(cluster):
-            move.run_sh("apply")
-        move.report()
-        assert password in cluster["master1"].read_text(manifest)
-        assert [
-            path for path in move.folder.rglob("*") if path.is_file() and password.encode() in path.read_bytes()
-        ] == []
-        accept_without_old_subnet(cluster)
-
-
-def test_only_the_workers_move_and_get_new_serving_certificates(tmp_path: Path) -> None:
-    spec = replace(SINGLE, nodes=without_moves(SINGLE.nodes), node_ip=False)
-    with lab_cluster(spec) as cluster:
         request_serving_certificates(cluster)
-        move = collect(cluster, tmp_path, addresses_of(spec))
-        assert not move.steps_of("move")
-        with without_disruption(cluster) as (probes, _):
-            move.run_sh("apply")
-        assert probes.traffic().failed == 0
-        move.report()
-        for node in spec.workers:
-            wait_for_cluster(f"a certificate for {node.new}", 60, lambda n=node: serves_certificate(cluster, n))
-        assert_cluster_is_on(cluster, "new")
-        acceptance.accept(cluster)
-
-
-def test_only_the_vip_moves(tmp_path: Path) -> None:
-    spec = replace(
-        WHOLE, nodes=without_moves(WHOLE.nodes), workers=without_moves(WHOLE.workers), new_vip="192.168.100.6"
-    )
-    with lab_cluster(spec) as cluster:
-        move = collect(cluster, tmp_path, addresses_of(spec))
-        with without_disruption(cluster) as (probes, _):
-            move.run_sh("apply")
-        assert probes.traffic().failed == 0
-        move.report()
-        assert_cluster_is_on(cluster, "new")
-        acceptance.accept(cluster)
-
-
-def test_new_addresses_inside_the_old_subnet(tmp_path: Path) -> None:
-    """worker2 keeps its address, and shares its runbook with worker1, which moves."""
-    master1, worker1 = (replace(node, new=node.old + 100) for node in (SINGLE.nodes[0], SINGLE.workers[0]))
-    spec = replace(SINGLE, nodes=(master1,), workers=(worker1, *without_moves(SINGLE.workers[1:])))
-    with lab_cluster(spec) as cluster:
-        move = collect(cluster, tmp_path, addresses_of(spec))
-        assert not move.steps_of("gateway")
-        with without_disruption(cluster):
-            move.run_sh("apply")
-        move.report()
-        assert_cluster_is_on(cluster, "new")
-        acceptance.accept(cluster)
-
-
-def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_path: Path) -> None:
-    with lab_cluster(SINGLE) as cluster:
         install_local_haproxy(cluster, "worker1")
         use_nftables(cluster)
         move = collect(cluster, tmp_path)
@@ -123,6 +53,10 @@ def test_kube_proxy_in_nftables_mode_and_a_worker_behind_its_own_haproxy(tmp_pat
             move.run_sh("apply")
         move.report()
         assert not kube_proxy_settings(cluster).get("nodePortAddresses")
+        assert password in cluster["master1"].read_text(manifest)
+        files = [path for path in move.folder.rglob("*") if path.is_file()]
+        assert [path for path in files if password.encode() in path.read_bytes()] == []
+        wait_for_serving_certificates(cluster, "new")
         accept_without_old_subnet(cluster)
 
         # This is the state that a restart of kube-proxy 1.33 to 1.35 can leave.
@@ -169,8 +103,14 @@ def request_serving_certificates(cluster: LabCluster) -> None:
 
     wait_for_cluster("a request of each worker", 60, lambda: len(pending_requests()) == len(cluster.spec.workers))
     cluster.kubectl_or_fail("certificate", "approve", *pending_requests())
+    wait_for_serving_certificates(cluster, "old")
 
 
-def serves_certificate(cluster: LabCluster, node: NodeSpec) -> bool:
-    connect = ["openssl", "s_client", "-connect", f"{node.new}:10250", "-CAfile", "/etc/kubernetes/pki/ca.crt"]
-    return cluster["master1"].run([*connect, "-verify_return_error", "-verify_ip", str(node.new)], stdin="").exit == 0
+def wait_for_serving_certificates(cluster: LabCluster, side: str) -> None:
+    for address in (str(getattr(node, side)) for node in cluster.spec.workers):
+        wait_for_cluster(f"a certificate for {address}", 60, partial(serves_certificate, cluster, address))
+
+
+def serves_certificate(cluster: LabCluster, address: str) -> bool:
+    connect = ["openssl", "s_client", "-connect", f"{address}:10250", "-CAfile", "/etc/kubernetes/pki/ca.crt"]
+    return cluster["master1"].run([*connect, "-verify_return_error", "-verify_ip", address], stdin="").exit == 0

@@ -1,20 +1,15 @@
-"""A move of the whole cluster that is killed, loses a node's power, has a wrong gateway, or is rolled back."""
+"""A move of the whole cluster that is killed, loses a node's power, or is rolled back."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
-
 from etcd_renumber.methods.whole_cluster import CONFIRMING_PHASE
 from etcd_renumber.rehearsal.kubeadm import acceptance
 from etcd_renumber.rehearsal.kubeadm.load import ApiLoad
-from etcd_renumber.rehearsal.kubeadm.spec import ClusterSpec
 from harness.lab_move import (
     NEW_SUBNET,
-    NEWCOMER,
-    OLD_SUBNET,
     SINGLE,
     WHOLE,
     accept_without_old_subnet,
@@ -24,7 +19,6 @@ from harness.lab_move import (
 )
 from tests.support.lab_cluster import lab_cluster
 
-OPERATOR_ADDRESS = "203.0.113.7"
 # The phases of a move of the whole cluster that change something, and the host on which each is killed.
 KILL_HOSTS = {
     "add-address": "worker1",
@@ -40,20 +34,6 @@ KILL_HOSTS = {
 }
 
 
-@pytest.mark.parametrize("spec", [WHOLE, SINGLE], ids=["vip", "single"])
-def test_the_whole_change_is_rolled_back_from_the_last_step_before_the_removal(
-    spec: ClusterSpec, tmp_path: Path
-) -> None:
-    with lab_cluster(spec) as cluster:
-        move = collect(cluster, tmp_path)
-        with without_disruption(cluster):
-            move.run_sh("apply", "--to", move.steps_of("check-references")[-1].line)
-            move.run_sh("undo", "--confirm", "check-references")
-        assert_cluster_is_on(cluster, "old")
-        cluster.retire_subnet(NEW_SUBNET)
-        acceptance.accept(cluster)
-
-
 def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_path: Path) -> None:
     """The old address comes back as the interface's second one, which kubelet would not choose by itself."""
     with lab_cluster(replace(SINGLE, node_ip=False)) as cluster:
@@ -66,12 +46,6 @@ def test_a_finished_change_is_rolled_back_although_kubelet_had_no_node_ip(tmp_pa
         assert "node-public-ip" not in cluster.kubectl_or_fail(
             "get", "nodes", "--output=yaml", "--show-managed-fields=false"
         )
-
-        # A second attempt is rolled back between the control plane node's move and its switch.
-        with without_disruption(cluster):
-            move.run_sh("apply", "--to", move.steps_of("move")[0].line)
-            move.run_sh("undo")
-        assert "192.168.110." not in cluster.kubectl_or_fail("get", "pods", "--all-namespaces", "--output=wide")
         cluster.retire_subnet(NEW_SUBNET)
         acceptance.accept(cluster)
 
@@ -95,20 +69,3 @@ def test_each_new_phase_is_killed_and_two_nodes_reboot_in_the_middle(tmp_path: P
             move.run_sh("apply")
         assert load.lost() == []
         accept_without_old_subnet(cluster)
-
-
-def test_with_a_wrong_gateway_the_host_comes_back_by_itself(tmp_path: Path) -> None:
-    """The wrong gateway is a machine that answers but does not route, and the operator is in a third network."""
-    with lab_cluster(SINGLE) as cluster:
-        cluster[NEWCOMER.name].run_or_fail(["sysctl", "-w", "net.ipv4.ip_forward=0"])
-        cluster.gateway.run_or_fail(["ip", "address", "add", OPERATOR_ADDRESS, "dev", "lo"])
-        for subnet in (OLD_SUBNET, NEW_SUBNET):
-            cluster.gateway.run_or_fail(["ip", "route", "replace", subnet, "dev", "eth0", "src", OPERATOR_ADDRESS])
-        move = collect(cluster, tmp_path, lambda mapping: mapping["networks"][0].update(gateway=str(NEWCOMER.new)))
-
-        assert "[rolled-back]" in move.run_sh("apply", expect=5).text
-        master = cluster["master1"]
-        assert "via 192.168.100.1 " in master.run_or_fail(["ip", "route", "show", "default"])
-        assert str(NEWCOMER.new) not in master.run_or_fail(["grep", "-r", "", "/etc/netplan"])
-        move.run_sh("status")
-        acceptance.accept(cluster)

@@ -11,24 +11,9 @@ from harness.lab_change import LabChange
 from tests.support.waiting import wait_for_cluster
 
 LEASES = ("kube-controller-manager", "kube-scheduler")
-MANIFESTS = "/etc/kubernetes/manifests"
 MASTERLEASES = "/registry/masterleases/"
 CONFIGMAPS = (("kube-system", "kubeadm-config"), ("kube-public", "cluster-info"), ("kube-system", "kube-proxy"),
               ("kube-system", "kubelet-config"))  # fmt: skip
-# A static pod like that of kube-vip. The image sets the command, and the manifest an argument and the host's address.
-KUBE_VIP_POD = """apiVersion: v1
-kind: Pod
-metadata: {{name: kube-vip, namespace: kube-system}}
-spec:
-  hostNetwork: true
-  containers:
-  - name: kube-vip
-    image: {image}
-    imagePullPolicy: IfNotPresent
-    args: [manager]
-    env:
-    - {{name: bgp_routerid, value: {address}}}
-"""
 # The files that contain a host's own address: kubeconfigs, manifests and kubelet files. Certificates are excluded.
 FILES = ("/etc/kubernetes/*.conf", "/etc/kubernetes/manifests", "/var/lib/kubelet/*.yaml", "/var/lib/kubelet/*.env",
          "/etc/default", "/etc/systemd/system", "/etc/sysconfig")  # fmt: skip
@@ -72,14 +57,6 @@ def node_addresses(cluster: LabCluster) -> dict[str, set[str]]:
         name, *addresses = row.split()
         by_node.setdefault(name, set()).update(addresses or [""])
     return by_node
-
-
-def ready_since(cluster: LabCluster) -> dict[str, str]:
-    """Return the time at which each Node became Ready, or "" if it is not Ready."""
-    path = '{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status} '
-    path += '{.status.conditions[?(@.type=="Ready")].lastTransitionTime}{"\\n"}{end}'
-    rows = (row.split() for row in jsonpath(cluster, path, "nodes").splitlines())
-    return {name: at if status == "True" else "" for name, status, at in rows}
 
 
 def assert_node_addresses(cluster: LabCluster, side: str, *names: str) -> None:
@@ -127,27 +104,6 @@ def objects_with_old(cluster: LabCluster) -> list[str]:
     ]
 
 
-def start_kube_vip_pod(cluster: LabCluster, name: str) -> None:
-    """Start a static pod like that of kube-vip on this host, beside those of kubeadm."""
-    node = next(n for n in cluster.spec.nodes if n.name == name)
-    image = cluster.programs.pause
-    text = KUBE_VIP_POD.format(image=image, address=node.old)
-    cluster[name].write_text(f"{MANIFESTS}/kube-vip.yaml", text, 0o600)
-    assert_kube_vip_address(cluster, name, str(node.old))
-
-
-def assert_kube_vip_address(cluster: LabCluster, name: str, address: str) -> None:
-    """Check that the pod has one process, with this address in its environment."""
-
-    def router_ids() -> list[str]:
-        result = cluster[name].run(["bash", "-c", "cat $(grep -l bgp_routerid= /proc/[0-9]*/environ) </dev/null"])
-        return [word for word in result.out.split("\0") if word.startswith("bgp_routerid=")]
-
-    wait_for_cluster(
-        f"kube-vip with {address}", 60, lambda: router_ids() == [f"bgp_routerid={address}"], lambda: str(router_ids())
-    )
-
-
 def assert_no_staged_files(driver: ChangeDriver) -> None:
     for member in driver.planned_members:
         result = driver[member.name].run(["bash", "-c", "find / -xdev -name '.*.etcd-renumber*' 2>/dev/null"])
@@ -165,17 +121,6 @@ def wait_for_pods(cluster: LabCluster, count: int, name: str = "web") -> None:
     """Wait up to 90 s until this number of the Deployment's pods is ready."""
     path = "{.status.readyReplicas}"
     wait_for_cluster(f"{count} pods of {name}", 90, lambda: jsonpath(cluster, path, "deployment", name) == str(count))
-
-
-def assert_node_can_be_drained(cluster: LabCluster, name: str, deployment: str = "web") -> None:
-    """Check that a drain moves the node's pods elsewhere, and that the node accepts pods again afterwards."""
-    options = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s")
-    result = cluster.kubectl("drain", name, *options, timeout=120)
-    assert result.exit == 0, result.text
-    wait_for_pods(cluster, int(jsonpath(cluster, "{.spec.replicas}", "deployment", deployment)), deployment)
-    node_names = jsonpath(cluster, "{.items[*].spec.nodeName}", "pods", "-l", f"app={deployment}")
-    assert name not in node_names.split()
-    assert cluster.kubectl("uncordon", name).exit == 0
 
 
 def assert_kubeadm_works(cluster: LabCluster, name: str) -> None:
@@ -197,20 +142,6 @@ def assert_change_is_complete(cluster: LabCluster, driver: ChangeDriver) -> None
     assert files_with(cluster, "old") == []
     assert objects_with_old(cluster) == []
     assert_no_staged_files(driver)
-
-
-def assert_administration_works(cluster: LabCluster, drained: str = "") -> None:
-    """Check routine administration: a Deployment, a drain, certificate renewal, an upgrade plan and a node join."""
-    create_deployment(cluster)
-    if drained:
-        assert_node_can_be_drained(cluster, drained)
-    assert_kubeadm_works(cluster, drained or cluster.spec.nodes[0].name)
-    for new_node in cluster.spec.joining:
-        cluster.upload_certificates()
-        cluster.join(new_node)
-        cluster.wait_ready([n.name for n in (*cluster.spec.nodes, new_node)])
-        if not cluster.spec.etcd_hosts:
-            assert new_node.name in cluster[cluster.spec.nodes[0].name].etcdctl("member", "list").out
 
 
 def assert_works_without_old_addresses(cluster: LabCluster, lab_change: LabChange, seconds: float = 120) -> None:
