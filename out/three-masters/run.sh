@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=bc58e4256475
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=843384ae0020
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly HAS_BASELINE=no
@@ -54,9 +54,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 499794a8a9b26d7b04fc822b9408a194c7e0ddb25de95d5ae4b0960f3f042e26 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 25d83c8e5fcbe3eef8bd0e4171a8f61fb276ef006abbd82a67af461bc7bfc90b /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 b9b72fdce84b43dfd953fd17f334e5467140b6dd5eb87a72b5a280564c56262e /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 858201882d1a9fdc1d533aac41095b3af109762030e9b588c5fae708bc58e89a /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 fbe150c2fa304d7db7c97c051a560b3d79100b8a8b1e1a6d123b907aee029b80 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 3edb60220dc5032f6cd1b0af3ef6dc5ca984687d3c33b3425539a0c606821ad1 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.
@@ -3470,7 +3470,14 @@ completed_phases() {
 
 # Prints the time as 2030-01-02T03:04:05.097Z. The date of uutils omits leading zeros in %N.
 timestamp() {
-  date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'
+  local now=${EPOCHREALTIME-}
+
+  # From version 5 on, bash has the time without a process. Example: 1893553445.097839
+  if [[ -n $now ]]; then
+    TZ=UTC0 printf '%(%FT%T)T.%.3sZ' "${now%[.,]*}" "${now#*[.,]}"
+  else
+    date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'
+  fi
 }
 
 main "$@"

@@ -277,6 +277,8 @@ class NodeRepair:
             if not node.is_member and not node.is_control_plane:
                 commands = worker_repair_commands(node, api_moves, diagnosis.nodes[0].address)
                 print_text(f"\nOn {node.name}, run:\n" + "".join(f"    {command}\n" for command in commands))
+        if lost_nodes and self.renewal.tried_hosts:
+            print_paragraph("Their certificates may have expired too. To renew them, name the nodes with --host.")
         print_paragraph("The cluster is NOT recovered. When those nodes are repaired, run this command again.")
         raise typer.Exit(1)
 

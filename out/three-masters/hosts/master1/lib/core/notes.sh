@@ -8,7 +8,13 @@ remember() {
 
 # remembered NAME DEFAULT
 remembered() {
-  cat "$STATE/$1.note" 2>/dev/null || printf '%s\n' "$2"
+  local file=$STATE/$1.note text=$2$'\n'
+
+  if [[ -r $file ]]; then
+    # read fails at the end of the file, but it still sets the variable.
+    IFS= read -r -d '' text <"$file" || true
+  fi
+  printf '%s' "$text"
 }
 
 # is_remembered NAME

@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # This host's phases, and which of them have run.
 
+# The steps that are not phases.
+readonly -a ADDRESS_STEPS=(add remove replace)
+
 # Prints the phase that was applied last and not undone, even if it failed. Checks do not count.
 latest_phase() {
   awk -F '"' '
@@ -14,7 +17,7 @@ latest_phase() {
 # Prints this host's phases, one per line.
 own_phases() {
   local step name
-  local -a printed=(add remove replace)
+  local -a printed=("${ADDRESS_STEPS[@]}")
 
   for step in "${STEPS[@]}"; do
     name=${step#*:}
@@ -26,7 +29,7 @@ own_phases() {
 }
 
 has_own_phase() {
-  [[ $'\n'$(own_phases)$'\n' == *$'\n'"$1"$'\n'* ]]
+  contains_word "$1" ${STEPS[@]+"${STEPS[@]#*:}"} && ! contains_word "$1" "${ADDRESS_STEPS[@]}"
 }
 
 # require_completed PHASE...

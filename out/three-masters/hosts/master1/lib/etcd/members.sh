@@ -7,6 +7,9 @@ member_list=''
 healthy_peers=''
 healthy_endpoints=''
 
+# The address from which member_list was read, and the errors of those that were tried before it.
+member_list_source='' member_list_errors=''
+
 # members_at ADDRESS [EXPECTED_IP]
 # Prints the member list of the etcd at this address as lines of "ID PEER_URL NAME", or nothing
 # if it does not answer. The peer port answers without quorum too. An answer also proves that the
@@ -39,20 +42,31 @@ parse_member_list() {
 # Sets member_list from the first member that answers. Members that answered before come first,
 # because an etcd that has just started still lists the addresses that it knew earlier.
 read_member_list() {
-  local address error
-  local errors=''
+  member_list_errors=''
+  # shellcheck disable=SC2046,SC2086 # One address per word.
+  if read_member_list_from $healthy_peers ||
+    read_member_list_from $(own_addresses) $(addresses_of_other_members); then
+    return 0
+  fi
+  problem no-member-answers "no etcd member answers on port $PEER_PORT$member_list_errors"
+  return 1
+}
 
-  for address in $healthy_peers $(own_addresses) $(addresses_of_other_members); do
+# read_member_list_from [ADDRESS...]
+read_member_list_from() {
+  local address error
+
+  for address in "$@"; do
     member_list=$(members_at "$address")
     if [[ -n $member_list ]]; then
+      member_list_source=$address
       return 0
     fi
     error=$(request_error)
-    if [[ $errors != *"$error"* ]]; then
-      errors+=$error
+    if [[ $member_list_errors != *"$error"* ]]; then
+      member_list_errors+=$error
     fi
   done
-  problem no-member-answers "no etcd member answers on port $PEER_PORT$errors"
   return 1
 }
 
@@ -62,7 +76,10 @@ peer_url() {
 
 # is_registered NAME ADDRESS
 is_registered() {
-  [[ $member_list$'\n' == *" $(peer_url "$2") $1"$'\n'* ]]
+  local name=$1 address=$2
+  local without_brackets=${member_list//[][]/}
+
+  [[ $without_brackets$'\n' == *" https://$address:$PEER_PORT $name"$'\n'* ]]
 }
 
 # registered_address NAME
@@ -90,7 +107,7 @@ is_majority() {
 
 # Succeeds if the cluster can have quorum now: this etcd is running, or it is not needed for that.
 quorum_is_possible() {
-  is_running etcd || is_majority $((${#active_members[@]} - 1))
+  is_majority $((${#active_members[@]} - 1)) || is_running etcd
 }
 
 # ------------------------------------------------------------------------------------ health check
@@ -115,13 +132,13 @@ members_are_healthy() {
   for name in "${active_members[@]}"; do
     is_registered_as_planned "$name" || return 1
     if [[ $name != "$HOST" || $scope == all ]]; then
-      member_is_healthy "$name" || return 1
-    fi
-    # An undo must also work if nobody can connect to this host's new address.
-    if [[ $name != "$HOST" && $VERB:$scope != undo:others ]]; then
-      member_is_connected "$name" || return 1
+      member_is_healthy "$name" "$member_list_source" || return 1
     fi
   done
+  # An undo must also work if nobody can connect to this host's new address.
+  if [[ $VERB:$scope != undo:others ]] && ((${#active_members[@]} > 1)); then
+    members_are_connected "${active_members[@]}" || return 1
+  fi
 
   # A phase that was killed while etcd was down must be able to continue in a small cluster.
   if quorum_is_possible; then
@@ -144,21 +161,26 @@ has_only_planned_members() {
 is_registered_as_planned() {
   local name=$1
 
-  if [[ -z $(registered_address "$name") ]]; then
+  if ! is_registered "$name" "${OLD_ADDRESS[$name]}" &&
+    ! is_registered "$name" "${NEW_ADDRESS[$name]}"; then
     problem unplanned-address "$name is registered neither on ${OLD_ADDRESS[$name]} nor on" \
       "${NEW_ADDRESS[$name]}: $(grep -F " $name" <<<"$member_list")"
     return 1
   fi
 }
 
-# member_is_healthy NAME
-# Adds the member to healthy_endpoints and healthy_peers.
+# member_is_healthy NAME [SOURCE]
+# Adds the member to healthy_endpoints and healthy_peers. SOURCE is the address from which
+# member_list has just been read, so it needs no second query.
 member_is_healthy() {
-  local name=$1
-  local address its_list
+  local name=$1 source=${2-none}
+  local its_list=$member_list
+  local address
 
   address=$(registered_address "$name")
-  its_list=$(members_at "$address")
+  if [[ $address != "$source" ]]; then
+    its_list=$(members_at "$address")
+  fi
   if [[ -z $its_list ]]; then
     problem member-unreachable "$name does not answer on $address, port $PEER_PORT$(request_error)"
     return 1
@@ -174,10 +196,9 @@ member_is_healthy() {
   fi
 }
 
-# member_is_connected NAME
-member_is_connected() {
-  local name=$1
-  local own listeners inbound
+# members_are_connected NAME...
+members_are_connected() {
+  local own listeners name
 
   own=$(registered_address "$HOST")
   if ! listeners=$(listeners_on "$PEER_PORT"); then
@@ -189,11 +210,12 @@ member_is_connected() {
     return 0
   fi
 
-  inbound=$(connections_from_member "$name")
-  if [[ -z $inbound ]]; then
-    problem member-not-connected "$name has no connection to etcd on this host"
-    return 1
-  fi
+  for name in "$@"; do
+    if [[ $name != "$HOST" && -z $(connections_from_member "$name") ]]; then
+      problem member-not-connected "$name has no connection to etcd on this host"
+      return 1
+    fi
+  done
 }
 
 # accepts_peers_on ADDRESS LISTENERS

@@ -245,19 +245,19 @@ require_listening_endpoint() {
   refuse_blocking_references "Make the server listen on $new too, and check its firewall."
 }
 
-# listener_faults OBJECT ADDRESS
+# listener_faults DESCRIPTION ADDRESS
 # Reads lines of "PORT PROTOCOL". Prints a line for each port that is not known to answer.
 listener_faults() {
-  local object=$1 address=$2
+  local description=$1 address=$2
   local port protocol
 
   while read -r port protocol; do
     if [[ -z $protocol ]]; then
       continue
     elif [[ $protocol != TCP ]]; then
-      echo "port $port/$protocol of $object cannot be tested on $address"
+      echo "port $port/$protocol of $description cannot be tested on $address"
     elif [[ $(port_state "$address" "$port") != open ]]; then
-      echo "the server of $object does not answer on $address, port $port"
+      echo "the server of $description does not answer on $address, port $port"
     fi
   done
 }

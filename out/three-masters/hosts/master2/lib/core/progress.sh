@@ -38,5 +38,12 @@ completed_phases() {
 
 # Prints the time as 2030-01-02T03:04:05.097Z. The date of uutils omits leading zeros in %N.
 timestamp() {
-  date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'
+  local now=${EPOCHREALTIME-}
+
+  # From version 5 on, bash has the time without a process. Example: 1893553445.097839
+  if [[ -n $now ]]; then
+    TZ=UTC0 printf '%(%FT%T)T.%.3sZ' "${now%[.,]*}" "${now#*[.,]}"
+  else
+    date -u '+%FT%T %N' | awk '{ printf "%s.%03dZ", $1, $2 / 1000000 }'
+  fi
 }

@@ -323,7 +323,7 @@ is_rewritten_by_move() {
       # shellcheck disable=SC2046 # One file per word.
       contains_word "$file" "$KUBERNETES"/{admin,super-admin,controller-manager,scheduler}.conf \
         "$KUBERNETES/kubelet.conf" /var/lib/kubelet/{kubeadm-flags.env,config.yaml} \
-        /etc/default/kubelet $(kubelet_files)
+        /etc/default/kubelet || contains_word "$file" $(kubelet_files)
       ;;
     *) return 1 ;;
   esac

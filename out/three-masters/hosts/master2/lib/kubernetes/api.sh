@@ -42,10 +42,15 @@ api_get() {
 # to stderr and fails with the status of the last attempt.
 any_api_server() {
   local credential=$1 method=$2 path=$3
-  local errors='' status=1
+  local errors='' tried=' ' status=1
   local address body
 
   for address in $(api_server_addresses); do
+    # A server that does not move is listed twice.
+    if [[ $tried == *" $address "* ]]; then
+      continue
+    fi
+    tried+="$address "
     status=0
     body=$(api_request "$credential" "$address" "$address" "$API_PORT" "${@:2}") || status=$?
     case $method:$status in
@@ -89,7 +94,7 @@ api_server_addresses() {
     printf '%s\n' "${on_old[@]}" "${on_new[@]}"
   else
     printf '%s\n' "${on_new[@]}" "${on_old[@]}"
-  fi | awk '!seen[$0]++'
+  fi
 }
 
 # api_request CREDENTIAL_FUNCTION NAME ADDRESS PORT METHOD PATH [JSON]
@@ -145,6 +150,9 @@ api_table() {
     rows=$(json_table "${@:3}" <<<"$json") || return 1
     if [[ -n $rows ]]; then
       table+=$rows$'\n'
+    fi
+    if [[ $json != *'"continue"'* ]]; then
+      break
     fi
     token=$(sed -nE "s/$token_line/\1/p" <<<"$json") || return 1
     if [[ -z $token ]]; then

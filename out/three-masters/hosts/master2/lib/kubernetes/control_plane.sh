@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Checks of the Kubernetes control plane. They query the API directly, so they need no kubectl.
 
+# Whether etcd's health check has passed during the current wait_for_kubernetes.
+members_were_healthy=no
+
 # This host's API server is about to stop, and must not be the last one that works.
 require_other_api_servers_ready() {
   require 3 other_api_servers_are_ready
@@ -49,18 +52,31 @@ wait_for_kubernetes() {
   if [[ $ROLE == member ]]; then
     description="all members are healthy, and $description"
   fi
+  members_were_healthy=no
   wait_for_stable "$seconds" "$description" kubernetes_works "$address" "$former"
 }
 
 # kubernetes_works ADDRESS FORMER_ADDRESS
+# A fault of etcd would explain all others, so its check comes first until it has passed. After that
+# it comes last, because each attempt takes processor time from an API server that is starting.
+kubernetes_works() {
+  if [[ $ROLE != member ]]; then
+    control_plane_works "$@"
+  elif [[ $members_were_healthy == yes ]]; then
+    control_plane_works "$@" && members_are_healthy all
+  else
+    members_are_healthy all || return 1
+    members_were_healthy=yes
+    control_plane_works "$@"
+  fi
+}
+
+# control_plane_works ADDRESS FORMER_ADDRESS
 # The health endpoints of kube-controller-manager and kube-scheduler stay green when these are
 # cut off from the API. So the Leases and the connections are checked instead.
-kubernetes_works() {
+control_plane_works() {
   local address=$1 former=$2
 
-  if [[ $ROLE == member ]]; then
-    members_are_healthy all || return 1
-  fi
   kubelet_is_listening &&
     api_is_ready "$address" &&
     kubernetes_service_has "$address" "$former" &&

@@ -12,11 +12,16 @@ admin_credential() {
 kubelet_credential() {
   # Matches "client-key: /var/lib/kubelet/pki/a.pem" and "client-key-data: LS0t".
   local entry="^ *$1(-data)?: *[\"']?([^\"' ]*).*"
-  local value
+  local line
+  local value=''
 
-  value=$(sed -nE "s/$entry/\\2/p" "$KUBERNETES/kubelet.conf" 2>/dev/null)
+  while IFS= read -r line || [[ -n $line ]]; do
+    if [[ $line == *"$1"* && $line =~ $entry ]]; then
+      value+=${value:+$'\n'}${BASH_REMATCH[2]}
+    fi
+  done 2>/dev/null <"$KUBERNETES/kubelet.conf"
   if [[ -f $value ]]; then
-    cat "$value"
+    printf '%s\n' "$(<"$value")"
   else
     base64 -d <<<"$value" 2>/dev/null
   fi

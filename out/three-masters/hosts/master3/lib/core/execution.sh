@@ -149,7 +149,7 @@ wait_for_stable() {
 # wait_for_passes COUNT SECONDS DESCRIPTION CHECK...
 wait_for_passes() {
   local needed=$1 seconds=$2 description=$3
-  local passes=0 reported=''
+  local passes=0 failures=0 reported=''
   local deadline cause
 
   if [[ $VERB == plan ]]; then
@@ -177,13 +177,19 @@ wait_for_passes() {
       return 0
     else
       passes=0
+      failures=$((failures + 1))
       if [[ $problem_text != "$reported" ]]; then
         reported=$problem_text
         note "waiting: $problem_text"
       fi
     fi
-    # Faster polling would take processor time from an API server that is starting.
-    sleep 0.7
+    # Most waits are short. In a long one, fast polling would take processor time from an API
+    # server that is starting. Between two passes, a process must have time to crash.
+    if ((passes == 0 && failures <= 6)); then
+      sleep 0.3
+    else
+      sleep 0.7
+    fi
   done
 }
 

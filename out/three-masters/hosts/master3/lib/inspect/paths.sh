@@ -1,16 +1,44 @@
 # shellcheck shell=bash
 # Checks that this node reaches the new addresses, before anything depends on them.
 
-require_paths_to_new_addresses() {
-  local name results blocked unchecked
+# A test of every pair of workers would grow with the square of their number.
+readonly TESTED_WORKERS=32
 
-  results=$(
-    for name in "${NODES[@]}"; do
-      if [[ $name != "$HOST" ]] && ! is_left_out "$name"; then
-        printf '%s\n' "$name"
-      fi
-    done | for_each_line test_path_to
-  )
+# Prints the nodes to which this one tests its paths. A server tests all of them.
+nodes_to_test() {
+  if [[ $ROLE == worker ]]; then
+    printf '%s\n' "${SERVERS[@]}"
+    sample_of_workers
+  else
+    printf '%s\n' "${NODES[@]}"
+  fi | without_lines "$HOST" ${left_out_hosts[@]+"${left_out_hosts[@]}"}
+}
+
+# Prints workers at even distances from this one in the mapping, so that each is tested equally
+# often. The first worker behind each gateway is added, because a router can have a firewall.
+sample_of_workers() {
+  local name
+
+  # shellcheck disable=SC2016 # This is awk.
+  for name in "${WORKERS[@]}"; do
+    if ! is_left_out "$name"; then
+      printf '%s\n' "$name ${NETWORK_OF[$name]}"
+    fi
+  done | query awk -v host="$HOST" -v size="$TESTED_WORKERS" '
+    { names[NR - 1] = $1 }
+    $1 == host "" { own = NR - 1 }
+    !gateways[$6, $7]++ { chosen[$1] = 1 }
+    END {
+      for (i = 1; i <= size; i++) chosen[names[(own + int(i * NR / (size + 1))) % NR]] = 1
+      for (name in chosen) print name
+    }
+  '
+}
+
+require_paths_to_new_addresses() {
+  local results blocked unchecked
+
+  results=$(nodes_to_test | for_each_line test_path_to)
   blocked=$(sed -n 's/^blocked //p' <<<"$results" | sort | paste -sd ' ')
   unchecked=$(sed -n 's/^unchecked //p' <<<"$results" | sort | paste -sd ' ')
 
@@ -50,10 +78,7 @@ require_tunnels_to_new_addresses() {
     return 0
   fi
   for device in $(run_hooks testable_tunnels); do
-    results=$(
-      vxlan_tunnels "^$device\$" | of_active_nodes |
-        awk -v device="$device" '{ print device, $1 }' | for_each_line test_tunnel_to | sort
-    )
+    results=$(tunnels_to_test "$device" | for_each_line test_tunnel_to | sort)
     unchecked=$(sed -n 's/^unchecked //p' <<<"$results" | paste -sd ' ')
     if [[ -n $unchecked ]]; then
       note "WARNING: the UDP port of $device was not checked, because the old address does not" \
@@ -69,17 +94,28 @@ require_tunnels_to_new_addresses() {
   done
 }
 
-# test_tunnel_to DEVICE CURRENT_ADDRESS
-test_tunnel_to() {
-  local device=$1 current=$2
-  local name
+# tunnels_to_test DEVICE
+# Prints "DEVICE NODE" for each node whose tunnel has yet to switch.
+tunnels_to_test() {
+  local device=$1
+  local far_ends name old
 
-  name=$(node_with_address "$current" | tail -n 1)
-  if [[ $current == "${NEW_ADDRESS[$name]}" ]]; then
-    return 0
-  elif vxlan_answers_at "$device" "${NEW_ADDRESS[$name]}"; then
+  far_ends=$'\n'$(vxlan_tunnels "^$device\$")
+  for name in $(nodes_to_test); do
+    old=${OLD_ADDRESS[$name]}
+    if [[ $old != "${NEW_ADDRESS[$name]}" && $far_ends == *$'\n'"$old "* ]]; then
+      printf '%s %s\n' "$device" "$name"
+    fi
+  done
+}
+
+# test_tunnel_to DEVICE NODE
+test_tunnel_to() {
+  local device=$1 name=$2
+
+  if vxlan_answers_at "$device" "${NEW_ADDRESS[$name]}"; then
     echo "open $name"
-  elif vxlan_answers_at "$device" "$current"; then
+  elif vxlan_answers_at "$device" "${OLD_ADDRESS[$name]}"; then
     echo "blocked $name"
   else
     echo "unchecked $name"

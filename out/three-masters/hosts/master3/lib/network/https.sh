@@ -127,7 +127,8 @@ open_request_log() {
 request_error() {
   local reason
 
-  reason=$(tail -n 1 "$request_log")
+  reason=$(<"$request_log")
+  reason=${reason##*$'\n'}
   printf '%s\n' "${reason:+ ($reason)}"
 }
 
