@@ -23,6 +23,7 @@ RUNS = int(os.environ.get("RUNS", "3"))
 # One object in a hundred has a reference.
 REFERENCE_INTERVAL = 100
 SEARCH = f"""set -o errexit -o pipefail
+source {TEMPLATES}/lib/core/spans.sh
 for part in scanner search judgement; do source {TEMPLATES}/lib/references/$part.sh; done
 search_objects "$(<rules)" 600 | judge_references "$(<rules)" scope
 """
