@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=843384ae0020
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=2fd5ca1ccda6
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly HAS_BASELINE=no
@@ -54,9 +54,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 858201882d1a9fdc1d533aac41095b3af109762030e9b588c5fae708bc58e89a /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 fbe150c2fa304d7db7c97c051a560b3d79100b8a8b1e1a6d123b907aee029b80 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 3edb60220dc5032f6cd1b0af3ef6dc5ca984687d3c33b3425539a0c606821ad1 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 684580cb662a97bc653f16c5f3aaabf84f83a3cf613ff7cb0ed2ef3316fba6b0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 26e0d8c5db3937170f9c850d4638bfb7889c621f99b34e5652aadec96cf0129d /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 7b31f37d5bd65723030ceb66bbf467abec5c2c9d23ce6b82cba7ae0c2768696a /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

@@ -194,6 +194,7 @@ SWITCH = Phase(
         *(command for plugin in PLUGINS for command in plugin.recovery_commands),
         DELETE_ENDPOINT_CHAIN,
         *RECOVER_PODS,
+        Command("ss -Kt state syn-sent dst CLUSTER_IP", placeholders=(("CLUSTER_IP", r"[0-9.]+|\[[0-9a-f:]+\]"),)),
     ),
     undo_commands=(
         Command("systemctl start kubelet"),

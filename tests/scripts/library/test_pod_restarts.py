@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from etcd_renumber.model.command_pattern import matches
+from etcd_renumber.phases.recovery import SWITCH
 from tests.support.addon_phases import commands_of
 from tests.support.lib_call import call
 
@@ -66,6 +68,8 @@ own_addon_pods() { echo "$1"; }
 stop_containers() { run : "$1"; }
 repair_tunnel_annotations() { :; }
 kube_proxy_tables() { :; }
+api_table() { echo 10.96.0.1; }
+ss() { :; }
 systemctl() { :; }
 wait_for() { :; }
 """
@@ -75,6 +79,14 @@ def test_a_recovery_restarts_all_addons_with_one_start_of_kubelet(tmp_path: Path
     result = call(tmp_path, ADDONS + "recover_addons app=flannel; recover_speaker")
     pods = [": k8s-app=kube-proxy", ": app=flannel", ": component=speaker"]
     assert commands_of(result) == ["systemctl stop kubelet", *pods, "systemctl start kubelet"]
+
+
+@pytest.mark.parametrize("address", ["10.96.0.1", "fd00::1"])
+def test_a_connection_that_began_before_kube_proxy_is_closed(tmp_path: Path, address: str) -> None:
+    fakes = f"api_table() {{ echo {address}; }}; ss() {{ echo waiting; }}"
+    command = commands_of(call(tmp_path, f"{ADDONS}{fakes}; recover_addons app=flannel"))[-1]
+    assert command.startswith("ss -Kt state syn-sent") and address in command
+    assert any(matches(allowed, {}, command) for allowed in SWITCH.commands if "syn-sent" in allowed.pattern)
 
 
 def test_the_next_run_starts_a_kubelet_that_was_left_stopped(tmp_path: Path) -> None:

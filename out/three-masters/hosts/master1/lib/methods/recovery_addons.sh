@@ -61,7 +61,23 @@ recover_addons() {
     remember speaker-restarted yes
   fi
   wait_for_own_kube_proxy
+  close_early_service_connections
   remember addons-restarted yes
+}
+
+# A connection that began before kube-proxy had written its rules is never redirected. Its client
+# would try again only after 30 s. This only saves time, so a failed query is no error.
+close_early_service_connections() {
+  local path='/api/v1/namespaces/default/services?fieldSelector=metadata.name%3Dkubernetes'
+  local address
+
+  if ! is_changing || ! address=$(api_table node_api "$path" spec.clusterIP); then
+    return 0
+  fi
+  address=$(url_host "$address")
+  if [[ -n $address && -n $(ss -Htn state syn-sent dst "$address") ]]; then
+    run_and_ignore_failure ss -Kt state syn-sent dst "$address"
+  fi
 }
 
 # A plugin may keep the address in its annotation, or may not start with it.

@@ -21,7 +21,7 @@ save_baseline() {
   fi
   if [[ $scope == cluster ]]; then
     save_workloads
-    warn_about_unavailable_workloads
+    show_unavailable_workloads
   fi
   require 3 read_faults "$scope"
   # A fault counts only if it shows twice.

@@ -25,12 +25,17 @@ save_workloads() {
 
 # Needs no baseline. It never waits, and never stops the phase.
 warn_about_unavailable_workloads() {
+  if with_retries read_workloads; then
+    show_unavailable_workloads
+  else
+    show_warning
+  fi
+}
+
+# Prints a warning for each one that read_workloads has found.
+show_unavailable_workloads() {
   local id text
 
-  if ! with_retries read_workloads; then
-    show_warning
-    return 0
-  fi
   while read -r id text; do
     note "WARNING: $text (ID $id) [workload-unavailable]"
   done < <(awk '$2 < $3' <<<"$current_workloads" | describe_workloads)
