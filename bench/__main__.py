@@ -21,7 +21,6 @@ from bench import (
 
 TABLES = {
     "whole-cluster": whole_cluster.kubeadm_table,
-    "whole-cluster-without-probes": lambda: whole_cluster.kubeadm_table(with_probes=False),
     "workers": whole_cluster.workers_table,
     "recover": recover.table,
     "cutover": recover.cutover_table,

@@ -115,13 +115,13 @@ def _table(cases: dict[str, tuple[ClusterSpec, Procedure]], with_probes: bool) -
     yield from (row(title, results) for title, results in runs.items())
 
 
-def kubeadm_table(with_probes: bool = True) -> Iterator[str]:
+def kubeadm_table() -> Iterator[str]:
     """Yield the comparison for three control plane nodes and two workers."""
     cases: dict[str, tuple[ClusterSpec, Procedure]] = {
         "`run.sh apply`": (WHOLE, runbook),
         "drain, reset and join": (replace(WHOLE, new_vip=""), drain_reset_and_join),
     }
-    return _table(cases, with_probes)
+    return _table(cases, with_probes=True)
 
 
 def workers_table() -> Iterator[str]:
