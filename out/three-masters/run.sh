@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=2fd5ca1ccda6
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=692caf2eb6a8
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly HAS_BASELINE=no
@@ -54,9 +54,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 684580cb662a97bc653f16c5f3aaabf84f83a3cf613ff7cb0ed2ef3316fba6b0 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 26e0d8c5db3937170f9c850d4638bfb7889c621f99b34e5652aadec96cf0129d /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 7b31f37d5bd65723030ceb66bbf467abec5c2c9d23ce6b82cba7ae0c2768696a /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 7a864c8114e270532878cf4d422efdce722365c4fc3ab094ee898f30defd5aa2 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 93f8d357f505c384b28996052145d74cc168be84042115c4fbde3e301cb0c849 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 6a0e8213c98521964e845c2c48f93dd503b534efe300bd35325fdd93796c130f /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

@@ -23,7 +23,7 @@ MAX_WORKERS = 20  # in the table of addresses
 MAX_PODS = 20
 
 # Estimated seconds for one batch. `move` takes what it takes in a change of the members alone.
-SECONDS = {"switch": 15, "release": 10, "verify-cluster": 45}
+SECONDS = {"preflight": 35, "switch": 15, "check-references": 20, "release": 10, "finish": 15, "verify-cluster": 45}
 SECONDS_OF_OTHER_STEPS = 5
 
 
