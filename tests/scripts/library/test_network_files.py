@@ -380,15 +380,6 @@ def test_a_version_that_the_checker_rejects_is_refused(tmp_path: Path) -> None:
     assert not (tmp_path / "state/network-check").exists()
 
 
-def test_netplan_checks_again_unless_it_has_just_accepted_the_same_files(tmp_path: Path) -> None:
-    write_reviewed_files(tmp_path, {"a.yaml": ADDRESS, "b.yaml": GATEWAY})
-    code = """check() { network_version_is_valid "$1" && echo accepted || echo rejected; }
-        netplan() { true; }; check both
-        netplan() { false; }; check both; check new-only; check new-only
-        touch -d '2 hours ago' "$STATE"/netplan-accepted-*; check both"""
-    assert run(tmp_path, code).stdout.split() == ["accepted"] * 2 + ["rejected"] * 3
-
-
 @pytest.mark.parametrize(("changing", "confirming"), [("gateway", "confirm-gateway"), ("remove-address", "release")])
 def test_a_change_that_was_rolled_back_is_open_again(tmp_path: Path, changing: str, confirming: str) -> None:
     def phase(name: str, code: str = "") -> subprocess.CompletedProcess[str]:

@@ -255,7 +255,7 @@ check_network_copy() {
   local kind=$1 root=$2 file=$3
 
   case $kind:$file in
-    netplan:*) netplan_accepts "$root" ;;
+    netplan:*) netplan generate --root-dir "$root" </dev/null ;;
     ifupdown:*) ifquery --interfaces "$root$file" --list </dev/null ;;
     networkmanager:*/sysconfig/*) bash -n "$root$file" ;;
     networkmanager:*)
@@ -265,18 +265,4 @@ check_network_copy() {
       fi
       ;;
   esac
-}
-
-# netplan_accepts ROOT
-# netplan is slow to start, so its approval of exactly the same files counts for an hour.
-netplan_accepts() {
-  local root=$1
-  local checksum approval
-
-  checksum=$(find "$root" -name '*.yaml' -exec sha256sum {} + | sort | sha256sum) || return
-  approval=$STATE/netplan-accepted-${checksum%% *}
-  if [[ -z $(find "$approval" -mmin -60 2>/dev/null) ]]; then
-    netplan generate --root-dir "$root" </dev/null || return
-    touch "$approval" || true
-  fi
 }
