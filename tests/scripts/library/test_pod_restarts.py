@@ -67,7 +67,7 @@ ADDONS = """find_daemonset_labels() { daemonset_labels="$1 $2 $3"; }
 own_addon_pods() { echo "$1"; }
 stop_containers() { run : "$1"; }
 repair_tunnel_annotations() { :; }
-kube_proxy_tables() { :; }
+pids_of() { :; }
 api_table() { echo 10.96.0.1; }
 ss() { :; }
 systemctl() { :; }
