@@ -43,12 +43,6 @@ def etcd_hosts(count: int = 3) -> tuple[NodeSpec, ...]:
     return tuple(NodeSpec(n.name.replace("master", "etcd"), n.old, n.new) for n in moving_masters(1, count))
 
 
-def staying_masters(first: int, last: int) -> tuple[NodeSpec, ...]:
-    """Return control plane nodes for an external etcd: master1, which stays on 192.168.100.31, and so on."""
-    addresses = [(n, ip_address(f"192.168.100.{30 + n}")) for n in range(first, last + 1)]
-    return tuple(NodeSpec(f"master{n}", address, address) for n, address in addresses)
-
-
 def worker(number: int, moves: bool = False) -> NodeSpec:
     """Return worker1, which stays on 192.168.100.51 or moves to 192.168.110.51, and so on."""
     old, new = (ip_address(f"192.168.{subnet}.50") + number for subnet in (100, 110))
