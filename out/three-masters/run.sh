@@ -44,7 +44,7 @@ unset CDPATH POSIXLY_CORRECT OPENSSL_CONF OPENSSL_MODULES
 export LC_ALL=C
 
 # --- values: everything that differs between changes; to change them, render again ---
-readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=74b0db89c170
+readonly CLUSTER=three-masters CHANGE=CHG-1042 DIGEST=f8e5a6509204
 readonly MOVES_CLUSTER=no
 readonly CUTS_OVER=no
 readonly HAS_BASELINE=no
@@ -54,9 +54,9 @@ readonly VERIFY_BEFORE_REMOVE=move
 # NAME FOLDER FOLDER_CHECKSUM ETCD_MANIFEST MANIFEST_CHECKSUMS OLD NEW SSH_TARGET...
 # The manifest has one checksum from before the change, and one from after it.
 readonly -a HOSTS=(
-  'master1 hosts/master1 94f1df0ea602ea92d2ce91b70761acf64ad456a285331d066385eea661b82f6a /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
-  'master2 hosts/master2 2489d225614789ff3fb26b0453b617b56085bd3c7ac27be093c2323b17907829 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
-  'master3 hosts/master3 a0644fdb58e2c3b46b700a700201b7ae3b1534293a0b992d46f14d6872e51aa0 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
+  'master1 hosts/master1 dc1677c9c436dcc4722b307afe89149e078b14150010c5123e7858c4f7be13f7 /etc/kubernetes/manifests/etcd.yaml 42063633f124|3e41de302292 192.168.100.10 192.168.110.10 192.168.100.10 192.168.110.10'
+  'master2 hosts/master2 ee6a47378e37e5222fbc6c46059c6da62b095d95ad83b2dc057225c3f4799b80 /etc/kubernetes/manifests/etcd.yaml d45a4588da65|7a00b57d1dcd 192.168.100.11 192.168.110.11 192.168.100.11 192.168.110.11'
+  'master3 hosts/master3 a61ac06f0c35bca769f3c2b824bf654c56e4ef3e43785a354f2665520cb19887 /etc/kubernetes/manifests/etcd.yaml add2487b14b5|d0feb189f0dd 192.168.100.12 192.168.110.12 192.168.100.12 192.168.110.12'
 )
 # NUMBER BATCH HOST phase|manual|address NAME [INSTRUCTION]
 # Steps with the same BATCH run at the same time.

@@ -25,7 +25,7 @@ fi
 # shellcheck source=/dev/null
 source lib/all.sh
 
-this_change three-masters CHG-1042 74b0db89c170
+this_change three-masters CHG-1042 f8e5a6509204
 etcd_member master1 192.168.100.10 192.168.110.10
 etcd_member master2 192.168.100.11 192.168.110.11
 etcd_member master3 192.168.100.12 192.168.110.12
